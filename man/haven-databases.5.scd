@@ -23,9 +23,9 @@ whole disk, whatever is stored on it.
 ## postgresql
 
 *postgresql* _NAME_ { } in a group is a PostgreSQL server, version 13 or later, the same on all nodes of the group (tried:
-13.23, 14.23, 15.18, 16.14, 17.10, 18.6). It runs on each of them: on the one that runs the group it is written, on the
-others it follows. Each has the data for itself; no disk is shared, and nothing is set up by hand. haven starts the server,
-replicates, lets another take over, and brings back who was away. A write is confirmed to the client when all copies that are
+13.23, 14.23, 15.18, 16.14, 17.10, 18.6, and 19 before its release). It runs on each of them: on the one that runs the group
+it is written, on the others it follows. Each has the data for itself; no disk is shared, and nothing is set up by hand.
+haven starts the server, replicates, lets another take over, and brings back who was away. A write is confirmed to the client when all copies that are
 in step have it, so the failure of a node loses none; one that fails or falls behind is waited for no longer once the cluster
 has taken note of that. What is in step, and how far the others are behind, stands in *haven status*. The address of the
 group is taken when the server there can be written.

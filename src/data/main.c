@@ -153,6 +153,9 @@ static void begin(const char *engine)
                             r == -EBADMSG ? "is damaged, or of another node or group" : strerror(-r));
                 fail(why);
         }
+        /* one of an earlier release does not say where the data lies */
+        if (data_memory_knows(&data.memory))
+                (void)data_memory_save(&data.settings, &data.memory);
         if (data.engine->begin(&data) != 0)
                 fail(data.is.text);
 }

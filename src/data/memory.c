@@ -3,10 +3,12 @@
 #include "base/file.h"
 #include "base/text.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define FILE_MAX 4096
@@ -24,10 +26,15 @@ static bool text_is(const json_t *json, const char *key, const char *text)
         return value != NULL && strcmp(value, text) == 0;
 }
 
-static bool is_ours(const struct data_settings *s, const json_t *json)
+static bool is_of_group(const struct data_settings *s, const json_t *json)
 {
         return text_is(json, "cluster", s->cluster) && text_is(json, "group", s->group) &&
-               text_is(json, "resource", s->resource) && text_is(json, "node", s->node[s->self].name);
+               text_is(json, "node", s->node[s->self].name);
+}
+
+static bool is_ours(const struct data_settings *s, const json_t *json)
+{
+        return is_of_group(s, json) && text_is(json, "resource", s->resource);
 }
 
 static void set_epoch(json_t *json, const char *key, struct epoch e)
@@ -93,10 +100,45 @@ int data_memory_load(const struct data_settings *s, struct data_memory *ret_memo
         return r;
 }
 
+/* The directory `called`, GROUP.NAME, is the database user's: whatever lies there keeps nobody waiting. */
+static bool is_memory_of(const struct data_settings *s, const char *directory, const char *called,
+                         char name[static DATA_NAME])
+{
+        char path[DATA_PATH + 300], right[2 * DATA_NAME];
+        struct stat st;
+        json_t *json;
+
+        text_format(path, sizeof(path), "%s/%s/memory", directory, called);
+        if (lstat(path, &st) == -1 || !S_ISREG(st.st_mode) || load(path, &json) != 0 || json == NULL)
+                return false;
+        const char *resource = json_string_value(json_object_get(json, "resource"));
+        text_format(right, sizeof(right), "%s.%s", s->group, resource == NULL ? "" : resource);
+        bool found = resource != NULL && text_is_name(resource) && is_of_group(s, json) &&
+                     text_is(json, "data", s->data) && strcmp(called, right) == 0 &&
+                     text_copy(name, DATA_NAME, resource);
+        json_decref(json);
+        return found;
+}
+
+void data_memory_find(const struct data_settings *s, const char *directory, char ret_name[static DATA_NAME])
+{
+        DIR *dir = opendir(directory);
+        const struct dirent *entry;
+        bool found = false;
+
+        while (dir != NULL && !found && (entry = readdir(dir)) != NULL)
+                found = is_memory_of(s, directory, entry->d_name, ret_name);
+        if (dir != NULL)
+                closedir(dir);
+        if (!found)
+                ret_name[0] = '\0';
+}
+
 int data_memory_save(const struct data_settings *s, const struct data_memory *m)
 {
         json_t *json = identity(s);
 
+        json_object_set_new(json, "data", json_string(s->data));
         set_epoch(json, "epoch", m->epoch);
         json_object_set_new(json, "serial", json_integer(m->serial));
         json_object_set_new(json, "unproven", json_boolean(m->unproven));

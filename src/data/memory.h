@@ -23,6 +23,9 @@ struct data_memory {
 /* A file that is not there: nothing is remembered, 0. One that cannot be read: a negative errno; -EBADMSG for
  * one that is damaged, or of another cluster, group, resource or node. */
 int data_memory_load(const struct data_settings *s, struct data_memory *ret_memory);
+/* The name by which this node remembers the data of that group at s->data, whatever s->resource says, with a memory
+ * below `directory` as the one of `s` is; "": there is none. Does not look at the data, whose disk may hang. */
+void data_memory_find(const struct data_settings *s, const char *directory, char ret_name[static DATA_NAME]);
 /* On disk when it returns 0. */
 int data_memory_save(const struct data_settings *s, const struct data_memory *m);
 

@@ -8,6 +8,7 @@
  * The copy grows in DATA/.haven/new; then all that was in DATA goes to DATA/.haven/before (or found-TIME, if
  * it was never of this group), and the copy takes its place. A word on the disk says which of these is under
  * way, so that both can be gone on with after a crash. */
+#include "data/mariadb/copy.h"
 #include "data/mariadb/mariadb.h"
 #include "data/mariadb/note.h"
 
@@ -21,11 +22,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #define PATH_MOST   (DATA_PATH + 300)
 #define POSITION    "xtrabackup_binlog_info"
+#define POSITION_11 "mariadb_backup_binlog_info" /* of release 11.1 and later */
 #define CLONES_MOST 3
 #define CLONES_MS   (30 * 60 * 1000)
 
@@ -133,10 +136,19 @@ void maria_clone_position(const struct data_settings *s, struct gtid_set *ret_po
                 gtid_set_read(tab + 1, ret_position);
 }
 
+bool maria_clone_is_doubtful(const struct data_settings *s)
+{
+        char path[PATH_MOST];
+
+        text_format(path, sizeof(path), "%s/" POSITION_11, s->data);
+        return access(path, F_OK) == 0;
+}
+
 void maria_clone_settled(const struct data_settings *s)
 {
         static const char *const files[] = {
                 POSITION,        "xtrabackup_checkpoints",       "xtrabackup_info",
+                POSITION_11,     "mariadb_backup_checkpoints",   "mariadb_backup_info",
                 "backup-my.cnf", "xtrabackup_binlog_pos_innodb", "xtrabackup_slave_info"};
         char path[PATH_MOST];
 
@@ -186,6 +198,7 @@ static int start_receiving(struct data *d)
 
         if (!find_helper(d, &h))
                 return -ENOENT;
+        m->end = (typeof(m->end)){.owner = d->want.owner};
         text_format(port, sizeof(port), "%u", number != 0 ? number : m->config.port);
         int r = data_job_start(d, "clone", argv, environment);
         if (r != 0)
@@ -207,6 +220,107 @@ static const char *last_line(const char *said, char line[static DATA_TEXT])
         return line;
 }
 
+/* A follower that does not know where its copy ends would execute all that the owner ever wrote once more. The copy alone gets
+ * the name that is read: in older data the newer one may lie, of a copy that was made long ago. */
+static bool has_position(const struct data_settings *s)
+{
+        char new[PATH_MOST], name[PATH_MOST], name_11[PATH_MOST];
+
+        own(s, "new", new);
+        own(s, "new/" POSITION, name);
+        if (rename(own(s, "new/" POSITION_11, name_11), name) == 0)
+                sync_directory(new);
+        return access(name, F_OK) == 0;
+}
+
+/* "FILE<tab>PLACE<tab>GTIDs" */
+static bool read_end(struct data *d)
+{
+        struct maria *m = maria_of(d);
+        char path[PATH_MOST], text[GTID_TEXT * 2] = "";
+
+        if (file_read(own(&d->settings, "new/" POSITION, path), text, sizeof(text) - 1) <= 0)
+                return false;
+        text[strcspn(text, "\r\n")] = '\0';
+        char *at = strchr(text, '\t'), *gtids = strrchr(text, '\t');
+        if (at == NULL || strcspn(text, "'\\") < (size_t)(at - text))
+                return false;
+        *at = '\0';
+        m->end.at = strtoull(at + 1, NULL, 10);
+        gtid_set_read(gtids + 1, &m->end.position);
+        return text_copy(m->end.file, sizeof(m->end.file), text);
+}
+
+/* mariabackup takes the last write under the server's present number for the last one. Who is connected since before that number
+ * writes under an older one: it would be executed here once more. So the owner is asked, by the place in its binary log. */
+static enum data_step learn_end(struct data *d)
+{
+        struct maria *m = maria_of(d);
+        char path[PATH_MOST], text[GTID_TEXT * 2], position[GTID_TEXT];
+
+        if (m->end.file[0] == '\0' && !read_end(d)) {
+                data_text(d, "the copy of the owner's data does not say where it ends");
+                return DATA_FAILED;
+        }
+        if (d->want.owner != m->end.owner && d->want.owner != DATA_NOBODY) {
+                data_text(d, "the owner has changed before it said where the copy of its data ends");
+                return DATA_FAILED;
+        }
+        if (!m->end.answered) {
+                data_text(d, "has a copy of %s's data, and asks where it ends",
+                          d->settings.node[m->end.owner].name);
+                return DATA_AGAIN;
+        }
+        if (!m->end.known) {
+                data_text(d, "%s does not know where the copy of its data ends",
+                          d->settings.node[m->end.owner].name);
+                return DATA_FAILED;
+        }
+        text_format(text, sizeof(text), "%s\t%llu\t%s\n", m->end.file, (unsigned long long)m->end.at,
+                    gtid_set_write(&m->end.position, position, sizeof(position)));
+        int r = file_replace(own(&d->settings, "new/" POSITION, path), text, strlen(text), 0600);
+        if (r != 0)
+                data_text(d, "%s cannot be written: %s", path, strerror(-r));
+        return r == 0 ? DATA_DONE : DATA_FAILED;
+}
+
+/* Since when the program is here that makes a copy ready. */
+static struct timespec program_since(struct data *d)
+{
+        struct stat st = {0};
+        struct helper h;
+
+        if (find_helper(d, &h))
+                (void)stat(h.mariabackup, &st);
+        return st.st_ctim;
+}
+
+static void remember_too_new(struct data *d)
+{
+        struct maria *m = maria_of(d);
+
+        last_line(d->job.said, m->too_new.why);
+        m->too_new.owner = d->want.owner;
+        m->too_new.program = program_since(d);
+        data_event(d, "has no copy of %s's data: %s", d->settings.node[d->want.owner].name, m->too_new.why);
+}
+
+/* All data would come once more for nothing, until the programs here are others, or the owner is. */
+static bool is_too_new(struct data *d)
+{
+        struct maria *m = maria_of(d);
+
+        if (m->too_new.why[0] == '\0')
+                return false;
+        struct timespec since = program_since(d);
+        if (m->too_new.owner != d->want.owner || since.tv_sec != m->too_new.program.tv_sec ||
+            since.tv_nsec != m->too_new.program.tv_nsec)
+                m->too_new.why[0] = '\0';
+        else
+                data_text(d, "no copy of the owner's data yet: %s", m->too_new.why);
+        return m->too_new.why[0] != '\0';
+}
+
 static enum data_step finish(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -215,6 +329,20 @@ static enum data_step finish(struct data *d)
 
         if (!good)
                 data_text(d, "no copy of the owner's data yet: %s", last_line(d->job.said, line));
+        if (WIFEXITED(d->job.status) && WEXITSTATUS(d->job.status) == COPY_TOO_NEW)
+                remember_too_new(d);
+        if (good && !has_position(&d->settings)) {
+                data_text(d, "the copy of the owner's data does not say where it ends: haven does not know "
+                             "this mariadb-backup");
+                good = false;
+        }
+        if (good) {
+                enum data_step step = learn_end(d);
+
+                if (step == DATA_AGAIN)
+                        return step;
+                good = step == DATA_DONE;
+        }
         data_job_clear(d);
         if (!good)
                 return DATA_FAILED;
@@ -291,6 +419,8 @@ enum data_step maria_clone(struct data *d, const char *why)
         if (m->now.pid > 0)
                 return maria_end(d);
         m->since = 0; /* it was ended, and has not failed to start */
+        if (is_too_new(d))
+                return DATA_FAILED;
         return start_receiving(d) == 0 ? DATA_AGAIN : DATA_FAILED;
 }
 

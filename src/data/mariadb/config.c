@@ -117,6 +117,8 @@ static void take_line(struct reading *r, char *line)
                 c->statements = strcasecmp(value, "statement") == 0 || strcmp(value, "1") == 0;
         else if ((value = value_of(line, "wsrep-on")) != NULL)
                 c->galera = is_yes(value);
+        else if ((value = value_of(line, "binlog-storage-engine")) != NULL)
+                text_copy(c->log_engine, sizeof(c->log_engine), value);
         for (size_t i = 0; i < COUNT(leave_out); i++)
                 if ((value = value_of(line, leave_out[i])) != NULL && is_written(value))
                         text_format(c->unlogged, sizeof(c->unlogged), "%s = %s", leave_out[i], value);
@@ -242,6 +244,15 @@ int maria_config_read(const struct data_settings *s, struct maria_config *ret_co
         if (ret_config->galera) {
                 text_format(why, DATA_TEXT, "%s: wsrep_on = ON: Galera has a way of its own to keep copies",
                             ret_config->file);
+                return -EINVAL;
+        }
+        /* with that, MariaDB 12.3 waits for no follower */
+        if (ret_config->log_engine[0] != '\0') {
+                text_format(
+                        why, DATA_TEXT,
+                        "%s: binlog_storage_engine = %s: no other copy could confirm what is written; take "
+                        "that line out",
+                        ret_config->file, ret_config->log_engine);
                 return -EINVAL;
         }
         if (s->port != 0)

@@ -17,6 +17,7 @@ struct maria_config {
         bool events;      /* and that the server's own schedule runs */
         unsigned workers; /* threads that execute what comes from an owner */
         bool galera;
+        char log_engine[32]; /* binlog-storage-engine; "": the binary log is files of its own */
 };
 
 /* Reads the files by the server's own program for it. 0, or a negative errno and `why` in words. */

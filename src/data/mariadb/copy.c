@@ -4,9 +4,11 @@
  *
  *   haven-data-copy send ADDRESS PORT DATA MARIABACKUP [its arguments]...
  *   haven-data-copy receive ADDRESS PORT DATA may-remove|keep MBSTREAM MARIABACKUP */
+#include "data/mariadb/copy.h"
 #include "data/mariadb/files.h"
 #include "data/mariadb/stream.h"
 
+#include "base/file.h"
 #include "base/ip.h"
 #include "base/text.h"
 
@@ -94,12 +96,17 @@ static int run(char *const argv[], int fd, pid_t *ret_pid)
         return ends[writes ? 0 : 1];
 }
 
-static void expect_success(const char *program, pid_t pid)
+static int await(pid_t pid)
 {
         int status = 0;
 
         while (waitpid(pid, &status, 0) == -1 && errno == EINTR)
                 ;
+        return status;
+}
+
+static void expect_success(const char *program, int status)
+{
         if (WIFSIGNALED(status))
                 fail("%s was ended by signal %d", program, WTERMSIG(status));
         if (status != 0)
@@ -189,7 +196,7 @@ static void send_copy(char **argument)
                 fail("%s does not answer as a follower does that waits for a copy", argument[0]);
         int from = run(program, STDOUT_FILENO, &pid);
         pump_out(&s, from);
-        expect_success(program[0], pid);
+        expect_success(program[0], await(pid));
         if (!stream_send(&s, "", 0, true))
                 fail("the follower went away: %s", strerror(errno));
 }
@@ -350,13 +357,79 @@ static void pump_in(struct stream *s, int to)
         }
 }
 
+/* "11.8.9" of "... `before`11.8.9-MariaDB ..."; returns its first two numbers as one that grows, 0: there is none. */
+static unsigned read_release(const char *text, const char *before, char release[static 32])
+{
+        const char *at = strstr(text, before);
+        unsigned major = 0, minor = 0;
+
+        if (at == NULL || sscanf(at + strlen(before), "%u.%u", &major, &minor) != 2)
+                return 0;
+        at += strlen(before);
+        text_format(release, 32, "%.*s", (int)strspn(at, "0123456789."), at);
+        return major * 1000 + minor;
+}
+
+static unsigned release_of_copy(const char *directory, char release[static 32])
+{
+        static const char *const names[] = {"mariadb_backup_info", "xtrabackup_info"};
+        char path[PATH_MOST + 32], text[4096];
+
+        for (size_t i = 0; i < COUNT(names); i++) {
+                text_format(path, sizeof(path), "%s/%s", directory, names[i]);
+                ssize_t n = file_read(path, text, sizeof(text) - 1);
+                text[n < 0 ? 0 : n] = '\0';
+                if (n > 0)
+                        return read_release(text, "server_version = ", release);
+        }
+        return 0;
+}
+
+static unsigned release_of_program(char *program, char release[static 32])
+{
+        /* some releases say it on stderr */
+        char *ask[] = {(char *)"/bin/sh", (char *)"-c", (char *)"exec \"$0\" --version 2>&1", program, NULL};
+        char text[512];
+        size_t have = 0;
+        pid_t pid;
+        int from = run(ask, STDOUT_FILENO, &pid);
+
+        for (ssize_t n;
+             have < sizeof(text) - 1 && (n = read(from, text + have, sizeof(text) - 1 - have)) > 0;)
+                have += (size_t)n;
+        text[have] = '\0';
+        close(from);
+        await(pid);
+        return read_release(text, "MariaDB server ", release);
+}
+
+/* The server's own program makes of the copied files what a server can start with. */
+static void prepare(const char *directory, char *program)
+{
+        char target[PATH_MOST + 32], theirs[32], ours[32];
+        char *argv[] = {program, (char *)"--prepare", target, NULL};
+        pid_t pid;
+
+        text_format(target, sizeof(target), "--target-dir=%s", directory);
+        close(run(argv, STDIN_FILENO, &pid));
+        int status = await(pid);
+        if (WIFEXITED(status) && WEXITSTATUS(status) != 0) {
+                unsigned here = release_of_program(program, ours);
+                if (here != 0 && release_of_copy(directory, theirs) > here) {
+                        empty(directory);
+                        say("MariaDB %s cannot read data of MariaDB %s: install the newer release here, too",
+                            ours, theirs);
+                        exit(COPY_TOO_NEW);
+                }
+        }
+        expect_success(program, status);
+}
+
 static void receive_copy(char **argument)
 {
         const char *secret = take_secret();
         struct places p = {.data = argument[2]};
-        char target[PATH_MOST + 32];
         char *unpack[] = {argument[4], (char *)"-x", (char *)"-C", p.new, NULL};
-        char *prepare[] = {argument[5], (char *)"--prepare", target, NULL};
         struct stream s;
         uint64_t size;
         pid_t pid;
@@ -375,11 +448,9 @@ static void receive_copy(char **argument)
         int to = run(unpack, STDIN_FILENO, &pid);
         pump_in(&s, to);
         close(to);
-        expect_success(unpack[0], pid);
+        expect_success(unpack[0], await(pid));
         say("makes it ready");
-        text_format(target, sizeof(target), "--target-dir=%s", p.new);
-        close(run(prepare, STDIN_FILENO, &pid));
-        expect_success(prepare[0], pid);
+        prepare(p.new, argument[5]);
         int fd = open(p.new, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (fd == -1 || syncfs(fd) == -1)
                 fail("%s: %s", p.new, strerror(errno));

@@ -6,15 +6,16 @@
 
 #include <string.h>
 
-#define REFUSED      1045 /* the owner does not know this password, or this account */
-#define LOCKED       4151 /* the owner lets somebody else confirm */
-#define DIVERGED     1236 /* the owner has not what we ask for: never written there, or thrown away */
-#define SAME_NUMBER  1593
-#define OUT_OF_ORDER 1950 /* another transaction has this one's place here */
-#define TRIES        3
-#define DAMAGED      2 /* starts that say that the data is */
-#define TRY_AGAIN_MS 2000
-#define SOON_MS      (10 * 60 * 1000)
+#define REFUSED        1045 /* the owner does not know this password, or this account */
+#define NO_CERTIFICATE 2026 /* the owner has none, or one that is not known here */
+#define LOCKED         4151 /* the owner lets somebody else confirm */
+#define DIVERGED       1236 /* the owner has not what we ask for: never written there, or thrown away */
+#define SAME_NUMBER    1593
+#define OUT_OF_ORDER   1950 /* another transaction has this one's place here */
+#define TRIES          3
+#define DAMAGED        2 /* starts that say that the data is */
+#define TRY_AGAIN_MS   2000
+#define SOON_MS        (10 * 60 * 1000)
 
 static uint16_t port_of(const struct data *d, uint8_t node)
 {
@@ -51,7 +52,8 @@ static bool set_position(struct maria *m)
         return good;
 }
 
-/* One thread alone waits for the disk after each transaction, and falls behind clients who write together. */
+/* One thread alone waits for the disk after each transaction, and falls behind clients who write together. From 11.4 on a
+ * follower would insist on a certificate, which an older owner has not: both are there while one after the other is upgraded. */
 static enum data_step begin_to_follow(struct data *d, const char *user)
 {
         struct maria *m = maria_of(d);
@@ -66,7 +68,7 @@ static enum data_step begin_to_follow(struct data *d, const char *user)
             maria_do(m,
                      "change master to master_host = '%s', master_port = %u, master_user = '%s',"
                      " master_password = '%s', master_use_gtid = slave_pos, master_connect_retry = 1,"
-                     " master_heartbeat_period = 1",
+                     " master_heartbeat_period = 1, master_ssl_verify_server_cert = 0",
                      owner->address, port_of(d, d->want.owner), user, m->password) &&
             maria_do(m, "start slave")) {
                 m->sql_tries = 0;
@@ -81,13 +83,13 @@ static enum data_step begin_to_follow(struct data *d, const char *user)
 }
 
 /* Whether the server asks as it is to ask. It keeps the password that it was given: both have another one since the
- * cluster's key was renewed, the owner perhaps a moment later. */
+ * cluster's key was renewed, the owner perhaps a moment later. So it does with the wish for a certificate. */
 static bool asks_rightly(const struct maria *m, const char *user)
 {
         const struct maria_slave *s = &m->now.slave;
 
-        return strcmp(s->user, user) == 0 &&
-               (s->io_error != REFUSED || data_now_ms() < m->began + TRY_AGAIN_MS);
+        return strcmp(s->user, user) == 0 && ((s->io_error != REFUSED && s->io_error != NO_CERTIFICATE) ||
+                                              data_now_ms() < m->began + TRY_AGAIN_MS);
 }
 
 /* What comes from the owner does not fit what is here. Some errors pass (a full disk, too little memory);
@@ -132,7 +134,13 @@ static enum data_step connected(struct data *d)
         const struct maria_slave *s = &m->now.slave;
 
         m->owner_led = false;
-        if (s->behind_seconds > 1)
+        if (maria_clone_is_doubtful(&d->settings))
+                data_text(
+                        d,
+                        "follows %s, but an earlier haven made this copy, and rows may be in it twice: stop havend here, "
+                        "empty %s, start havend",
+                        owner, d->settings.data);
+        else if (s->behind_seconds > 1)
                 data_text(d, "follows %s, %u s behind", owner, s->behind_seconds);
         else
                 data_text(d, "follows %s", owner);

@@ -74,7 +74,7 @@ struct maria_peer {
         bool receives;
         uint64_t connection, connected; /* its own to our server, by number, and since when it is seen */
         /* of the owner */
-        bool leads, lets_confirm, asked_events;
+        bool leads, lets_confirm, asked_events, asked_end;
         uint64_t events_next;
 };
 
@@ -119,6 +119,18 @@ struct maria {
         uint32_t follows_as; /* number of this server since it follows; 0: not known */
         struct gtid stray;   /* the last write of somebody else here */
         bool want_clone;
+        struct { /* of a copy that has come; clone.c asks, peer.c takes the answer */
+                uint8_t owner;
+                char file[256]; /* of the owner's binary log; "": not read yet */
+                uint64_t at;
+                struct gtid_set position; /* as mariabackup has it, then with what the owner says */
+                bool answered, known;
+        } end;
+        struct {                     /* a copy that the programs here could not read */
+                char why[DATA_TEXT]; /* "": none */
+                uint8_t owner;
+                struct timespec program; /* when that was installed */
+        } too_new;
         unsigned clones; /* lately */
         uint64_t cloned_at, give_next;
         unsigned sql_tries;
@@ -230,5 +242,9 @@ int maria_take_new(struct data *d, const char *name);
 /* The position of a fresh copy; empty: none is waiting to be set. */
 void maria_clone_position(const struct data_settings *s, struct gtid_set *ret_position);
 void maria_clone_settled(const struct data_settings *s);
+
+/* Whether an earlier haven made it by MariaDB 11.1 or later, and did not find where it ends: what the owner had written before
+ * was executed once more. */
+bool maria_clone_is_doubtful(const struct data_settings *s);
 /* The owner gives copies to who asks. */
 void maria_give_copies(struct data *d);

@@ -67,8 +67,14 @@ static void ask(struct data *d, struct maria_peer *p, bool owner)
 
         p->asked_events = owner && m->config.events && data_now_ms() >= p->events_next &&
                           d->is.role == DATA_ROLE_FOLLOWER && m->lock == NULL;
+        p->asked_end = owner && !p->asked_events && m->end.file[0] != '\0' && !m->end.answered &&
+                       p == &m->peer[m->end.owner];
         if (p->asked_events)
                 text_copy(question, sizeof(question), "select db, name, status from mysql.event");
+        else if (p->asked_end)
+                text_format(question, sizeof(question),
+                            "select ifnull(binlog_gtid_pos('%s', %llu), 'unknown') as position", m->end.file,
+                            (unsigned long long)m->end.at);
         else if (owner)
                 /* locks are counted: one that is ours is not taken again */
                 text_format(question, sizeof(question),
@@ -89,6 +95,8 @@ static void ask(struct data *d, struct maria_peer *p, bool owner)
 
 static void take(struct data *d, struct maria_peer *p, MYSQL_RES *result, bool owner)
 {
+        struct maria *m = maria_of(d);
+        struct gtid_set position;
         MYSQL_ROW row = result == NULL || p->asked_events ? NULL : mysql_fetch_row(result);
 
         if (result == NULL) {
@@ -98,6 +106,13 @@ static void take(struct data *d, struct maria_peer *p, MYSQL_RES *result, bool o
         if (p->asked_events) {
                 maria_events_take(d, result);
                 p->events_next = data_now_ms() + EVENTS_MS;
+        } else if (p->asked_end && m->end.file[0] == '\0') {
+                /* another copy is on its way by now */
+        } else if (p->asked_end) {
+                m->end.answered = true;
+                m->end.known = row != NULL && strcmp(maria_column(result, row, "position"), "unknown") != 0;
+                if (m->end.known && gtid_set_read(maria_column(result, row, "position"), &position))
+                        gtid_set_join(&m->end.position, &position);
         } else if (owner) {
                 p->leads = row != NULL && atoi(maria_column(result, row, "leads")) != 0;
                 p->lets_confirm = row != NULL && atoi(maria_column(result, row, "lets_confirm")) != 0;

@@ -48,6 +48,8 @@ void pg_owner_conninfo(const struct data *d, char *to, size_t size)
         pg_conninfo_add(to, size, "application_name", name);
         pg_conninfo_add(to, size, "connect_timeout", "2");
         pg_conninfo_add(to, size, "tcp_user_timeout", "5000");
+        if (pg_of(d)->place.version >= 17) /* where sync_replication_slots reads which there are */
+                pg_conninfo_add(to, size, "dbname", "postgres");
 }
 
 /* Under another name, so that nobody takes this for the follower itself. */

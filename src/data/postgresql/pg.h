@@ -153,6 +153,8 @@ void pg_conninfo_add(char *to, size_t size, const char *name, const char *value)
 
 /* place.c */
 void pg_place_find(struct data *d);
+/* Says why if the programs that were found are none for the data here. */
+bool pg_programs_fit(struct data *d);
 void pg_control_read(struct data *d);
 void pg_running_read(struct data *d);
 bool pg_has_data(const struct data *d);

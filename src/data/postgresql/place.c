@@ -202,6 +202,29 @@ void pg_place_find(struct data *d)
         text_format(p->passfile, sizeof(p->passfile), "%s/replica.pgpass", memory);
 }
 
+bool pg_programs_fit(struct data *d)
+{
+        const struct pg_place *p = &pg_of(d)->place;
+        int data = version_of_data(d);
+
+        if (p->programs[0] == '\0')
+                data_text(
+                        d,
+                        "no programs of PostgreSQL %d are on this node: install postgresql-%d, or set 'programs'",
+                        p->version, p->version);
+        else if (p->version == 0)
+                data_text(d, "%s, which 'programs' names, has no server of PostgreSQL's", p->programs);
+        else if (data != 0 && data != p->version)
+                data_text(d, "the data is of PostgreSQL %d, and the programs in %s are of PostgreSQL %d",
+                          data, p->programs, p->version);
+        else if (p->version < PG_VERSION_LEAST)
+                data_text(d, "PostgreSQL %d is too old: %d and later can follow", p->version,
+                          PG_VERSION_LEAST);
+        else
+                return true;
+        return false;
+}
+
 /* "Database system identifier:           7642011472967116994"; NULL: no such line. */
 static const char *line_of(const char *text, const char *name)
 {

@@ -185,14 +185,17 @@ static void see_lag(struct data *d)
         pg->mark_at = heard;
 }
 
-/* A server that nobody has put anything into, though it runs: as a package leaves it. */
+/* A server that nobody has put anything into, though it runs: as a package leaves it. One that follows has ended before, and has
+ * written down then whether it ever gave a number to something of a user's, in whatever database. */
 static bool is_unused(struct data *d)
 {
         PGresult *r = pg_ask(pg_of(d)->conn, DATA_PATIENCE_MS,
                              "select not exists (select from pg_database where oid >= 16384) "
                              "and not exists (select from pg_authid where oid >= 16384) "
                              "and not exists (select from pg_class where oid >= 16384) "
-                             "and not exists (select from pg_proc where oid >= 16384)",
+                             "and not exists (select from pg_proc where oid >= 16384) "
+                             "and (not pg_is_in_recovery() or "
+                             "(select next_oid from pg_control_checkpoint()) < 16384)",
                              0, NULL, NULL);
         bool unused = r != NULL && pg_value(r, 0, 0)[0] == 't';
 
@@ -371,6 +374,10 @@ static enum data_step find_out(struct data *d)
         case PG_HAS_DIVERGED: pg->diverged = true; return DATA_AGAIN;
         case PG_LOG_IS_GONE: pg->needs_clone = pg->worthless = true; return DATA_AGAIN;
         case PG_IS_ANOTHER:
+                if (is_unused(d)) { /* a new release's package has made it */
+                        pg->needs_clone = true;
+                        return DATA_AGAIN;
+                }
                 data_text(d,
                           "%s holds another database than %s, made apart from it: nothing of it is thrown "
                           "away. Move the "

@@ -120,17 +120,8 @@ static enum data_step begin_start(struct data *d)
         char *argv[] = {program, (char[]){"-D"}, d->settings.data, (char[]){"-c"}, config, NULL};
 
         pg_place_find(d);
-        if (pg->place.programs[0] == '\0' || pg->place.version < PG_VERSION_LEAST) {
-                if (pg->place.programs[0] == '\0')
-                        data_text(d,
-                                  "no programs of PostgreSQL %d are on this node: install postgresql-%d, or "
-                                  "set 'programs'",
-                                  pg->place.version, pg->place.version);
-                else
-                        data_text(d, "PostgreSQL %d is too old: %d and later can follow", pg->place.version,
-                                  PG_VERSION_LEAST);
+        if (!pg_programs_fit(d))
                 return DATA_FAILED;
-        }
         pg_control_read(d);
         if (!pg_settings_write(d))
                 return DATA_FAILED;

@@ -52,6 +52,33 @@ static uint8_t node_of(const struct data *d, const char *slot)
         return DATA_NOBODY;
 }
 
+/* From 17 on followers can keep the places of logical subscribers, but not where one lies from when this server led. The
+ * owner has it, and it is made anew from there; where that is not wanted here, the old one is better than none. */
+static void drop_former(struct data *d)
+{
+        static const char sql[] =
+                "select slot_name from pg_replication_slots where failover and not synced and "
+                "not temporary and not active and current_setting('sync_replication_slots')::bool";
+        struct pg *pg = pg_of(d);
+        PGresult *here = pg_ask(pg->conn, DATA_PATIENCE_MS, sql, 0, NULL, NULL);
+        int n = here == NULL ? 0 : PQntuples(here);
+        char why[DATA_TEXT];
+        PGconn *owner = n == 0 ? NULL : pg_owner_connect(d, false, why, sizeof(why));
+
+        for (int i = 0; i < n && owner != NULL; i++) {
+                const char *name = pg_value(here, i, 0);
+                PGresult *there = pg_ask(owner, DATA_PATIENCE_MS,
+                                         "select from pg_replication_slots where slot_name = $1 and failover",
+                                         1, &name, NULL);
+
+                if (there != NULL && PQntuples(there) == 1)
+                        drop(pg->conn, name);
+                PQclear(there);
+        }
+        PQfinish(owner);
+        PQclear(here);
+}
+
 void pg_slots_keep(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -68,6 +95,8 @@ void pg_slots_keep(struct data *d)
 
         if (rows == NULL)
                 return;
+        if (pg->place.version >= 17 && pg->seen.streams && pg_has_owner(d))
+                drop_former(d);
         for (int i = 0; i < PQntuples(rows); i++) {
                 const char *slot = pg_value(rows, i, 0);
                 uint8_t node = node_of(d, slot);

@@ -90,10 +90,44 @@ static void test_damaged(void **state)
         assert_int_equal(data_memory_load(&s, &m), -EBADMSG);
 }
 
+/* The file names the database anew: what this node remembers of its data tells how it is called. */
+static void test_another_name(void **state)
+{
+        char directory[DATA_PATH], name[DATA_NAME];
+        struct data_settings called = s, other = s;
+        struct data_memory m = {0};
+
+        text_format(directory, sizeof(directory), "%s/g.main", place);
+        assert_int_equal(mkdir(directory, 0700), 0);
+        text_copy(called.resource, sizeof(called.resource), "main");
+        text_format(called.memory, sizeof(called.memory), "%s/memory", directory);
+        assert_int_equal(data_memory_save(&called, &m), 0);
+
+        data_memory_find(&s, place, name);
+        assert_string_equal(name, "main");
+        text_copy(other.data, sizeof(other.data), "/srv/another");
+        data_memory_find(&other, place, name);
+        assert_string_equal(name, "");
+        other = s;
+        text_copy(other.group, sizeof(other.group), "another");
+        data_memory_find(&other, place, name);
+        assert_string_equal(name, "");
+
+        unlink(called.memory);
+        assert_int_equal(mkfifo(called.memory, 0600), 0);
+        data_memory_find(&s, place, name);
+        assert_string_equal(name, "");
+        unlink(called.memory);
+        rmdir(directory);
+        data_memory_find(&s, "/nonexistent", name);
+        assert_string_equal(name, "");
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {cmocka_unit_test(test_life_of_a_copy),
-                                           cmocka_unit_test(test_damaged)};
+                                           cmocka_unit_test(test_damaged),
+                                           cmocka_unit_test(test_another_name)};
 
         return cmocka_run_group_tests(tests, begin, end);
 }

@@ -33,6 +33,10 @@ uint64_t pg_number(const PGresult *result, int row, int column)
 {
         return 0;
 }
+PGconn *pg_owner_connect(struct data *of, bool replication, char *why, size_t why_size)
+{
+        return NULL;
+}
 void pg_owner_conninfo(const struct data *of, char *to, size_t size)
 {
 }
