@@ -25,6 +25,14 @@ instant instant_now(void)
         return (instant){ts.tv_sec * 1000000LL + ts.tv_nsec / 1000};
 }
 
+int64_t wall_now_us(void)
+{
+        struct timespec ts;
+
+        clock_gettime(CLOCK_REALTIME, &ts);
+        return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000;
+}
+
 const char *span_format(span s, char text[static SPAN_TEXT])
 {
         size_t i = 0;

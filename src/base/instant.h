@@ -108,6 +108,8 @@ static inline instant instant_max(instant a, instant b)
 
 /* Reads CLOCK_BOOTTIME now. Only the edge calls this: src/cluster gets its time with each event. */
 instant instant_now(void);
+/* By the clock on the wall, which people set: microseconds since 1970. */
+int64_t wall_now_us(void);
 
 /* Formats a span as a person writes it: "440ms", "1.5s", "10m", "2h". Returns `text`. */
 #define SPAN_TEXT 24

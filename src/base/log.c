@@ -2,12 +2,19 @@
 
 #include "base/text.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/poll.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <syslog.h>
 #include <time.h>
+#include <unistd.h>
 
 #define LINE_MAX_BYTES 1024
+#define KEPT_BYTES     32768
 
 /* The one global of the project: where the process writes its log. */
 static struct {
@@ -15,7 +22,12 @@ static struct {
         bool to_stderr;
         bool journal;
         enum log_level most;
-} sink = {.name = "haven", .to_stderr = true, .most = LOG_LEVEL_INFO};
+        bool opened;      /* by a program that waits for nobody */
+        atomic_flag busy; /* a thread is at what follows */
+        unsigned lost;    /* lines for which there was no room here either */
+        size_t n;
+        char kept[KEPT_BYTES]; /* lines that nobody took yet: level, text, '\n' */
+} sink = {.name = "haven", .to_stderr = true, .most = LOG_LEVEL_INFO, .busy = ATOMIC_FLAG_INIT};
 
 static const int priority[] = {LOG_ERR, LOG_WARNING, LOG_INFO, LOG_DEBUG};
 static const char *const level_name[] = {"error: ", "warning: ", "", "debug: "};
@@ -26,25 +38,108 @@ void log_open(const char *name, bool to_stderr, enum log_level most)
         sink.to_stderr = to_stderr;
         sink.journal = getenv("JOURNAL_STREAM") != NULL;
         sink.most = most;
+        sink.opened = true;
         if (!to_stderr)
                 openlog(name, LOG_PID | LOG_NDELAY, LOG_DAEMON);
 }
 
-static void write_stderr(enum log_level level, const char *line)
+/* As it is to stand there; syslog() has its own time stamp. */
+__attribute__((format(printf, 3, 0))) static void make_line(enum log_level level,
+                                                            char line[static LINE_MAX_BYTES],
+                                                            const char *format, va_list args)
 {
         struct timespec now;
         struct tm tm;
-        char stamp[32];
+        size_t n = 0;
 
-        if (sink.journal) {
-                fprintf(stderr, "<%d>%s\n", priority[level], line);
+        if (sink.to_stderr && sink.journal) {
+                n = (size_t)snprintf(line, LINE_MAX_BYTES, "<%d>", priority[level]);
+        } else if (sink.to_stderr) {
+                clock_gettime(CLOCK_REALTIME, &now);
+                localtime_r(&now.tv_sec, &tm);
+                n = strftime(line, LINE_MAX_BYTES, "%H:%M:%S", &tm);
+                n += text_format(line + n, LINE_MAX_BYTES - n, ".%03ld %s: %s", now.tv_nsec / 1000000,
+                                 sink.name, level_name[level]);
+        }
+        vsnprintf(line + n, LINE_MAX_BYTES - n, format, args);
+        text_cut(line);
+        text_clean(line); /* one entry, whatever was put into it */
+}
+
+static void write_line(enum log_level level, const char *line)
+{
+        if (sink.to_stderr)
+                fprintf(stderr, "%s\n", line);
+        else
+                syslog(priority[level], "%s", line);
+}
+
+static bool takes_more(int fd)
+{
+        struct pollfd to = {.fd = fd, .events = POLLOUT};
+
+        return poll(&to, 1, 0) != 0; /* what is wrong with it is seen when it is written to */
+}
+
+/* Who writes logs may stand still with its disk. Asked by a socket of our own, as syslog() shows none. */
+static bool is_room(void)
+{
+        const struct sockaddr_un to = {.sun_family = AF_UNIX, .sun_path = "/dev/log"};
+
+        if (sink.to_stderr)
+                return takes_more(STDERR_FILENO);
+        int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        bool room = fd == -1 || connect(fd, (const struct sockaddr *)&to, sizeof(to)) == -1 || takes_more(fd);
+        if (fd != -1)
+                close(fd);
+        return room;
+}
+
+static void keep(enum log_level level, const char *line)
+{
+        size_t n = strlen(line);
+
+        if (n + 2 > sizeof(sink.kept) - sink.n) {
+                sink.lost++;
                 return;
         }
-        clock_gettime(CLOCK_REALTIME, &now);
-        localtime_r(&now.tv_sec, &tm);
-        strftime(stamp, sizeof(stamp), "%H:%M:%S", &tm);
-        fprintf(stderr, "%s.%03ld %s: %s%s\n", stamp, now.tv_nsec / 1000000, sink.name, level_name[level],
-                line);
+        sink.kept[sink.n] = (char)('0' + level);
+        memcpy(sink.kept + sink.n + 1, line, n);
+        sink.kept[sink.n + 1 + n] = '\n';
+        sink.n += n + 2;
+}
+
+/* What was kept, in its order. False: there is no room for more. */
+static bool write_kept(void)
+{
+        char *at = sink.kept, *end = sink.kept + sink.n;
+
+        while (at < end && is_room()) {
+                char *next = memchr(at, '\n', (size_t)(end - at));
+                *next = '\0';
+                write_line((enum log_level)(at[0] - '0'), at + 1);
+                at = next + 1;
+        }
+        sink.n = (size_t)(end - at);
+        memmove(sink.kept, at, sink.n);
+        if (sink.n > 0 || !is_room())
+                return false;
+        if (sink.lost) {
+                char text[96];
+                snprintf(text, sizeof(text), "%s: %u lines are missing here: nobody took them", sink.name,
+                         sink.lost);
+                write_line(LOG_LEVEL_WARNING, text);
+                sink.lost = 0;
+        }
+        return is_room();
+}
+
+void log_go_on(void)
+{
+        if (sink.n == 0 || atomic_flag_test_and_set(&sink.busy))
+                return;
+        (void)write_kept();
+        atomic_flag_clear(&sink.busy);
 }
 
 void log_line_va(enum log_level level, const char *format, va_list args)
@@ -53,13 +148,19 @@ void log_line_va(enum log_level level, const char *format, va_list args)
 
         if (level > sink.most)
                 return;
-        vsnprintf(line, sizeof(line), format, args);
-        text_cut(line);
-        text_clean(line); /* one entry, whatever was put into it */
-        if (sink.to_stderr)
-                write_stderr(level, line);
-        else
-                syslog(priority[level], "%s", line);
+        make_line(level, line, format, args);
+        if (!sink.opened) {
+                write_line(level, line);
+        } else if (atomic_flag_test_and_set(&sink.busy)) { /* another thread has a line, too */
+                if (is_room())
+                        write_line(level, line);
+        } else {
+                if (write_kept())
+                        write_line(level, line);
+                else
+                        keep(level, line);
+                atomic_flag_clear(&sink.busy);
+        }
 }
 
 void log_line(enum log_level level, const char *format, ...)
