@@ -24,6 +24,11 @@ writes is kept aside when it returns.
 Each file changes at once or not at all. Modes, owners, times, links, ACLs and extended attributes of users go with it. There
 is no moment in which the whole tree changes, so databases are left out: *haven-databases*(5).
 
+The kernel tells the owner where something changes. What it does not tell, such as a change through a hard link that is outside of
+the directory, or through a mapping of a file that stays open, is found when everything is looked at: once a minute, and in large
+trees more rarely, a million files once in half an hour. More than half an hour lies between two of those only if one takes three
+minutes.
+
 # SECTIONS
 
 ## mirror
@@ -81,8 +86,8 @@ is mirrored there, and how far it is. Where that matters let nobody else reach i
 ## gluster
 
 *gluster* _VOLUME_ in a group is for whom one writer is not enough: a volume of GlusterFS, which every node has mounted and may write
-all the time. It takes three nodes, and the package _glusterfs-server_ on each. The first three of the group have a copy of each file;
-two of them have to be there for reading and writing. Each write waits for all copies that are there, and a small file takes a
+all the time. It takes three nodes, and the package _glusterfs-server_ on each. Those that are the first three of the group when the
+volume is made have a copy of each file; two of them have to be there for reading and writing. Each write waits for all copies that are there, and a small file takes a
 hundredth of a second or more: for large files that are mostly read, and not for databases.
 
 ```
@@ -100,6 +105,19 @@ are being healed, and files that differ and of which nobody knows which is right
 Before a node goes (*haven standby*, a stop of havend, a shutdown) it waits until all other copies are there and healed, for two thirds of
 _stop-timeout_: who upgrades one node after the other loses neither files nor the volume. Then it goes all the same, and *haven
 events* says what was missing.
+
+A node that was installed anew, with its name, its address, the packages, the configuration and the key, is a copy again after
+*haven init* and *systemctl enable --now havend*: haven has the others let it in and fill it. Its _brick_ has to be empty, and most of the
+others have to know it; else *haven events* there says what to do. Until it has everything, it counts as being healed.
+
+Where only the disk below _brick_ is new, haven cannot know whether it is the right one. Mount it, and type on that node, with its
+address:
+
+```
+gluster volume reset-brick pictures 10.0.0.3:/var/lib/gluster/pictures start
+gluster volume reset-brick pictures 10.0.0.3:/var/lib/gluster/pictures \
+	10.0.0.3:/var/lib/gluster/pictures commit force
+```
 
 When a node falls silent, who writes waits for as long as the cluster's *dead*, in whole seconds, two at least (_network.ping-timeout_).
 Files travel in clear: give the nodes a network of their own, and let nobody else reach ports 24007 and 49152 to 60999 there.
@@ -152,18 +170,34 @@ lists it. It never goes by itself.
 A mirrored directory bears a mark. One that has lost it is no copy any more: a disk that is not mounted must not empty the others.
 If it is a new disk, *haven files --force* _DIRECTORY_ has it filled again.
 
+A new release of all files may be renamed into the place of the directory where that is no mount: made by *cp -a* of it, it has the mark,
+too. What is not in it is deleted on the other nodes.
+
 When the node with the newest files will not come back, *haven files --accept-loss* _DIRECTORY_, typed on another node, has the
 group go on with that node's files.
 
 A node alone knows of no owner after itself. When all nodes were off, start the one first that had the group last, or all of them.
+
+# VIRTUAL MACHINES
+
+The disk of a virtual machine that runs is never the same twice while it is read, so it is not copied before the machine has stopped:
+*haven status* and *haven check* name it. Until then the other nodes keep what they have of it, from when it was stopped last, and a node
+that takes over goes on with that.
+
+A machine that is to go on elsewhere needs its disk where all nodes see it (*haven-filesystem*(5)), or on one that DRBD keeps alike
+(_drbd_ in *haven-databases*(5)).
+
+So it is with QEMU, and with libvirt and all others that use it, whatever the format. Disks of other hypervisors are copied whenever they
+can be read whole. While that is not so, *haven status* names them, and no copy is whole.
 
 # LIMITS
 
 Databases, devices, sockets, FIFOs and what is mounted inside the directory are left as they are on each node, and so are _.haven_ and
 _lost+found_ in it.
 
-A large file that is rewritten in place all the time, such as the disk of a virtual machine, is never the same twice while it is read.
-*haven status* names it, and no copy is whole while it is there: keep it elsewhere.
+Databases are the directories of PostgreSQL and MariaDB. Those that haven runs (*haven-databases*(5)) have to be elsewhere, for where
+the others follow, the directory is read-only. A file of SQLite is copied as any other, and so perhaps from amid a transaction:
+have *sqlite3 shop.db ".backup shop-copy.db"* write a second one that the next owner can begin with.
 
 # SEE ALSO
 

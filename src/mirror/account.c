@@ -1,6 +1,7 @@
 #include "mirror/mirror.h"
 
 #include "base/file.h"
+#include "mirror/names.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -13,7 +14,7 @@
  *   mine      what this copy contains; of an owner, what it contained when it became that: `past`, too
  *   line      the timeline of an owner that has not been settled; 0: none
  *   version   of the newest entry in it; `floor` as the first look ended; `synced`: on the disk for certain
- *   boot      of the machine then
+ *   boot      of the machine then, and `epoch` of the owner
  *   opened    the newest timeline that this node began; 0 once it has followed another
  *   seen      the newest timeline that was followed (M10) */
 
@@ -64,6 +65,25 @@ static void lack_more(struct manifest *m)
         manifest_content_drop(m, CONTENT_WANTING, INT64_MAX);
 }
 
+static bool lack_name(void *user, const char *dir, const struct row *r)
+{
+        names_lack(user, dir, r);
+        return true;
+}
+
+/* Nor has it what was left alone, as it had been told: a machine has written since, and a power cut may have taken that. And of what
+ * former owners had left alone somebody may have a newer state. */
+static void lack_left(struct mirror *m, const struct lines *mine)
+{
+        struct look l = {.hash = m->hash, .manifest = m->manifest};
+
+        manifest_run(m->manifest, lack_name, &l);
+        for (size_t i = 0; i < mine->count; i++)
+                manifest_changes(m->manifest,
+                                 (struct stamp){.line = mine->at[i].line, .version = STAMP_LEFT - 1},
+                                 lack_name, &l);
+}
+
 static bool has_booted_since(struct manifest *m)
 {
         char boot[BOOT], then[BOOT] = "";
@@ -97,6 +117,31 @@ struct stamp account_reach(struct mirror *m)
         return lines_newest(&mine);
 }
 
+/* M9: nobody else was the owner since, so what has changed is what it has changed itself. Only what it had before its first look
+ * ended may have been changed by others. Its timeline, or 0. */
+static uint64_t goes_on(struct mirror *m, uint64_t heard)
+{
+        char epoch[sizeof(m->epoch)] = "";
+
+        manifest_begin(m->manifest);
+        uint64_t line = manifest_number(m->manifest, "line");
+        manifest_bytes(m->manifest, "epoch", epoch, sizeof(epoch) - 1);
+        bool same = line > 0 && line == manifest_number(m->manifest, "seen") && heard <= line &&
+                    manifest_number(m->manifest, "floor") > 0 && epoch[0] && strcmp(epoch, m->epoch) == 0 &&
+                    !has_booted_since(m->manifest);
+        return manifest_commit(m->manifest) == 0 && same ? line : 0;
+}
+
+void account_away(struct mirror *m)
+{
+        char epoch[sizeof(m->epoch)];
+
+        manifest_begin(m->manifest);
+        if (manifest_bytes(m->manifest, "epoch", epoch, sizeof(epoch)) > 0)
+                manifest_set_bytes(m->manifest, "epoch", "", 0);
+        (void)manifest_commit(m->manifest);
+}
+
 /* M7: its end counts once it is on the disk, or the next power cut takes back what no later run reads anew. After one, what is
  * younger than the last sync is read. */
 static void settle_run(struct mirror *m, uint64_t line, struct lines *mine)
@@ -106,34 +151,46 @@ static void settle_run(struct mirror *m, uint64_t line, struct lines *mine)
 
         if (!whole)
                 manifest_doubt(m->manifest, end);
-        lack_more(m->manifest);
         manifest_set_lines(m->manifest, "mine", mine);
         manifest_set_number(m->manifest, "line", 0);
 }
 
-void account_settle(struct mirror *m, struct lines *ret_mine)
+static void settle(struct mirror *m, bool same, struct lines *ret_mine)
 {
         manifest_begin(m->manifest);
         manifest_lines(m->manifest, "mine", ret_mine);
         uint64_t line = manifest_number(m->manifest, "line");
         if (line)
                 settle_run(m, line, ret_mine);
+        if (line && !same)
+                lack_more(m->manifest);
         (void)manifest_commit(m->manifest);
 }
 
-int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct lines *ret_past)
+void account_settle(struct mirror *m, struct lines *ret_mine)
+{
+        settle(m, false, ret_mine);
+}
+
+int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct lines *ret_past,
+                 uint64_t *ret_before)
 {
         char boot[BOOT];
         struct lines mine;
 
-        account_settle(m, &mine);
+        *ret_before = goes_on(m, heard);
+        settle(m, *ret_before != 0, &mine);
         manifest_begin(m->manifest);
-        lack_more(m->manifest); /* of whom this node has followed */
+        if (!*ret_before) {
+                lack_more(m->manifest); /* of whom this node has followed */
+                lack_left(m, &mine);
+        }
         uint64_t seen = manifest_number(m->manifest, "seen");
         uint64_t line = lines_begin(&mine, seen > heard ? seen : heard, (uint16_t)randombytes_random());
         manifest_restamp(m->manifest, &mine, (struct stamp){.line = line, .version = 1});
         read_boot(boot);
         manifest_set_bytes(m->manifest, "boot", boot, strlen(boot));
+        manifest_set_bytes(m->manifest, "epoch", m->epoch, strlen(m->epoch));
         manifest_set_number(m->manifest, "line", line);
         manifest_set_number(m->manifest, "seen", line);
         manifest_set_number(m->manifest, "version", 1);

@@ -90,6 +90,12 @@ bool busy_rests(const struct busy *b, const char *dir, const char *name, int64_t
         return s && now_ns < s->rests_until;
 }
 
+void busy_wake(struct busy *b)
+{
+        for (size_t i = 0; i < SLOTS; i++)
+                b->slot[i].rests_until = 0;
+}
+
 void busy_calm(struct busy *b, const char *dir, const char *name)
 {
         uint32_t id = id_of(dir, name);

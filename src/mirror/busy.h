@@ -17,5 +17,7 @@ bool busy_note(struct busy *b, const char *dir, const char *name, int64_t now_ns
 void busy_took(struct busy *b, const char *dir, const char *name, int64_t now_ns, int64_t took_ns);
 /* Whether it is to be left alone still. */
 bool busy_rests(const struct busy *b, const char *dir, const char *name, int64_t now_ns);
+/* None is left alone any longer: whoever wrote to them may have ended. */
+void busy_wake(struct busy *b);
 /* It was read whole. */
 void busy_calm(struct busy *b, const char *dir, const char *name);

@@ -1,5 +1,7 @@
 #include "mirror/chunk.h"
 
+#include "mirror/holes.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -64,11 +66,6 @@ static bool fill_up(int fd, uint8_t *bytes, size_t n, uint64_t offset)
         return true;
 }
 
-static bool is_zero(const uint8_t *bytes, size_t n)
-{
-        return bytes[0] == 0 && memcmp(bytes, bytes + 1, n - 1) == 0;
-}
-
 static bool cut_all(struct cutter *k, int fd, uint64_t size, struct hash *hash, const atomic_bool *stop,
                     chunk_fn *on_chunk, void *user)
 {
@@ -94,6 +91,15 @@ static bool cut_all(struct cutter *k, int fd, uint64_t size, struct hash *hash, 
                 offset += c.size;
                 if (!on_chunk(user, &c) || (stop && atomic_load(stop)))
                         return false;
+                /* nothing is cut amid zeros, so as long as only they follow each piece is like this one */
+                uint64_t before = offset,
+                         hole = c.zero && c.size == CHUNK_MOST ? hole_end(fd, offset, size) : offset;
+                for (; hole - offset >= CHUNK_MOST; offset += c.size) {
+                        c.offset = offset;
+                        if (!on_chunk(user, &c) || (stop && atomic_load(stop)))
+                                return false;
+                }
+                at = offset - before < have - at ? at + (size_t)(offset - before) : have;
         }
         return true;
 }

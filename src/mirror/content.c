@@ -1,6 +1,8 @@
 #include "mirror/content.h"
 
 #include "base/text.h"
+#include "mirror/foreign.h"
+#include "mirror/holes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,6 +13,8 @@
 #define LONGEST 60000000000LL /* ns that one write() may take: a log is open for ever */
 #define LARGE   10000000LL    /* ns of reading that are not to be spent for each write */
 #define WORTH   (1 << 20)     /* bytes of a new file that are waited for until it is whole */
+#define FETCHED (1 << 17)     /* bytes; the kernel goes on from there */
+#define HOLE    (1 << 30)     /* bytes that are hashed before it is seen whether to stop */
 #define TRIES   100           /* pairs of changes, so many that no tick can part them all */
 
 static int64_t now_ns(clockid_t clock)
@@ -80,6 +84,12 @@ static int hash_file(struct look *l, int fd, uint64_t size, uint8_t hash[static 
                         break;
                 hash_add(l->hash, buffer, (size_t)n);
                 at += (uint64_t)n;
+                if (is_zero(buffer, (size_t)n)) {
+                        uint64_t hole = hole_end(fd, at, size) - at;
+                        hole = hole < HOLE ? hole : HOLE;
+                        hash_add_zeros(l->hash, hole);
+                        at += hole;
+                }
                 if (l->stop && atomic_load(l->stop))
                         return -ECANCELED;
         }
@@ -177,6 +187,19 @@ static enum content_read read_calm(struct look *l, int fd, uint64_t seen, struct
         return CONTENT_READ;
 }
 
+void content_fetch(int fd, const char *name)
+{
+        struct stat st;
+
+        if (fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == -1 || !S_ISREG(st.st_mode) || st.st_size == 0)
+                return;
+        int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
+        if (file == -1)
+                return;
+        (void)posix_fadvise(file, 0, FETCHED, POSIX_FADV_WILLNEED);
+        close(file);
+}
+
 bool content_begins(struct look *l, int fd, const char *name, const struct item *with)
 {
         int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
@@ -207,7 +230,7 @@ static bool note_any(void *user, const struct content *c)
  * sight, and may have been moved here (M6). */
 static uint64_t size_of_new(struct look *l, int fd, const char *dir, const char *name)
 {
-        bool awaited = l->inherits;
+        bool awaited = l->awaited;
         struct stat st;
         struct row r;
         uint64_t told = 0;
@@ -243,6 +266,11 @@ enum content_read content_of(struct look *l, int fd, const char *dir, const char
                 file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         if (file == -1)
                 return errno == ENOENT || errno == ELOOP ? CONTENT_GONE : failed(l, dir, name);
+        if (l->line && foreign_is_run(file)) { /* what is written on a copy is put right */
+                busy_took(l->busy, dir, name, now, 0);
+                close(file);
+                return CONTENT_FOREIGN;
+        }
         enum content_read r = is_half(l, file, dir, name, now)
                                       ? CONTENT_LATER
                                       : read_calm(l, file, seen, ret_item, ret_ctime);

@@ -7,7 +7,8 @@ enum content_read {
         CONTENT_READ,
         CONTENT_LATER, /* it has changed a moment ago, or while it was read */
         CONTENT_GONE,
-        CONTENT_ERROR /* `errno` of it is in look->why */
+        CONTENT_FOREIGN, /* a virtual machine runs from it */
+        CONTENT_ERROR    /* `errno` of it is in look->why */
 };
 
 /* Tries whether the file system of that directory gives any two changes different times, and returns it. Until then it is
@@ -19,6 +20,9 @@ int64_t content_rest(void);
 
 /* Whether somebody has it open for writing, or mapped so; false where nobody can know. */
 bool content_is_written(int fd);
+
+/* Has the disk fetch the beginning of a file that is read soon. */
+void content_fetch(int fd, const char *name);
 
 /* Whether the file `name` in `fd` begins with that content, whole. */
 bool content_begins(struct look *l, int fd, const char *name, const struct item *with);

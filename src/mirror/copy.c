@@ -1,12 +1,14 @@
 #include "mirror/copy.h"
 
 #include "base/text.h"
+#include "mirror/foreign.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define ROUND_BYTES  (64U << 20) /* that show at once, or COPY_ROUND files */
@@ -72,14 +74,18 @@ void copy_hold_no_more(struct copy *c)
         each_file(c, TREE_HELD, save_held);
 }
 
-void copy_follow(struct copy *c, bool again)
+void copy_follow(struct copy *c, bool again, bool on)
 {
         struct lines theirs = c->past;
 
-        if (!again)
+        if (!again && !on)
                 copy_hold_no_more(c);
         lines_set(&theirs, (struct stamp){.line = c->line, .version = INT64_MAX});
         manifest_begin(c->manifest);
+        if (on) { /* its first look has seen whatever was on its way then */
+                manifest_hold_until(c->manifest, c->floor);
+                manifest_leave_on(c->manifest, manifest_number(c->manifest, "seen"), c->line);
+        }
         lines_cut(&c->mine, &theirs);
         c->owed = c->apart = (struct reach){0}; /* they were of the line before */
         c->sight = 0;
@@ -161,6 +167,19 @@ static void collect_part(struct round *r, enum wanted_part part)
         wanted_each(r->copy->manifest, part, WANTED_WAITS, collect, r);
 }
 
+/* The end of a long path, for the reason comes after it. */
+static void explain(struct copy *c, const struct wanted *w, int error)
+{
+        static const size_t most = 300;
+        char path[ITEM_PATH];
+
+        if (!item_path(w->dir, w->name, path))
+                text_copy(path, sizeof(path), w->name);
+        size_t n = strlen(path);
+        text_format(c->why, sizeof(c->why), "%s%s: %s", n > most ? "..." : "",
+                    n > most ? path + n - most : path, strerror(-error));
+}
+
 static void finish(struct copy *c, const struct wanted *w, int error)
 {
         if (!error) {
@@ -172,8 +191,7 @@ static void finish(struct copy *c, const struct wanted *w, int error)
         c->unfinished++;
         c->full |= error == -ENOSPC || error == -EDQUOT;
         if (error != -ESTALE && error != -ENOENT)
-                text_format(c->why, sizeof(c->why), "%s%s%s: %s", w->dir, w->dir[0] ? "/" : "", w->name,
-                            strerror(-error));
+                explain(c, w, error);
 }
 
 /* Whether the directory is in something that is this machine's own: a mount, a database. */
@@ -215,7 +233,7 @@ static int dress_directory(struct copy *c, const struct wanted *w)
         return error;
 }
 
-/* What is below stays as it is on this node. */
+/* What is there and below stays as it is on this node. */
 static int leave_alone(struct copy *c, const struct wanted *w)
 {
         struct row r = {
@@ -223,11 +241,15 @@ static int leave_alone(struct copy *c, const struct wanted *w)
         struct rows rows;
         char path[ITEM_PATH];
 
-        if (!item_path(w->dir, w->name, path))
+        if (!item_path(w->dir, w->name, path) || copy_leave(c, w, path))
                 return 0;
+        if (w->is.size == ITEM_LEFT_FILE)
+                r.stamp = (struct stamp){.line = c->line, .version = STAMP_LEFT};
         manifest_children(c->manifest, path, &rows);
         for (size_t i = 0; i < rows.count; i++) {
                 struct wanted below = {.is.kind = ITEM_LEFT};
+                if (wanted_is_gone(c->manifest, path, rows.row[i].name))
+                        continue; /* before it was left alone */
                 text_copy(below.dir, sizeof(below.dir), path);
                 text_copy(below.name, sizeof(below.name), rows.row[i].name);
                 if (rows.row[i].is.kind == ITEM_DIRECTORY)
@@ -255,6 +277,26 @@ static int do_directory(struct copy *c, const struct wanted *w, uint64_t told)
         return error;
 }
 
+/* Whether what is at that name is this machine's own. What came here after the owner had left that name alone, no look has minded. */
+static bool is_own(struct copy *c, const struct wanted *w, const struct row *r)
+{
+        struct row own = {.name = (char *)w->name, .is.kind = ITEM_LEFT};
+        struct stat st;
+
+        if (r->is.kind != ITEM_LEFT || r->stamp.line == 0 || w->is.kind == ITEM_LEFT)
+                return r->is.kind == ITEM_LEFT && r->stamp.line == 0;
+        int fd = tree_directory(c->tree, w->dir);
+        bool is = fd >= 0 && fstatat(fd, w->name, &st, AT_SYMLINK_NOFOLLOW) == 0 && !S_ISREG(st.st_mode) &&
+                  !S_ISLNK(st.st_mode) &&
+                  (!S_ISDIR(st.st_mode) || tree_is_mount(c->tree, w->dir, w->name) ||
+                   foreign_is_database(fd, w->name));
+        if (fd >= 0)
+                close(fd);
+        if (is)
+                manifest_put(c->manifest, w->dir, &own);
+        return is;
+}
+
 /* Whether nothing has to be done: what is at that name, or above it, is no copy and becomes none; or it is here already, as it is
  * told, and only the stamp is new. */
 static bool is_done(struct copy *c, const struct wanted *w)
@@ -266,12 +308,12 @@ static bool is_done(struct copy *c, const struct wanted *w)
                 return true;
         if (!manifest_get(c->manifest, w->dir, w->name, &r))
                 return false;
-        bool own = r.is.kind == ITEM_LEFT && r.stamp.line == 0, here = !own && item_equal(&r.is, &w->is);
-        if (here) {
+        bool own = is_own(c, w, &r), here = !own && item_equal(&r.is, &w->is);
+        if (here && (w->is.kind != ITEM_LEFT || r.stamp.version != STAMP_LEFT)) {
                 r.stamp = w->stamp;
                 r.born = w->born;
                 r.first = w->first;
-                manifest_put(c->manifest, w->dir, &r);
+                manifest_stamp(c->manifest, w->dir, &r);
         }
         /* what came and went in it by hand has changed its time, which no look minds */
         if (here && r.is.kind == ITEM_DIRECTORY && item_path(w->dir, w->name, path))
@@ -516,7 +558,7 @@ static bool lower_by_wanted(void *user, const struct wanted *w)
         struct row row;
 
         if (manifest_get(r->copy->manifest, w->dir, w->name, &row)) {
-                held = row.stamp;
+                held = row.stamp.version == STAMP_LEFT ? held : row.stamp;
                 row_done(&row);
         }
         /* a file of an earlier timeline was there before all of this one */
@@ -584,5 +626,7 @@ int copy_batch(struct copy *c, uint64_t told, uint64_t sight)
         if (r.piece)
                 empty(&r);
         free(r.piece);
+        if (c->done > COPY_ROUND)
+                manifest_relax(c->manifest);
         return error ? error : failed;
 }

@@ -96,8 +96,9 @@ struct copy {
 void copy_recover(struct copy *c);
 /* Of what is held back nobody will say any more where it went (M14). */
 void copy_hold_no_more(struct copy *c);
-/* A timeline is followed from now on: `c` has its line, floor and past (M18). `again`: it was before this process began. */
-void copy_follow(struct copy *c, bool again);
+/* A timeline is followed from now on: `c` has its line, floor and past (M18). `again`: it was before this process began;
+ * `on`: it goes on with the one that was followed. */
+void copy_follow(struct copy *c, bool again, bool on);
 /* News are heard from now on, and carried out by copy_batch() at most once, until small_end(). */
 void small_begin(struct small_files *s, const struct copy *c);
 /* Begins to make a file of which the content has come along, which stays as it is until small_end(). */
@@ -168,6 +169,9 @@ void copy_note(struct copy *c, const struct wanted *w, const struct placed *s);
 struct small_file *small_find(struct small_files *s, const struct wanted *w);
 /* Once, when no power cut halves it any more: the caller's descriptor, or a negative errno. */
 int small_take(struct small_files *s, struct small_file *f);
+/* The owner leaves alone what is at `path` from now on. Whether a file is here that it had told: that stays, and is older than what
+ * the same owner will tell. */
+bool copy_leave(struct copy *c, const struct wanted *w, const char *path);
 /* Takes a name out of the tree. */
 int copy_remove(struct copy *c, const struct wanted *w, uint64_t told);
 /* Keeps part/`number` for good, as `path`. */

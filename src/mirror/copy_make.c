@@ -1,6 +1,7 @@
 #include "mirror/copy.h"
 
 #include "base/text.h"
+#include "mirror/holes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,6 +10,8 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
+
+#define HOLE (1 << 30) /* bytes that are hashed before it is seen whether to stop */
 
 const char *copy_file(uint64_t number, char text[static COPY_FILE])
 {
@@ -84,6 +87,13 @@ static int hash_of(struct copy *c, int fd, uint64_t size, uint8_t hash[static MI
                 if (n <= 0)
                         return n == 0 ? -ESTALE : -errno;
                 hash_add(c->hash, buffer, (size_t)n);
+                uint64_t next = at + (uint64_t)n;
+                if (next < size && is_zero(buffer, (size_t)n)) {
+                        uint64_t hole = hole_end(fd, next, size) - next;
+                        hole = hole < HOLE ? hole : HOLE;
+                        hash_add_zeros(c->hash, hole);
+                        at += hole;
+                }
         }
         hash_end(c->hash, hash);
         return at == size ? 0 : -ESTALE;
@@ -103,9 +113,13 @@ static int copy_bytes(struct copy *c, int from, int to, uint64_t size)
 
         if (ioctl(to, FICLONE, from) == 0)
                 return 0;
-        for (uint64_t done = 0; done < size && !copy_stopped(c);) {
-                size_t most = size - done < COPY_PIECE ? (size_t)(size - done) : COPY_PIECE;
-                ssize_t n = copy_file_range(from, NULL, to, NULL, most, 0);
+        if (ftruncate(to, (off_t)size) == -1)
+                return -errno;
+        for (uint64_t done = hole_end(from, 0, size); done < size && !copy_stopped(c);
+             done = hole_end(from, done, size)) {
+                loff_t in = (loff_t)done, at = in;
+                uint64_t left = data_end(from, done, size) - done;
+                ssize_t n = copy_file_range(from, &in, to, &at, left < COPY_PIECE ? left : COPY_PIECE, 0);
                 if (n <= 0)
                         return n == 0 ? -ESTALE : -errno;
                 done += (uint64_t)n;

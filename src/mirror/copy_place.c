@@ -3,8 +3,10 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "mirror/content.h"
+#include "mirror/foreign.h"
 
 #include <assert.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -125,6 +127,23 @@ static bool is_lacked(struct copy *c, const char *path, const struct row *old)
                stamp_compare(old->stamp, (struct stamp){.line = k.born, .version = k.version}) < 0;
 }
 
+bool copy_leave(struct copy *c, const struct wanted *w, const char *path)
+{
+        struct row r;
+
+        if (!manifest_get(c->manifest, w->dir, w->name, &r))
+                return false;
+        bool file = r.is.kind == ITEM_FILE || r.is.kind == ITEM_LINK;
+        if (file && (r.stamp.line == c->line || lines_contain(&c->past, r.stamp)) &&
+            !is_lacked(c, path, &r)) {
+                r.stamp = (struct stamp){.line = c->line, .version = STAMP_LEFT};
+                r.born = r.first = 0;
+                manifest_stamp(c->manifest, w->dir, &r);
+        }
+        row_done(&r);
+        return file;
+}
+
 static int remove_file(struct copy *c, int fd, const char *name, const char *path, const struct row *old,
                        uint64_t told);
 
@@ -213,18 +232,21 @@ static struct placed see(int fd, const char *name)
         return (struct placed){.inode = st.st_ino, .ctime = item_time(&st.st_ctim)};
 }
 
-/* Whether there is something below that is this machine's own, and stays where it is: a mount, a socket, a database. */
+/* Whether there is something below that is this machine's own, and stays where it is: a mount, a socket, a database; or it is
+ * one, which no look has seen yet. */
 static bool has_own(struct copy *c, const char *path)
 {
         int fd = tree_directory(c->tree, path);
         char below[ITEM_PATH];
         struct rows rows;
         struct stat st;
-        bool own = false;
+        bool own = fd >= 0 && foreign_is_database(fd, ".");
 
         manifest_children(c->manifest, path, &rows);
         for (size_t i = 0; i < rows.count && fd >= 0 && !own; i++) {
                 const struct row *r = &rows.row[i];
+                if (r->is.kind == ITEM_LEFT && r->is.size == ITEM_LEFT_FILE)
+                        continue;            /* goes aside as any file */
                 if (r->is.kind == ITEM_LEFT) /* the owner's may be there and not here */
                         own = fstatat(fd, r->name, &st, AT_SYMLINK_NOFOLLOW) == 0;
                 else if (r->is.kind == ITEM_DIRECTORY)
@@ -343,6 +365,65 @@ static int remove_file(struct copy *c, int fd, const char *name, const char *pat
         return 0;
 }
 
+/* Whether something in the directory `path` is no file of a mirror, told or not. What cannot be looked at may be. */
+static bool has_others(struct copy *c, const char *path)
+{
+        char above[ITEM_PATH], below[ITEM_PATH];
+        const char *name = item_split(path, above);
+        int fd = tree_is_mount(c->tree, above, name) ? -1 : tree_directory(c->tree, path);
+        DIR *d = fd < 0 ? NULL : fdopendir(fd);
+        bool others = !d || foreign_is_database(fd, ".");
+        struct dirent *e;
+
+        while (!others && (e = readdir(d)) != NULL) {
+                if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0)
+                        continue;
+                others = e->d_type == DT_DIR ? !item_path(path, e->d_name, below) || has_others(c, below)
+                                             : e->d_type != DT_REG && e->d_type != DT_LNK;
+        }
+        if (d)
+                closedir(d);
+        else if (fd >= 0)
+                close(fd);
+        return others;
+}
+
+/* The directories in it that hold nothing, and itself. */
+static bool remove_empty(int at, const char *name)
+{
+        int fd = openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        DIR *d = fd == -1 ? NULL : fdopendir(fd);
+
+        for (struct dirent *e; d && (e = readdir(d)) != NULL;)
+                if (e->d_type == DT_DIR && strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
+                        (void)remove_empty(fd, e->d_name);
+        if (d)
+                closedir(d);
+        else if (fd != -1)
+                close(fd);
+        return unlinkat(at, name, AT_REMOVEDIR) == 0;
+}
+
+/* The owner had left it alone, and it is gone there. Here a mount or a database of this machine's own stays, also one that is not
+ * mounted now, but was when this machine was the owner itself; what had come before the owner left it alone does not. */
+static int remove_left(struct copy *c, int fd, const struct wanted *w, const char *path,
+                       const struct row *old)
+{
+        char file[COPY_FILE];
+        struct stat st;
+
+        if (fstatat(fd, w->name, &st, AT_SYMLINK_NOFOLLOW) == -1)
+                return -errno;
+        if (old->stamp.line == 0 || old->inode != 0 || !S_ISDIR(st.st_mode) || has_others(c, path))
+                return -EBUSY;
+        copy_file(c->number++, file);
+        if (renameat2(fd, w->name, c->tree->part[TREE_SWAP], file, RENAME_NOREPLACE) == -1)
+                return -errno;
+        if (!remove_empty(c->tree->part[TREE_SWAP], file))
+                copy_keep_aside(c, TREE_SWAP, file, path);
+        return 0;
+}
+
 int copy_remove(struct copy *c, const struct wanted *w, uint64_t told)
 {
         char path[ITEM_PATH];
@@ -351,12 +432,14 @@ int copy_remove(struct copy *c, const struct wanted *w, uint64_t told)
 
         if (!item_path(w->dir, w->name, path) || !manifest_get(c->manifest, w->dir, w->name, &old))
                 return 0;
+        if (w->is.size == ITEM_LEFT_FILE)
+                old.stamp = (struct stamp){0};
         int fd = tree_directory(c->tree, w->dir);
         marks_add(&c->touched, w->dir);
         if (fd < 0)
                 error = fd;
-        else if (old.is.kind == ITEM_LEFT)
-                error = -EBUSY;
+        else if (old.is.kind == ITEM_LEFT && old.is.size != ITEM_LEFT_FILE)
+                error = remove_left(c, fd, w, path, &old);
         else if (old.is.kind == ITEM_DIRECTORY)
                 error = remove_directory(c, fd, w, path, told);
         else

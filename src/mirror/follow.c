@@ -17,8 +17,10 @@
 #define AGAIN         300       /* ms until it is called again */
 #define FULL          3000      /* ms until what there was no room for is tried again */
 #define REST          1000      /* ms until busy files are looked at again */
+#define WORD          1000      /* ms without an owner until that is believed */
 #define OLDER         60000 /* ms until a server that is no node gives up a timeline that no owner knows */
 #define HOLD          60000 /* ms that an unfinished file holds back what was replaced: some are never finished */
+#define NAMES         10000 /* former ones, after which the oldest are forgotten */
 #define WHOLE                                                                                                \
         60000    /* ms at least between looks at everything, where the kernel does not tell what changes, */
 #define SHARE 10 /* and so many times what the last one took */
@@ -201,12 +203,14 @@ static int follow_line(struct follow *f, const struct say_welcome *w)
 
         if (w->line == c->line)
                 return 0;
-        bool again = w->line == manifest_number(f->m->manifest, "seen");
+        uint64_t seen = manifest_number(f->m->manifest, "seen");
+        bool again = w->line == seen;
         c->line = w->line;
         c->floor = w->floor;
         c->past = w->past;
         f->oldest = f->newest = (struct due){0};
-        copy_follow(c, again);
+        f->done_ms = mirror_now_ms(); /* none of its files has been tried yet */
+        copy_follow(c, again, w->before && w->before == seen);
         manifest_begin(f->m->manifest);
         manifest_set_number(f->m->manifest, "seen", w->line);
         manifest_set_number(f->m->manifest, "opened", 0); /* somebody was the owner after this node */
@@ -237,6 +241,15 @@ static int hear_older(struct follow *f, bool older)
         return manifest_commit(m->manifest);
 }
 
+/* The owner looks at its files, and says how it hashes them: a copy that has no position to lose looks at its own meanwhile. */
+static void prepare(struct follow *f, struct reader *r)
+{
+        const uint8_t *seed = reader_left(r) >= HASH_SEED ? get_bytes(r, HASH_SEED) : NULL;
+
+        if (seed && !r->failed && !lines_newest(&f->copy.mine).line)
+                (void)account_seed(f->m, seed);
+}
+
 /* -EAGAIN: the connection is good for nothing yet, and the owner has said why or we know; -EHOSTDOWN: it is none. */
 static int greet(struct follow *f)
 {
@@ -257,6 +270,7 @@ static int greet(struct follow *f)
                 return error;
         if (tag == SAY_REFUSED) {
                 hear_text(&r, why, sizeof(why));
+                prepare(f, &r);
                 if (m->node_count == 0) {
                         mirror_say(m, "the owner %s", why);
                         return -EAGAIN;
@@ -305,6 +319,7 @@ static void show(struct follow *f)
                                .kept_aside = c->kept_aside};
 
         text_copy(is.text, sizeof(is.text), c->why);
+        text_copy(is.lacks, sizeof(is.lacks), c->unfinished > 0 ? c->why : "");
         text_copy(is.left, sizeof(is.left), f->look.left);
         mirror_set(f->m, &is);
 }
@@ -315,6 +330,19 @@ static void leave_alone(const struct follow *f, struct wanted *w)
         w->stamp = (struct stamp){.line = f->copy.line, .version = 1};
         w->born = w->first = 0;
         w->order = 0;
+}
+
+/* Who may be the owner next has to know them (M9). */
+static void hear_name(struct follow *f, struct reader *r)
+{
+        struct former name;
+
+        hear_former(r, &name);
+        if (r->failed)
+                return;
+        manifest_former_put(f->m->manifest, &name);
+        if (++f->names % NAMES == 0)
+                manifest_former_prune(f->m->manifest);
 }
 
 static int hear_news(struct follow *f, struct say_told *ret_told)
@@ -350,6 +378,8 @@ static int hear_news(struct follow *f, struct say_told *ret_told)
                         size_t n = reader_left(&r);
                         along_put(f->along, last.is.hash, get_bytes(&r, n), n);
                         small_add(&f->copy.small, &last);
+                } else if (tag == SAY_FORMER) {
+                        hear_name(f, &r);
                 } else if (tag == SAY_LEFT) {
                         hear_hash(&r, &k);
                         if (!r.failed)
@@ -591,10 +621,21 @@ static void tell_error(const struct follow *f, int error)
         }
 }
 
+/* A core that has begun anew may say only now that this node goes on as the owner: following would end its run (M9). */
+static void wait_for_word(const struct mirror *m)
+{
+        for (int waited = 0; waited < WORD && !atomic_load(&m->stop); waited += 50)
+                usleep(50000);
+}
+
 void follow_run(struct mirror *m)
 {
         struct follow f;
 
+        if (!m->owner.family && m->node_count == 0)
+                wait_for_word(m);
+        if (atomic_load(&m->stop))
+                return;
         follow_prepare(&f, m);
         while (!atomic_load(&m->stop)) {
                 tell_error(&f, follow_once(&f));

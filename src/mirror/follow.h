@@ -21,6 +21,7 @@ struct follow {
         struct wire *wire;         /* NULL: nobody is followed now */
         uint64_t told;             /* of the timeline that is followed */
         bool all;                  /* everything is to be told, not only what is new */
+        unsigned names;            /* former ones, heard since the oldest were forgotten */
         bool cuts;                 /* the owner knows CHUNKS */
         int64_t level_ms;          /* mirror_now_ms() when it had everything */
         struct due oldest, newest; /* of those that it has not reached */

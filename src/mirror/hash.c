@@ -47,6 +47,16 @@ void hash_add(struct hash *h, const void *bytes, size_t n)
         XXH3_128bits_update(h->state, bytes, n);
 }
 
+void hash_add_zeros(struct hash *h, uint64_t n)
+{
+        static const uint8_t zeros[1 << 16];
+
+        for (size_t more; n > 0; n -= more) {
+                more = n < sizeof(zeros) ? (size_t)n : sizeof(zeros);
+                hash_add(h, zeros, more);
+        }
+}
+
 void hash_end(struct hash *h, uint8_t ret_hash[static MIRROR_HASH])
 {
         XXH128_canonicalFromHash((XXH128_canonical_t *)ret_hash, XXH3_128bits_digest(h->state));

@@ -13,6 +13,7 @@ struct hash *hash_new(const uint8_t seed[static HASH_SEED]);
 void hash_free(struct hash *h);
 void hash_begin(struct hash *h);
 void hash_add(struct hash *h, const void *bytes, size_t n);
+void hash_add_zeros(struct hash *h, uint64_t n);
 void hash_end(struct hash *h, uint8_t ret_hash[static MIRROR_HASH]);
 /* Of a name in the tree, for the lists of contents (manifest.h). */
 void hash_path(struct hash *h, const char *path, uint8_t ret_hash[static MIRROR_HASH]);

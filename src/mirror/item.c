@@ -7,6 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+bool item_is_file(const struct item *i)
+{
+        return i->kind == ITEM_FILE || (i->kind == ITEM_LEFT && i->size == ITEM_LEFT_FILE);
+}
+
 void item_done(struct item *i)
 {
         free(i->extra);

@@ -19,10 +19,13 @@ enum item_kind {
         ITEM_DIRECTORY,
         ITEM_FILE,
         ITEM_LINK,
-        ITEM_LEFT, /* something is there that is not mirrored: a mount, a device, a database. What a copy has
+        ITEM_LEFT, /* something is there that is not mirrored: a mount, a device, a database, the disk of a machine that runs. What a copy has
                       at that name and below is left alone */
         ITEM_KINDS
 };
+/* The size of an ITEM_LEFT that is a file, and is told once no machine runs from it; and of an ITEM_GONE that is such a one
+ * elsewhere now: nobody but the copies has it as it was told. */
+#define ITEM_LEFT_FILE 1
 
 struct item {
         enum item_kind kind;
@@ -35,6 +38,8 @@ struct item {
         uint8_t *extra; /* the item's own */
 };
 
+/* A file, told or not. */
+bool item_is_file(const struct item *i);
 void item_done(struct item *i);
 /* 0 or -ENOMEM. */
 int item_copy(const struct item *from, struct item *ret_item);

@@ -9,17 +9,21 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SOON       8      /* ms after which what was put off has held still, and between two looks; */
-#define AT_ONCE    1      /* but so many between those */
-#define BURST      50     /* of the first so many, for most who write are done by then */
-#define CALM       1      /* ms without news, after which nobody writes any more, */
-#define TOGETHER   20     /* or so many altogether */
-#define REST       1000   /* ms until busy files are looked at again */
-#define WHOLE      60000  /* ms at least between looks at everything, */
-#define WHOLE_POLL 1000   /* where nobody tells what changes; */
-#define SHARE      10     /* and so many times what the last one took */
-#define SYNC       30000  /* ms between syncs, for a power cut (M7) */
-#define KEEP       100000 /* names of deleted files: who was away longer is told everything */
+#define SOON       8       /* ms after which what was put off has held still, and between two looks; */
+#define AT_ONCE    1       /* but so many between those */
+#define BURST      50      /* of the first so many, for most who write are done by then */
+#define CALM       1       /* ms without news, after which nobody writes any more, */
+#define TOGETHER   20      /* or so many altogether */
+#define REST       1000    /* ms until busy files are looked at again */
+#define WHOLE      60000   /* ms at least between looks at everything, */
+#define WHOLE_POLL 1000    /* where nobody tells what changes; */
+#define FILES_A_MS 250     /* that are looked at, and not read; */
+#define SHARE      10      /* and so many times what the last one took, */
+#define SHARE_TOLD 500     /* where all but a little is told; */
+#define LONGEST    1800000 /* but not longer than that: haven-mirror(5) */
+#define SYNC       30000   /* ms between syncs, for a power cut (M7) */
+#define YOUNG      60000   /* ms that making a database may take; */
+#define KEEP       100000  /* names of deleted files: who was away longer is told everything */
 
 static void read_events(struct lead *l)
 {
@@ -52,6 +56,15 @@ static void see_up_to(struct lead *l, uint64_t version)
                 return;
         l->sight = version;
         manifest_content_drop(l->m->manifest, CONTENT_LEFT, version);
+}
+
+/* Only a look at everything comes back to what could not be read, and its old name may be gone from the copies by then. */
+static void look_soon(struct lead *l)
+{
+        int64_t pause = SHARE * l->took, soon = mirror_now_ms() + (pause > WHOLE ? pause : WHOLE);
+
+        if (!l->among && l->whole_at > soon)
+                l->whole_at = soon;
 }
 
 /* One look at all that was marked by now, or but for what was put off. False: there was nothing. */
@@ -88,8 +101,10 @@ static bool look_once(struct lead *l)
                 l->whole_at = 0;
                 l->sight = sight;
         }
-        if (k->errors > 0)
+        if (k->errors > 0) {
                 text_copy(l->unread, sizeof(l->unread), k->why);
+                look_soon(l);
+        }
         if (l->among) {
                 k->put_off += put_off;
                 k->errors += errors;
@@ -105,11 +120,24 @@ static void tell(struct lead *l)
         l->told = l->look.version;
 }
 
+/* M9: who has had everything since has judged by it all that it had; from now on it has what this owner has told. */
+static void lack_no_more(struct lead *l)
+{
+        struct manifest *m = l->m->manifest;
+
+        if (!l->lacks || !l->begun || !serve_had_all(l->m->serve))
+                return;
+        manifest_begin(m);
+        manifest_content_drop(m, CONTENT_LACKED, INT64_MAX);
+        l->lacks = manifest_commit(m) < 0;
+}
+
 bool lead_look(struct lead *l)
 {
         bool any = look_once(l);
 
         tell(l);
+        lack_no_more(l);
         return any;
 }
 
@@ -125,6 +153,17 @@ static bool between(void *user)
                 l->whole_at = l->whole_at == 0 ? 0 : due;
         }
         return !atomic_load(&l->m->stop);
+}
+
+/* What no event tells, such as a change through a name that is elsewhere, is rare: to look for it is not to cost more than a
+ * small part of a processor, however many files there are. */
+static int64_t pause_after(const struct lead *l)
+{
+        int64_t pause = SHARE * l->took, told = SHARE_TOLD * l->took;
+
+        if (!l->m->watch || l->look.errors > 0 || told < pause) /* errors are shown until the next one */
+                return pause;
+        return told < LONGEST ? told : pause > LONGEST ? pause : LONGEST;
 }
 
 bool lead_look_whole(struct lead *l)
@@ -150,16 +189,20 @@ bool lead_look_whole(struct lead *l)
                 uint64_t pruned = manifest_prune(m->manifest, l->look.line, KEEP);
                 if (pruned > manifest_number(m->manifest, "pruned"))
                         manifest_set_number(m->manifest, "pruned", pruned);
-                manifest_content_drop(m->manifest, CONTENT_NAMES, pruned);
+                if (pruned > 0)
+                        manifest_content_drop(m->manifest, CONTENT_NAMES, pruned);
+                manifest_former_prune(m->manifest);
         }
         if (manifest_commit(m->manifest) < 0) {
                 whole = false;
                 l->sight = sight;
         }
-        int64_t now = mirror_now_ms(), pause = SHARE * (now - began),
-                least = !whole     ? REST
-                        : m->watch ? WHOLE
-                                   : WHOLE_POLL;
+        manifest_relax(m->manifest);
+        int64_t now = mirror_now_ms(), each = (int64_t)l->look.files / FILES_A_MS;
+        l->took = now - began;
+        if (!l->begun && l->took > each) /* it has read them all, and no later one does */
+                l->took = each;
+        int64_t pause = pause_after(l), least = !whole ? REST : m->watch ? WHOLE : WHOLE_POLL;
         l->whole_at = atomic_load(&m->stop) ? 0 : now + (pause > least ? pause : least);
         return whole;
 }
@@ -169,7 +212,7 @@ static bool look_first(struct lead *l)
 {
         struct mirror *m = l->m;
 
-        l->look.inherits = true;
+        l->look.awaited = true;
         while (!atomic_load(&m->stop)) {
                 bool whole = lead_look_whole(l) && l->look.errors == 0;
                 show(l);
@@ -186,7 +229,7 @@ static bool look_first(struct lead *l)
                         return false;
                 mirror_wait(m, REST);
         }
-        l->look.inherits = false;
+        l->look.awaited = l->look.inherits = false;
         return !atomic_load(&m->stop);
 }
 
@@ -203,30 +246,34 @@ static void put_aside(struct lead *l)
 int lead_open(struct lead *l)
 {
         struct mirror *m = l->m;
-        int error = account_open(m, serve_heard(m->serve), &l->look.line, &l->past);
+        int error = account_open(m, serve_heard(m->serve), &l->look.line, &l->past, &l->before);
 
         put_aside(l);
 
+        l->look.inherits = !l->before;
         l->look.version = 1;
         l->begun = false;
         l->sight = 0;
         if (error)
                 return error;
+        serve_prepare(m->serve, m->seed);
         if (!look_first(l))
                 return -ECANCELED;
         manifest_begin(m->manifest);
         manifest_content_found(m->manifest);
         manifest_forget_gone(m->manifest, l->look.line);
-        manifest_content_drop(m->manifest, CONTENT_NAMES, INT64_MAX);
-        manifest_content_drop(m->manifest, CONTENT_LEFT, l->look.version);
+        if (!l->before) /* else it is one run, of which a power cut may yet take back a part */
+                manifest_names_age(m->manifest);
+        manifest_content_drop(m->manifest, CONTENT_LEFT, INT64_MAX);
         manifest_set_number(m->manifest, "version", l->look.version);
         manifest_set_number(m->manifest, "floor", l->look.version);
         error = manifest_commit(m->manifest);
         if (error)
                 return error;
         l->sight = l->look.version;
-        serve_begin(m->serve, &m->tree, m->epoch, m->seed, l->look.line, l->look.version, &l->past);
-        l->begun = true;
+        serve_begin(m->serve, &m->tree, m->epoch, m->seed, l->look.line, l->look.version, &l->past,
+                    l->before);
+        l->begun = l->lacks = true;
         tell(l);
         show(l);
         return 0;
@@ -257,11 +304,12 @@ static int pause_of(const struct lead *l)
         return next > now ? (int)(next - now < 1000 ? next - now : 1000) : 0;
 }
 
-/* Whoever was written to by somebody is so no more: all of it is told, and everybody who is there has it. */
-static void finish(struct lead *l)
+void lead_finish(struct lead *l)
 {
         struct mirror *m = l->m;
 
+        busy_wake(m->busy);
+        l->rest_at = 0;
         for (int i = 0; i < 200 && !atomic_load(&m->stop); i++) {
                 if (!m->watch)
                         lead_look_whole(l);
@@ -282,7 +330,8 @@ void lead_prepare(struct lead *l, struct mirror *m)
                                     .manifest = m->manifest,
                                     .hash = m->hash,
                                     .stop = &m->stop,
-                                    .busy = m->busy}};
+                                    .busy = m->busy,
+                                    .young = YOUNG * 1000000LL}};
 }
 
 void lead_end(struct lead *l)
@@ -295,11 +344,14 @@ void lead_end(struct lead *l)
         m->looked = l->begun && m->watch && l->whole_at != 0;
 }
 
-/* One look, at least `AT_ONCE` after the last one. Who writes for long costs fewer of them. */
-static void look_in_turn(struct lead *l)
+/* One look, at least `AT_ONCE` after the last one. Who writes for long costs fewer of them. False: another directory has taken the
+ * place of this one, and whoever removes that now deletes nothing. What is missing is told by the second look after it went. */
+static bool look_in_turn(struct lead *l)
 {
         instant now = instant_now();
 
+        if (!tree_is_there(&l->m->tree))
+                return false;
         if (span_between(l->looked, now).us > 2 * span_ms(SOON).us)
                 l->busy = now;
         span least = span_between(l->busy, now).us < span_ms(BURST).us ? span_ms(AT_ONCE) : span_ms(SOON);
@@ -313,6 +365,7 @@ static void look_in_turn(struct lead *l)
         if (!l->quick || (!waits && marks_any(&l->look.again)))
                 l->again_at = mirror_now_ms() + SOON;
         l->quick = false;
+        return true;
 }
 
 /* Who writes a hundred files is not done after the first one, and what is told together costs the others one wait for the
@@ -325,7 +378,8 @@ static void look_and_tell(struct lead *l)
 
         do {
                 looks = instant_now();
-                look_in_turn(l);
+                if (!look_in_turn(l))
+                        return;
                 span left = span_sub(span_ms(CALM), span_between(looks, instant_now()));
                 more = m->watch && l->look.version != l->told && watch_wait(m->watch, left);
         } while (more && span_between(began, instant_now()).us < span_ms(TOGETHER).us &&
@@ -346,7 +400,7 @@ static bool go_on(struct lead *l)
         if (error)
                 return !atomic_load(&m->finish);
         if (atomic_load(&m->finish)) {
-                finish(l);
+                lead_finish(l);
                 return false;
         }
         if (serve_heard(m->serve) > l->look.line) { /* a split has healed, and this side goes on */
@@ -354,9 +408,10 @@ static bool go_on(struct lead *l)
                 l->begun = false;
                 return true;
         }
-        if (mirror_now_ms() >= l->whole_at)
+        if (mirror_now_ms() >= l->whole_at && tree_is_there(&m->tree))
                 lead_look_whole(l);
         look_and_tell(l);
+        lack_no_more(l);
         show(l);
         if (mirror_now_ms() >= l->sync_at)
                 sync_now(l);

@@ -9,6 +9,8 @@ struct lead {
         struct mirror *m;
         struct look look;
         struct lines past; /* what its timeline contains */
+        uint64_t before;   /* with which it goes on: account_open() */
+        int64_t took;      /* ms: the last look at everything */
         uint64_t sight;    /* up to that version nothing is out of sight (M6) */
         uint64_t told, synced;
         uint64_t kept_aside;
@@ -19,6 +21,7 @@ struct lead {
                 busy; /* the end of the last look that had something to look at; since when they follow each other */
         bool quick; /* the next look leaves out look.again */
         bool among; /* the whole look is under way */
+        bool lacks; /* there may be something that should be here, and is not (M9) */
         bool begun; /* the first look is done, and receivers are answered */
 };
 
@@ -29,5 +32,7 @@ int lead_open(struct lead *l);
 bool lead_look(struct lead *l);
 /* One at everything. False: it has to be done again. */
 bool lead_look_whole(struct lead *l);
+/* Tells what is still to be told, and waits until the copies have it: nobody writes any more. */
+void lead_finish(struct lead *l);
 /* Answers nobody any more. */
 void lead_end(struct lead *l);

@@ -16,6 +16,10 @@ struct stamp {
         uint64_t version;
 };
 
+/* The version of what an owner had told, and has left alone since: of that timeline alone, and older than all that it will tell of
+ * that name. No other one contains it, for nobody has what it has become. */
+#define STAMP_LEFT INT64_MAX
+
 #define LINES_MAX 64
 
 /* In the order of their numbers. Who has had more forgets the oldest: what is of those counts as surplus. */

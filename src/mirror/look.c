@@ -2,6 +2,9 @@
 
 #include "base/text.h"
 #include "mirror/content.h"
+#include "mirror/foreign.h"
+#include "mirror/names.h"
+#include "mirror/young.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -12,6 +15,7 @@
 #include <unistd.h>
 
 #define PORTION 50000000LL /* ns that a whole look works before others may */
+#define AHEAD   64 /* new files that the disk has to fetch at once: each for itself takes it as long */
 
 static bool is_stopped(const struct look *l)
 {
@@ -29,25 +33,6 @@ static bool is_old(const struct look *l, const struct row *r)
 static bool is_inherited(const struct look *l, const struct row *r)
 {
         return is_old(l, r) || r->stamp.version == 1;
-}
-
-static void list_name(struct look *l, enum content_list list, const char *dir, const struct row *r,
-                      struct content c)
-{
-        char path[ITEM_PATH];
-
-        if (!item_path(dir, r->name, path))
-                return;
-        hash_path(l->hash, path, c.hash);
-        manifest_content_add(l->manifest, list, &c);
-}
-
-/* M9: what is nowhere has replaced no older state of that file, also under the names that it had before. */
-static void lack_names(struct look *l, const char *dir, const struct row *r)
-{
-        list_name(l, CONTENT_LACKED, dir, r,
-                  (struct content){.version = r->stamp.version, .born = r->stamp.line});
-        manifest_lack_names(l->manifest, r->inode, r->stamp);
 }
 
 /* Logs are written also while no owner looks: all that they were is there still. */
@@ -73,7 +58,7 @@ static void leave(struct look *l, const char *dir, const struct row *r)
                 manifest_content_add(l->manifest, CONTENT_LEFT, &c);
         if (!l->line || (l->inherits && is_inherited(l, r) && !has_grown(l, dir, r))) {
                 manifest_content_add(l->manifest, CONTENT_LACKED, &c);
-                lack_names(l, dir, r);
+                names_lack(l, dir, r);
         }
 }
 
@@ -88,11 +73,10 @@ static bool mark_again(void *user, const char *dir, const struct row *r)
 /* The file itself is no more at that name. */
 static void part(struct look *l, const char *dir, const struct row *r)
 {
-        if (r->is.kind != ITEM_FILE)
+        if (!item_is_file(&r->is))
                 return;
         if (l->line)
-                list_name(l, CONTENT_NAMES, dir, r,
-                          (struct content){.version = l->version, .born = r->inode});
+                names_part(l, dir, r);
         /* who has written through a name and removed it has changed the other ones, of which no event tells */
         if (r->is.shared)
                 manifest_with_inode(l->manifest, r->inode, mark_again, l);
@@ -121,21 +105,34 @@ static void drop_below(struct look *l, const char *dir, const char *name, bool t
         rows_free(&rows);
 }
 
+/* What is said to be not mirrored has changed. */
+static void forget_left(struct look *l, const char *dir, const char *name)
+{
+        char path[ITEM_PATH];
+
+        if (!l->left[0] || !item_path(dir, name, path))
+                return;
+        size_t n = strlen(path);
+        if (strncmp(l->left, path, n) == 0 && l->left[n] == ' ')
+                l->left[0] = '\0';
+}
+
 static void drop(struct look *l, const char *dir, struct row *r)
 {
+        forget_left(l, dir, r->name);
         if (r->is.kind == ITEM_DIRECTORY)
                 drop_below(l, dir, r->name, true);
-        part(l, dir, r);
         l->changes++;
+        l->version += l->line != 0;
+        part(l, dir, r);
+        leave(l, dir, r);
         if (!l->line) {
-                leave(l, dir, r);
                 manifest_forget(l->manifest, dir, r->name);
                 return;
         }
-        l->version++;
-        leave(l, dir, r);
+        bool runs = item_is_file(&r->is) && manifest_is_run(l->manifest, r->inode, dir, r->name);
         item_done(&r->is);
-        r->is = (struct item){.kind = ITEM_GONE};
+        r->is = (struct item){.kind = ITEM_GONE, .size = runs ? ITEM_LEFT_FILE : 0};
         r->stamp = (struct stamp){.line = l->line, .version = l->version};
         r->born = l->version;
         r->missing = false;
@@ -170,6 +167,8 @@ static void change(struct look *l, const char *dir, const char *name, const stru
         }
         if (old && old->inode != st->st_ino)
                 part(l, dir, old);
+        if (!old || old->inode != st->st_ino)
+                names_arrive(l, dir, &r);
         if (old && !item_same_content(&old->is, is)) {
                 leave(l, dir, old);
                 if (old->is.kind == ITEM_DIRECTORY)
@@ -229,7 +228,8 @@ static enum content_read see_file(struct look *l, int fd, const char *dir, const
                 r = content_of(l, fd, dir, name, st->st_ino, i, ret_ctime);
         }
         i->shared = links.shared;
-        if (r == CONTENT_READ && *ret_ctime == 0) /* nor would those hold still: after its end */
+        if (r == CONTENT_FOREIGN ||
+            (r == CONTENT_READ && *ret_ctime == 0)) /* nor would those hold still: after its end */
                 marks_clear(&links.others);
         marks_move(&links.others, &l->again);
         return r;
@@ -261,21 +261,6 @@ static enum content_read see_directory(int fd, const char *name, struct item *i)
         return error ? CONTENT_ERROR : CONTENT_READ;
 }
 
-/* What has its own way to be on several servers, and would be damaged by ours. */
-static bool is_database(int fd, const char *name)
-{
-        static const char *const signs[] = {"PG_VERSION", "ibdata1"};
-        char path[ITEM_NAME + 16];
-        struct stat st;
-
-        for (size_t i = 0; i < COUNT(signs); i++) {
-                text_format(path, sizeof(path), "%s/%s", name, signs[i]);
-                if (fstatat(fd, path, &st, AT_SYMLINK_NOFOLLOW) == 0)
-                        return true;
-        }
-        return false;
-}
-
 /* Why it is not mirrored; NULL: it is. */
 static const char *left_alone(const struct look *l, int fd, const char *dir, const char *name,
                               const struct stat *st)
@@ -286,7 +271,12 @@ static const char *left_alone(const struct look *l, int fd, const char *dir, con
                 return "is no file";
         if (tree_is_mount(l->tree, dir, name))
                 return "is mounted there";
-        return is_database(fd, name) ? "is a database: see haven-databases(7)" : NULL;
+        return foreign_is_database(fd, name) ? FOREIGN_DATABASE : NULL;
+}
+
+static void say_left(struct look *l, const char *dir, const char *name, const char *why)
+{
+        text_format(l->left, sizeof(l->left), "%s%s%s %s", dir, dir[0] ? "/" : "", name, why);
 }
 
 /* What is there now, with the time of it; 0: it may still change without showing it. */
@@ -303,9 +293,13 @@ static enum content_read see(struct look *l, int fd, const char *dir, const char
         *ret_ctime = 0;
         if (why) {
                 i = (struct item){.kind = ITEM_LEFT};
-                text_format(l->left, sizeof(l->left), "%s%s%s %s", dir, dir[0] ? "/" : "", name, why);
+                say_left(l, dir, name, why);
         } else if (S_ISREG(st->st_mode)) {
                 r = see_file(l, fd, dir, name, st, &i, ret_ctime);
+                if (r == CONTENT_FOREIGN) {
+                        i = (struct item){.kind = ITEM_LEFT, .size = ITEM_LEFT_FILE};
+                        say_left(l, dir, name, FOREIGN_RUN);
+                }
         } else if (S_ISDIR(st->st_mode)) {
                 i.kind = ITEM_DIRECTORY;
                 r = see_directory(fd, name, &i);
@@ -335,6 +329,19 @@ static bool is_new_here(const struct row *old, const struct stat *st)
                (!old || old->is.kind != ITEM_DIRECTORY || old->missing || old->inode != st->st_ino);
 }
 
+/* What was told of a database while it was made is told as deleted before that is left alone: else the copies would keep it. */
+static bool take_back(struct look *l, const char *dir, const char *name, const struct row *old)
+{
+        char path[ITEM_PATH];
+
+        if (!l->line || !old || old->is.kind != ITEM_DIRECTORY || !item_path(dir, name, path) ||
+            !young_is(l, path))
+                return false;
+        drop_below(l, dir, name, true);
+        marks_add_name(&l->again, dir, name);
+        return true;
+}
+
 /* `old` is what the manifest has of the name; NULL: nothing. True: it is a directory that is new here. */
 static bool compare(struct look *l, int fd, const char *dir, const char *name, struct row *old)
 {
@@ -361,12 +368,18 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
         }
         clock_gettime(CLOCK_MONOTONIC, &now);
         /* another file that was moved there has to be seen: its content may be nowhere else (M6) */
-        if (old && old->is.kind == ITEM_FILE && old->inode == st.st_ino &&
+        bool runs = old && old->is.kind == ITEM_LEFT && old->is.size == ITEM_LEFT_FILE;
+        if (old && (old->is.kind == ITEM_FILE || runs) && old->inode == st.st_ino &&
             busy_rests(l->busy, dir, name, item_time(&now))) {
+                if (runs)
+                        say_left(l, dir, name, FOREIGN_RUN);
                 marks_add_name(&l->resting, dir, name);
                 return false;
         }
         switch (see(l, fd, dir, name, &st, &is, &ctime)) {
+        case CONTENT_FOREIGN:
+                marks_add_name(&l->resting, dir, name);
+                break; /* its end may be told of another name */
         case CONTENT_READ: break;
         case CONTENT_ERROR: l->errors++; return false;
         case CONTENT_LATER:
@@ -375,10 +388,16 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
                 return false;
         case CONTENT_GONE: marks_add_name(&l->again, dir, name); return false;
         }
+        if (is.kind != ITEM_LEFT)
+                forget_left(l, dir, name);
+        if (is.kind == ITEM_FILE && ctime == 0 && foreign_is_image(fd, name))
+                say_left(l, dir, name, FOREIGN_WRITTEN);
         if (old && !l->line) { /* as the owner told it; what is put into a directory changes its time */
                 is.shared = old->is.shared;
                 is.mtime = is.kind == ITEM_DIRECTORY ? old->is.mtime : is.mtime;
         }
+        if (is.kind == ITEM_LEFT && take_back(l, dir, name, old))
+                return false;
         bool goes_on = is.kind == ITEM_DIRECTORY && is_new_here(old, &st);
         if (old && item_equal(&old->is, &is)) {
                 if (ctime != old->ctime || st.st_ino != old->inode)
@@ -454,19 +473,34 @@ static int read_names(int fd, const char *dir, struct names *ret_names)
         return 0;
 }
 
-static void cannot_visit(struct look *l, const char *dir, int error)
+static void mark_itself(struct look *l, const char *dir)
 {
         char above[ITEM_PATH];
+        const char *name = item_split(dir, above);
 
+        if (dir[0])
+                marks_add_name(&l->again, above, name);
+}
+
+static void cannot_visit(struct look *l, const char *dir, int error)
+{
         if (error == -ENOENT || error == -ENOTDIR || error == -ELOOP) {
-                const char *name = item_split(dir, above); /* it is no more: the one above knows since when */
-                if (dir[0])
-                        marks_add_name(&l->again, above, name);
+                mark_itself(l, dir); /* it is no more: the one above knows since when */
                 return;
         }
         text_format(l->why, sizeof(l->why), "%s cannot be read: %s", dir[0] ? dir : l->tree->path,
                     strerror(-error));
         l->errors++;
+}
+
+/* Before the file `i` is read, in a directory of which nothing is known yet. */
+static void fetch(int fd, const struct names *n, size_t i)
+{
+        if (i == 0)
+                for (size_t k = 0; k < AHEAD && k < n->count; k++)
+                        content_fetch(fd, n->name[k]);
+        if (i + AHEAD < n->count)
+                content_fetch(fd, n->name[i + AHEAD]);
 }
 
 /* Directories to go on with are added to `below`: those that are new, or `all`. */
@@ -484,6 +518,12 @@ static void visit(struct look *l, const char *dir, bool all, struct marks *below
                 cannot_visit(l, dir, error);
                 return;
         }
+        if (dir[0] && foreign_is_database(fd, ".")) { /* since this look began */
+                mark_itself(l, dir);
+                names_free(&names);
+                close(fd);
+                return;
+        }
         manifest_children(l->manifest, dir, &rows);
         for (size_t i = 0, j = 0; i < names.count || j < rows.count;) {
                 int order = i == names.count  ? 1
@@ -494,6 +534,8 @@ static void visit(struct look *l, const char *dir, bool all, struct marks *below
                         continue;
                 }
                 struct row *old = order == 0 ? &rows.row[j++] : NULL;
+                if (all && rows.count == 0)
+                        fetch(fd, &names, i);
                 bool is_known = old && old->is.kind == ITEM_DIRECTORY;
                 if ((compare(l, fd, dir, names.name[i], old) || (all && is_known)) &&
                     item_path(dir, names.name[i], path))
@@ -537,21 +579,42 @@ static char *pop(struct marks *m)
         return m->count > 0 ? m->dir[--m->count] : NULL;
 }
 
-/* Whether it is in something that is not mirrored. */
-static bool is_in_left(const struct look *l, const char *dir)
+/* Whether the directory was seen as something that is not mirrored. */
+static bool is_left(const struct look *l, const char *dir)
+{
+        char above[ITEM_PATH];
+        const char *name = item_split(dir, above);
+        struct row r;
+
+        if (!dir[0] || !manifest_get(l->manifest, above, name, &r))
+                return false;
+        bool left = r.is.kind == ITEM_LEFT;
+        row_done(&r);
+        return left;
+}
+
+/* It is told as such before anything of what is in it. */
+static bool has_become_database(struct look *l, const char *dir)
+{
+        int fd = tree_directory(l->tree, dir);
+        bool database = fd >= 0 && foreign_is_database(fd, ".");
+
+        if (fd >= 0)
+                close(fd);
+        if (database)
+                mark_itself(l, dir);
+        return database;
+}
+
+/* Whether it is, or is in, something that is not mirrored. */
+static bool is_in_left(struct look *l, const char *dir)
 {
         char path[ITEM_PATH], above[ITEM_PATH];
         bool left = false;
 
-        text_copy(path, sizeof(path), dir);
-        while (path[0] && !left) {
-                struct row r;
-                const char *name = item_split(path, above);
-                if (manifest_get(l->manifest, above, name, &r)) {
-                        left = r.is.kind == ITEM_LEFT;
-                        row_done(&r);
-                }
-                text_copy(path, sizeof(path), above);
+        for (text_copy(path, sizeof(path), dir); path[0] && !left; text_copy(path, sizeof(path), above)) {
+                left = is_left(l, path) || has_become_database(l, path);
+                item_split(path, above);
         }
         return left;
 }
@@ -561,6 +624,12 @@ static void look_at(struct look *l, char *const *mark, size_t count)
 {
         struct marks below = {0};
 
+        if (strcmp(mark[0], MARKS_INODES) == 0) {
+                for (size_t i = 0; i < count; i++)
+                        manifest_with_inode(l->manifest, strtoull(marks_name(mark[i]), NULL, 10), mark_again,
+                                            l);
+                return;
+        }
         if (is_in_left(l, mark[0]))
                 return;
         if (*marks_name(mark[0]))
@@ -599,25 +668,31 @@ bool look_whole(struct look *l, bool (*between)(void *user), void *user)
         struct marks left = {0};
         bool whole = true;
 
-        if (is_database(l->tree->root, ".")) {
+        if (foreign_is_database(l->tree->root, ".")) {
                 text_format(l->why, sizeof(l->why),
-                            "%s is a database, and is not mirrored: see haven-databases(7)", l->tree->path);
+                            "%s is a database, and is not mirrored: see haven-databases(5)", l->tree->path);
                 l->errors++;
                 return false;
         }
         l->left[0] = '\0';
+        bool first = manifest_is_empty(l->manifest);
+        if (first)
+                manifest_fill(l->manifest, true);
         marks_add(&left, "");
         while (left.count > 0 && whole) {
                 int64_t until = clock_now() + PORTION;
                 manifest_begin(l->manifest);
                 do {
                         char *dir = pop(&left);
-                        visit(l, dir, true, &left);
+                        if (!is_left(l, dir)) /* a database since this look began */
+                                visit(l, dir, true, &left);
                         free(dir);
                 } while (left.count > 0 && clock_now() < until);
                 whole = manifest_commit(l->manifest) == 0 && !is_stopped(l) && !left.whole &&
                         (!between || between(user));
         }
         marks_clear(&left);
+        if (first)
+                manifest_fill(l->manifest, false);
         return whole;
 }

@@ -19,9 +19,11 @@ struct look {
         uint64_t line;           /* whose versions are given; 0: not the owner */
         uint64_t version;        /* the newest given */
         bool inherits;           /* what differs from the manifest should be here and is not (M9) */
+        bool awaited;            /* nobody is answered before its end (M8) */
         struct marks again;      /* what the next look has to begin with */
         struct marks resting;    /* has busy files, to be looked at in a second */
         struct busy *busy;
+        int64_t young; /* ns: what is not older belongs to the database that is found beside it */
 
         /* of this look, for whoever clears them */
         uint64_t files, changes;

@@ -22,6 +22,7 @@
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define SAY_EVERY    1000 /* ms */
@@ -249,11 +250,16 @@ static void step(void)
         if (self.runs != MIRROR_REST)
                 return;
         if (m->tree.root != -1 && !there) {
+                bool replaced = tree_is_replaced(&m->tree);
                 close_tree();
+                if (!replaced) /* else what is missing in it was left out on purpose */
+                        account_away(m);
                 self.try_at = 0;
         }
-        if (m->tree.root == -1 && !open_tree_again())
+        if (m->tree.root == -1 && !open_tree_again()) {
+                account_away(m);
                 return;
+        }
         self.mark = m->is.reach.line ? MIRROR_COPY : self.found ? MIRROR_FOUND : MIRROR_EMPTY;
         shield(); /* an earlier haven-mirror may have left it read-only */
         if (self.want.goal != MIRROR_REST)
@@ -309,6 +315,9 @@ static void say(void)
                   : is.text[0]     ? is.text
                   : self.writer[0] ? self.writer
                                    : is.left);
+        text_copy(s.lacks, sizeof(s.lacks), is.lacks);
+        text_clean(s.text); /* names of files need be no text */
+        text_clean(s.lacks);
         if (self.runs == MIRROR_LEAD)
                 count_receivers(&s);
         tell(&s, is.heard_ms, self.want.owner[0] || self.m.node_count > 0);
@@ -350,6 +359,7 @@ static bool take_orders(void)
                 self.want = want;
                 atomic_store(&self.m.settle_ms, want.settle_ms);
                 serve_pace(self.m.serve, want.rate);
+                serve_name_nodes(self.m.serve, want.others);
                 any = true;
         }
         return any;
@@ -415,6 +425,19 @@ static void open_doors(void)
         open_door(NULL, lag_id(self.settings.path), tell_connection, NULL);
 }
 
+/* Of the manifest; others of havend's have theirs there, too. */
+static void make_place(void)
+{
+        char place[sizeof(self.settings.manifest)];
+
+        text_copy(place, sizeof(place), self.settings.manifest);
+        char *slash = strrchr(place, '/');
+        if (!slash)
+                return;
+        *slash = '\0';
+        (void)mkdir(place, 0711);
+}
+
 static void set_up(void)
 {
         static char text[MIRROR_TALK_MAX];
@@ -438,6 +461,7 @@ static void set_up(void)
         memcpy(serve.secret[0].bytes, m->secret, sizeof(m->secret));
         take_receivers(&serve);
         take_owners();
+        make_place();
         m->serve = serve_new(&serve);
         if (!m->serve || !m->busy || m->bell == -1)
                 give_up("no memory");

@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,15 +16,19 @@
 #define SPARE  (4 << 20) /* bytes */
 #define LAYOUT 1         /* of the tables; another one is thrown away */
 
+#define BY_HASH "CREATE INDEX IF NOT EXISTS by_hash ON entry(hash) WHERE kind = 2;"
+
 static const char tables[] =
         "CREATE TABLE IF NOT EXISTS entry(dir, name, " ITEM_COLUMNS
         ", inode, ctime, line, version, born, first, missing, PRIMARY KEY(dir, name)) WITHOUT ROWID;"
-        "CREATE INDEX IF NOT EXISTS by_version ON entry(line, version);"
-        "CREATE INDEX IF NOT EXISTS by_hash ON entry(hash) WHERE kind = 2;"
+        "CREATE INDEX IF NOT EXISTS by_version ON entry(line, version);" BY_HASH
         "CREATE INDEX IF NOT EXISTS by_inode ON entry(inode) WHERE kind = 2;"
+        "CREATE INDEX IF NOT EXISTS run ON entry(inode) WHERE kind = 4;"
         "CREATE INDEX IF NOT EXISTS gone ON entry(line, version) WHERE kind = 0;"
         "CREATE TABLE IF NOT EXISTS content(list, hash, version, born, PRIMARY KEY(list, hash)) WITHOUT ROWID;"
         "CREATE INDEX IF NOT EXISTS names ON content(born) WHERE list = 3;"
+        "CREATE TABLE IF NOT EXISTS former(name, before, line, version, PRIMARY KEY(name, before)) WITHOUT ROWID;"
+        "CREATE INDEX IF NOT EXISTS former_by_version ON former(line, version);"
         "CREATE TABLE IF NOT EXISTS held(number INTEGER PRIMARY KEY, until, path, hash);"
         "CREATE INDEX IF NOT EXISTS held_by_hash ON held(hash);"
         "CREATE TABLE IF NOT EXISTS thing(name PRIMARY KEY, value) WITHOUT ROWID;";
@@ -46,11 +51,21 @@ static const char *const text[QUESTIONS] = {
         [ROW_GET] = "SELECT " ENTRY " FROM entry WHERE dir = ? AND name = ?",
         [ROW_PUT] = "REPLACE INTO entry(" ENTRY ") VALUES(?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)",
         [ROW_FORGET] = "DELETE FROM entry WHERE dir = ? AND name = ?",
+        [ROW_STAMP] =
+                "UPDATE entry SET line = ?, version = ?, born = ?, first = ? WHERE dir = ? AND name = ?",
+        [ROW_ANY] = "SELECT 1 FROM entry LIMIT 1",
         [ROW_FOUND] = "UPDATE entry SET inode = ?, ctime = ?, missing = 0 WHERE dir = ? AND name = ?",
         [ROW_HASH] = "SELECT " ENTRY " FROM entry WHERE hash = ? AND kind = 2",
         [ROW_INODE] = "SELECT " ENTRY " FROM entry WHERE inode = ? AND kind = 2",
+        [ROW_OTHER_NAME] =
+                "SELECT dir, name FROM entry WHERE inode = ?1 AND kind = 2 AND (dir, name) <> (?2, ?3) UNION ALL "
+                "SELECT dir, name FROM entry WHERE inode = ?1 AND kind = 4 AND size = 1 AND (dir, name) <> (?2, ?3) LIMIT 1",
+        [ROW_IS_RUN] =
+                "SELECT 1 FROM entry WHERE inode = ? AND kind = 4 AND size = 1 AND (dir, name) <> (?, ?)",
+        [ROW_RUN] = "SELECT " ENTRY " FROM entry WHERE kind = 4 AND size = 1",
         [ROW_CHANGES] = "SELECT " ENTRY " FROM entry WHERE line = ? AND version > ?",
         [ROW_ALL] = "SELECT " ENTRY " FROM entry WHERE kind <> 0",
+        [ROW_LEAVE_ON] = "UPDATE entry SET line = ? WHERE line = ? AND version = ?",
         [ROW_DOUBT] = "UPDATE entry SET ctime = 0 WHERE line = ? AND version > ?",
         [ROW_PRUNE_TO] =
                 "SELECT version FROM entry WHERE line = ? AND kind = 0 ORDER BY version DESC LIMIT 1 "
@@ -59,14 +74,26 @@ static const char *const text[QUESTIONS] = {
         [ROW_FORGET_GONE] = "DELETE FROM entry WHERE kind = 0 AND line <> ?",
         [CONTENT_ADD] = "INSERT INTO content VALUES(?, ?, ?, ?) " OR_RENEW,
         [CONTENT_LACK_NAMES] =
-                "INSERT INTO content SELECT 1, hash, ?, ? FROM content WHERE list = 3 AND born = ? " OR_RENEW,
+                "WITH RECURSIVE known(name) AS (VALUES(?) UNION SELECT hash FROM content WHERE list = 3 AND "
+                "born = ? UNION SELECT before FROM former JOIN known USING(name) LIMIT 1000) "
+                "INSERT INTO content SELECT 1, name, ?, ? FROM known WHERE true " OR_RENEW,
         [CONTENT_DROP] = "DELETE FROM content WHERE list = ? AND version <= ?",
         [CONTENT_EACH] = "SELECT hash, version, born FROM content WHERE list = ?",
         [CONTENT_GET] = "SELECT version, born FROM content WHERE list = ? AND hash = ?",
         [CONTENT_FOUND] = "DELETE FROM content WHERE list = ? AND EXISTS(SELECT 1 FROM entry WHERE "
                           "entry.hash = content.hash AND entry.kind = 2)",
+        [CONTENT_AGE] = "UPDATE content SET version = 0 WHERE list = ?",
+        [FORMER_PUT] = "REPLACE INTO former VALUES(?, ?, ?, ?)",
+        [FORMER_FOLLOW] = "REPLACE INTO former SELECT ?, hash, ?, ? FROM content WHERE list = 3 AND born = ?",
+        [FORMER_FOLLOWED] = "DELETE FROM content WHERE list = 3 AND born = ?",
+        [FORMER_CHANGES] = "SELECT name, before, line, version FROM former WHERE line = ? AND version > ?",
+        [FORMER_NEWEST] =
+                "SELECT name, before, line, version FROM former ORDER BY line DESC, version DESC LIMIT ?",
+        [FORMER_PRUNE] = "DELETE FROM former WHERE (line, version) <= (SELECT line, version FROM former "
+                         "ORDER BY line DESC, version DESC LIMIT 1 OFFSET ?)",
         [HELD_PUT] = "REPLACE INTO held(number, until, path, hash) VALUES(?, ?, ?, ?)",
         [HELD_DROP] = "DELETE FROM held WHERE number = ?",
+        [HELD_MOVE] = "UPDATE held SET until = ?",
         [HELD_UNTIL] = "SELECT number, until, path, hash FROM held WHERE until <= ? LIMIT 1",
         [HELD_HASH] = "SELECT number, until, path, hash FROM held WHERE hash = ? LIMIT 1",
         [THING_GET] = "SELECT value FROM thing WHERE name = ?",
@@ -79,6 +106,7 @@ static const char *const text[QUESTIONS] = {
                 "FROM entry WHERE kind <> 0 AND NOT EXISTS(SELECT 1 FROM wanted WHERE "
                 "wanted.dir = entry.dir AND wanted.name = entry.name)",
         [WANTED_COUNT] = "SELECT count(*) FROM wanted",
+        [WANTED_IS_GONE] = "SELECT 1 FROM wanted WHERE dir = ? AND name = ? AND kind = 0 AND born <> 0",
         [WANTED_BEGIN] = "UPDATE wanted SET state = 0 WHERE state <> 0",
         [WANTED_SET] = "UPDATE wanted SET state = ? WHERE dir = ? AND name = ?",
         [WANTED_EACH] =
@@ -319,7 +347,30 @@ void manifest_close(struct manifest *m)
 void manifest_reset(struct manifest *m)
 {
         execute(m,
-                "DELETE FROM entry; DELETE FROM content; DELETE FROM thing WHERE name IN (x'6d696e65', x'6c696e65')");
+                "DELETE FROM entry; DELETE FROM content; DELETE FROM former; DELETE FROM thing WHERE name IN (x'6d696e65', x'6c696e65')");
+}
+
+void manifest_relax(struct manifest *m)
+{
+        (void)sqlite3_db_release_memory(m->db);
+        (void)malloc_trim(0);
+}
+
+bool manifest_is_empty(struct manifest *m)
+{
+        manifest_begin(m);
+        sqlite3_stmt *s = ask(m, ROW_ANY, "");
+        bool any = next(m, s);
+
+        if (s)
+                sqlite3_reset(s);
+        return manifest_commit(m) == 0 && !any;
+}
+
+void manifest_fill(struct manifest *m, bool begins)
+{
+        execute(m, begins ? "DROP INDEX IF EXISTS by_hash" : BY_HASH);
+        m->error = 0;
 }
 
 void manifest_begin(struct manifest *m)

@@ -42,14 +42,22 @@ void manifest_begin(struct manifest *m);
 /* 0, or a negative errno: then nothing of it is there, and the next one may succeed. */
 int manifest_commit(struct manifest *m);
 
+/* Gives back the memory that work with all of it has taken. Outside of a transaction. */
+void manifest_relax(struct manifest *m);
+
 /* Forgets the entries, and what this copy contained. */
 void manifest_reset(struct manifest *m);
+/* The first look writes down all files at once: what finds them by content is made after that. Outside of a transaction. */
+bool manifest_is_empty(struct manifest *m);
+void manifest_fill(struct manifest *m, bool begins);
 /* What is there, by name. */
 void manifest_children(struct manifest *m, const char *dir, struct rows *ret_rows);
 /* Also what is gone (is.kind). False: never heard of. */
 bool manifest_get(struct manifest *m, const char *dir, const char *name, struct row *ret_row);
 void manifest_put(struct manifest *m, const char *dir, const struct row *r);
 void manifest_forget(struct manifest *m, const char *dir, const char *name);
+/* Only the stamp, `born` and `first`. */
+void manifest_stamp(struct manifest *m, const char *dir, const struct row *r);
 /* Only where it was found here. */
 void manifest_found(struct manifest *m, const char *dir, const char *name, uint64_t inode, int64_t ctime);
 
@@ -58,12 +66,20 @@ typedef bool row_fn(void *user, const char *dir, const struct row *r); /* false:
 void manifest_with_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH], row_fn *on_row,
                         void *user);
 void manifest_with_inode(struct manifest *m, uint64_t inode, row_fn *on_row, void *user);
+/* Another name of the file, as a path. False: the manifest has none. */
+bool manifest_other_name(struct manifest *m, uint64_t inode, const char *dir, const char *name,
+                         char path[static ITEM_PATH]);
+/* Whether a machine runs from that file under another name; and all that machines run from, here or at the owner (ITEM_LEFT_FILE). */
+bool manifest_is_run(struct manifest *m, uint64_t inode, const char *dir, const char *name);
+void manifest_run(struct manifest *m, row_fn *on_row, void *user);
 /* What has changed in the timeline after that version, what is gone too. */
 void manifest_changes(struct manifest *m, struct stamp after, row_fn *on_row, void *user);
 void manifest_all(struct manifest *m, row_fn *on_row, void *user);
 
 /* Gives a new stamp to all that `l` does not contain. */
 void manifest_restamp(struct manifest *m, const struct lines *l, struct stamp s);
+/* What the owner of timeline `from` has left alone is left alone by that of `to`, which is the same one. */
+void manifest_leave_on(struct manifest *m, uint64_t from, uint64_t to);
 /* What was stamped later than that has to be read anew. */
 void manifest_doubt(struct manifest *m, struct stamp after);
 /* Forgets those that are gone, but for this timeline's. */
@@ -77,8 +93,8 @@ uint64_t manifest_prune(struct manifest *m, uint64_t line, unsigned keep);
  * These two have names as well (hash_path()), with the stamp of what is lacked there: `born` is its timeline, and the newest
  * stays. What is lacked has replaced nothing, so whoever has an older state of that name keeps it.
  *
- * NAMES are those that files had before, in the last run of this node as the owner: `born` is the inode, `version` when that
- * ended. */
+ * NAMES are those that files had which have not been seen at another one yet, in this run of the node as the owner or the last one:
+ * `born` is the inode, `version` when that ended; 0: before this run's first look did. */
 enum content_list { CONTENT_LEFT, CONTENT_LACKED, CONTENT_WANTING, CONTENT_NAMES };
 struct content {
         uint8_t hash[MIRROR_HASH];
@@ -92,10 +108,28 @@ void manifest_content(struct manifest *m, enum content_list list, content_fn *on
 /* False: it is not in that list. */
 bool manifest_content_get(struct manifest *m, enum content_list list, const uint8_t hash[static MIRROR_HASH],
                           struct content *ret_content);
-/* Adds the NAMES of that inode to those that are LACKED. */
-void manifest_lack_names(struct manifest *m, uint64_t inode, struct stamp s);
+/* Another run begins: those of the last one stay until the next begins, the older ones go. */
+void manifest_names_age(struct manifest *m);
+/* Adds to those that are LACKED whatever the file of that name and inode was called before, as NAMES or a former owner say. */
+void manifest_lack_names(struct manifest *m, const uint8_t name[static MIRROR_HASH], uint64_t inode,
+                         struct stamp s);
 /* Forgets those that lacked and are there. */
 void manifest_content_found(struct manifest *m);
+
+/* The file at a name had another one before (both by hash_path()). Every copy is told, for it may be the next owner. The stamp says
+ * when that was. */
+struct former {
+        uint8_t name[MIRROR_HASH], before[MIRROR_HASH];
+        struct stamp stamp;
+};
+void manifest_former_put(struct manifest *m, const struct former *f);
+/* All NAMES of that inode as `before`: they are none any more. */
+void manifest_former_follow(struct manifest *m, const struct former *f, uint64_t inode);
+typedef bool former_fn(void *user, const struct former *f);
+/* What came in the timeline after that version; {0}: the newest of all timelines. */
+void manifest_former(struct manifest *m, struct stamp after, former_fn *on_former, void *user);
+/* Forgets the oldest of very many. */
+void manifest_former_prune(struct manifest *m);
 
 /* Files that were replaced here and wait for the owner's word (M14). `number` names the file. */
 struct held {
@@ -105,6 +139,8 @@ struct held {
 };
 void manifest_hold(struct manifest *m, const struct held *h);
 void manifest_release(struct manifest *m, uint64_t number);
+/* All of them. */
+void manifest_hold_until(struct manifest *m, uint64_t version);
 /* One that may go: `until` up to that version. False: there is none. */
 bool manifest_held(struct manifest *m, uint64_t until, struct held *ret_held);
 bool manifest_held_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH], struct held *ret_held);
@@ -135,6 +171,8 @@ void wanted_drop(struct manifest *m, const char *dir, const char *name);
 /* After all that the owner has was told: what is here beside it has to go. */
 void wanted_complete(struct manifest *m, struct stamp s);
 uint64_t wanted_count(struct manifest *m);
+/* Whether the owner has told that it has deleted it. What wanted_complete() adds does not count. */
+bool wanted_is_gone(struct manifest *m, const char *dir, const char *name);
 /* M16: each is tried once; the next batch begins with all of them WAITING. */
 enum wanted_state { WANTED_WAITS, WANTED_TRIED };
 void wanted_begin(struct manifest *m);

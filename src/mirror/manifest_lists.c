@@ -2,6 +2,9 @@
 
 #include <string.h>
 
+#define FORMER_MOST 100000
+#define FORMER_TOLD 20000 /* at once, as each timeline begins */
+
 /* --- contents --- */
 
 void manifest_content_add(struct manifest *m, enum content_list list, const struct content *c)
@@ -45,14 +48,60 @@ bool manifest_content_get(struct manifest *m, enum content_list list, const uint
         return there;
 }
 
-void manifest_lack_names(struct manifest *m, uint64_t inode, struct stamp s)
+void manifest_lack_names(struct manifest *m, const uint8_t name[static MIRROR_HASH], uint64_t inode,
+                         struct stamp s)
 {
-        run(m, ask(m, CONTENT_LACK_NAMES, "iii", (int64_t)s.version, (int64_t)s.line, (int64_t)inode));
+        run(m, ask(m, CONTENT_LACK_NAMES, "hiii", name, (int64_t)inode, (int64_t)s.version, (int64_t)s.line));
+}
+
+void manifest_names_age(struct manifest *m)
+{
+        manifest_content_drop(m, CONTENT_NAMES, 0);
+        run(m, ask(m, CONTENT_AGE, "i", (int64_t)CONTENT_NAMES));
 }
 
 void manifest_content_found(struct manifest *m)
 {
         run(m, ask(m, CONTENT_FOUND, "i", (int64_t)CONTENT_LACKED));
+}
+
+/* --- former names --- */
+
+void manifest_former_put(struct manifest *m, const struct former *f)
+{
+        run(m, ask(m, FORMER_PUT, "hhii", f->name, f->before, (int64_t)f->stamp.line,
+                   (int64_t)f->stamp.version));
+}
+
+void manifest_former_follow(struct manifest *m, const struct former *f, uint64_t inode)
+{
+        run(m, ask(m, FORMER_FOLLOW, "hiii", f->name, (int64_t)f->stamp.line, (int64_t)f->stamp.version,
+                   (int64_t)inode));
+        if (sqlite3_changes(m->db) > 0) /* else whoever has that inode next would have had them, too */
+                run(m, ask(m, FORMER_FOLLOWED, "i", (int64_t)inode));
+}
+
+void manifest_former(struct manifest *m, struct stamp after, former_fn *on_former, void *user)
+{
+        sqlite3_stmt *s = after.line
+                                  ? ask(m, FORMER_CHANGES, "ii", (int64_t)after.line, (int64_t)after.version)
+                                  : ask(m, FORMER_NEWEST, "i", (int64_t)FORMER_TOLD);
+        bool more = true;
+
+        while (more && next(m, s)) {
+                struct former f = {.stamp = {.line = (uint64_t)sqlite3_column_int64(s, 2),
+                                             .version = (uint64_t)sqlite3_column_int64(s, 3)}};
+                column_hash(s, 0, f.name);
+                column_hash(s, 1, f.before);
+                more = on_former(user, &f);
+        }
+        if (s)
+                sqlite3_reset(s);
+}
+
+void manifest_former_prune(struct manifest *m)
+{
+        run(m, ask(m, FORMER_PRUNE, "i", (int64_t)FORMER_MOST));
 }
 
 /* --- what is held back --- */
@@ -65,6 +114,11 @@ void manifest_hold(struct manifest *m, const struct held *h)
 void manifest_release(struct manifest *m, uint64_t number)
 {
         run(m, ask(m, HELD_DROP, "i", (int64_t)number));
+}
+
+void manifest_hold_until(struct manifest *m, uint64_t version)
+{
+        run(m, ask(m, HELD_MOVE, "i", (int64_t)version));
 }
 
 static bool read_held(struct manifest *m, sqlite3_stmt *s, struct held *h)

@@ -88,6 +88,12 @@ void manifest_forget(struct manifest *m, const char *dir, const char *name)
         run(m, ask(m, ROW_FORGET, "tt", dir, name));
 }
 
+void manifest_stamp(struct manifest *m, const char *dir, const struct row *r)
+{
+        run(m, ask(m, ROW_STAMP, "iiiitt", (int64_t)r->stamp.line, (int64_t)r->stamp.version,
+                   (int64_t)r->born, (int64_t)r->first, dir, r->name));
+}
+
 void manifest_found(struct manifest *m, const char *dir, const char *name, uint64_t inode, int64_t ctime)
 {
         run(m, ask(m, ROW_FOUND, "iitt", (int64_t)inode, ctime, dir, name));
@@ -116,6 +122,34 @@ void manifest_with_hash(struct manifest *m, const uint8_t hash[static MIRROR_HAS
 void manifest_with_inode(struct manifest *m, uint64_t inode, row_fn *on_row, void *user)
 {
         each(m, ask(m, ROW_INODE, "i", (int64_t)inode), on_row, user);
+}
+
+bool manifest_other_name(struct manifest *m, uint64_t inode, const char *dir, const char *name,
+                         char path[static ITEM_PATH])
+{
+        sqlite3_stmt *s = ask(m, ROW_OTHER_NAME, "itt", (int64_t)inode, dir, name);
+        char other_dir[ITEM_PATH], other[ITEM_NAME];
+        bool there = next(m, s) && column_text(s, 0, other_dir, sizeof(other_dir)) &&
+                     column_text(s, 1, other, sizeof(other)) && item_path(other_dir, other, path);
+
+        if (s)
+                sqlite3_reset(s);
+        return there;
+}
+
+bool manifest_is_run(struct manifest *m, uint64_t inode, const char *dir, const char *name)
+{
+        sqlite3_stmt *s = ask(m, ROW_IS_RUN, "itt", (int64_t)inode, dir, name);
+        bool is = next(m, s);
+
+        if (s)
+                sqlite3_reset(s);
+        return is;
+}
+
+void manifest_run(struct manifest *m, row_fn *on_row, void *user)
+{
+        each(m, ask(m, ROW_RUN, ""), on_row, user);
 }
 
 void manifest_changes(struct manifest *m, struct stamp after, row_fn *on_row, void *user)
@@ -179,6 +213,11 @@ void manifest_restamp(struct manifest *m, const struct lines *l, struct stamp s)
                 free(p->dir);
                 free(p);
         }
+}
+
+void manifest_leave_on(struct manifest *m, uint64_t from, uint64_t to)
+{
+        run(m, ask(m, ROW_LEAVE_ON, "iii", (int64_t)to, (int64_t)from, (int64_t)STAMP_LEFT));
 }
 
 void manifest_doubt(struct manifest *m, struct stamp after)

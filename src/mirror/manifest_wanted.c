@@ -49,6 +49,16 @@ uint64_t wanted_count(struct manifest *m)
         return n;
 }
 
+bool wanted_is_gone(struct manifest *m, const char *dir, const char *name)
+{
+        sqlite3_stmt *s = ask(m, WANTED_IS_GONE, "tt", dir, name);
+        bool gone = next(m, s);
+
+        if (s)
+                sqlite3_reset(s);
+        return gone;
+}
+
 void wanted_begin(struct manifest *m)
 {
         run(m, ask(m, WANTED_BEGIN, ""));

@@ -1,5 +1,7 @@
 #include "mirror/marks.h"
 
+#include "base/text.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -75,6 +77,14 @@ void marks_add_name(struct marks *m, const char *dir, const char *name)
 void marks_add(struct marks *m, const char *dir)
 {
         marks_add_name(m, dir, "");
+}
+
+void marks_add_inode(struct marks *m, uint64_t inode)
+{
+        char name[24];
+
+        text_format(name, sizeof(name), "%llu", (unsigned long long)inode);
+        marks_add_name(m, MARKS_INODES, name);
 }
 
 void marks_move(struct marks *from, struct marks *to)

@@ -3,6 +3,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 struct marks {
         size_t count, room;
@@ -12,6 +13,9 @@ struct marks {
 
 void marks_add(struct marks *m, const char *dir);
 void marks_add_name(struct marks *m, const char *dir, const char *name);
+/* All names of that file: of a directory that cannot be, for it begins with a slash. */
+#define MARKS_INODES "/"
+void marks_add_inode(struct marks *m, uint64_t inode);
 /* "": all of the directory. */
 const char *marks_name(const char *dir);
 /* Sorted, each once, and no names of a directory of which all is marked. */

@@ -24,9 +24,10 @@ struct mirror_is {
         int64_t level_ms;    /* CLOCK_BOOTTIME: it had all that the owner had then; 0: not since we started */
         int64_t heard_ms;    /* and when the owner was heard last; set by mirror_set() */
         uint64_t files;
-        uint64_t kept_aside;    /* since the process began */
-        char text[MIRROR_TEXT]; /* what hinders it; "": nothing */
-        char left[MIRROR_TEXT]; /* what is not mirrored; "": nothing */
+        uint64_t kept_aside;     /* since the process began */
+        char text[MIRROR_TEXT];  /* what hinders it; "": nothing */
+        char lacks[MIRROR_TEXT]; /* one of the files that cannot be here, and why; "": none */
+        char left[MIRROR_TEXT];  /* what is not mirrored; "": nothing */
 };
 
 struct mirror {
@@ -81,8 +82,12 @@ bool account_seed(struct mirror *m, const uint8_t *seed);
 struct stamp account_reach(struct mirror *m);
 /* That becomes part of what this copy contains (M7, M9), which waits for the disk. */
 void account_settle(struct mirror *m, struct lines *ret_mine);
-/* Opens a timeline: 0 or a negative errno. */
-int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct lines *ret_past);
+/* The tree is not there. Its disk may come back without what nobody has synced, and that is no change of the owner's (M9). */
+void account_away(struct mirror *m);
+/* Opens a timeline: 0 or a negative errno. `*ret_before`: the one with which it goes on, for only this node's process has begun
+ * anew under its epoch; 0: there is none. */
+int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct lines *ret_past,
+                 uint64_t *ret_before);
 
 /* lead.h, follow.h: both end with `stop`. */
 void lead_run(struct mirror *m);

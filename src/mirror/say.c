@@ -49,12 +49,15 @@ void hear_hello(struct reader *r, struct say_hello *ret)
         ret->newest = get_u64(r);
 }
 
-void say_refused(struct wire *w, const char *why)
+void say_refused(struct wire *w, const char *why, const uint8_t *seed)
 {
+        struct writer *to = wire_begin(w, SAY_REFUSED, 256 + HASH_SEED);
         char text[256];
 
         text_copy(text, sizeof(text), why);
-        put_text(wire_begin(w, SAY_REFUSED, 256), text);
+        put_text(to, text);
+        if (seed)
+                put_bytes(to, seed, HASH_SEED);
         wire_end(w);
 }
 
@@ -72,6 +75,7 @@ void say_welcome(struct wire *w, const struct say_welcome *s)
         put_bytes(to, s->seed, HASH_SEED);
         lines_put(to, &s->past);
         put_u8(to, s->cuts);
+        put_u64(to, s->before);
         wire_end(w);
 }
 
@@ -82,6 +86,7 @@ void hear_welcome(struct reader *r, struct say_welcome *ret)
         const uint8_t *seed = get_bytes(r, HASH_SEED);
         lines_get(r, &ret->past);
         ret->cuts = reader_left(r) && get_u8(r) != 0;
+        ret->before = reader_left(r) ? get_u64(r) : 0;
         r->failed |= ret->line == 0 || ret->line > INT64_MAX;
         if (!r->failed)
                 memcpy(ret->seed, seed, HASH_SEED);
@@ -105,6 +110,30 @@ void hear_hash(struct reader *r, struct content *ret)
         ret->born = get_u64(r);
         if (!r->failed)
                 memcpy(ret->hash, hash, MIRROR_HASH);
+}
+
+void say_former(struct wire *w, const struct former *f)
+{
+        struct writer *to = wire_begin(w, SAY_FORMER, 64);
+
+        put_bytes(to, f->name, MIRROR_HASH);
+        put_bytes(to, f->before, MIRROR_HASH);
+        put_u64(to, f->stamp.line);
+        put_u64(to, f->stamp.version);
+        wire_end(w);
+}
+
+void hear_former(struct reader *r, struct former *ret)
+{
+        const uint8_t *name = get_bytes(r, MIRROR_HASH), *before = get_bytes(r, MIRROR_HASH);
+
+        ret->stamp.line = get_u64(r);
+        ret->stamp.version = get_u64(r);
+        r->failed |= ret->stamp.line > INT64_MAX || ret->stamp.version > INT64_MAX;
+        if (r->failed)
+                return;
+        memcpy(ret->name, name, MIRROR_HASH);
+        memcpy(ret->before, before, MIRROR_HASH);
 }
 
 void say_ready(struct wire *w)

@@ -25,7 +25,8 @@ enum say {
         SAY_ALONG, /* the whole content of the file whose ENTRY was the last, unasked */
         SAY_ROOT,  /* mode, owner and attributes of the tree's own directory */
         SAY_CHUNKS, /* as GET, for a large file of which the receiver has an older one: what pieces it is made of (chunk.h) */
-        SAY_CHUNK /* hash and size of some of them, in order; GOT ends them */
+        SAY_CHUNK, /* hash and size of some of them, in order; GOT ends them */
+        SAY_FORMER /* the hash of a name, and of one that its file had before: for who may be the owner next */
 };
 
 #define SAY_PIECE   (1 << 16) /* bytes */
@@ -41,7 +42,8 @@ struct say_welcome {
         uint64_t line, floor;
         uint8_t seed[HASH_SEED];
         struct lines past;
-        bool cuts; /* answers CHUNKS */
+        bool cuts;       /* answers CHUNKS */
+        uint64_t before; /* the timeline of the same owner with which it goes on; 0: none */
 };
 struct say_ask {
         uint64_t after;
@@ -62,9 +64,11 @@ struct say_get {
 };
 
 void say_hello(struct wire *w, const struct say_hello *h);
-void say_refused(struct wire *w, const char *why);
+/* `seed`: of the hashes with which it will answer soon, or NULL. */
+void say_refused(struct wire *w, const char *why, const uint8_t *seed);
 void say_welcome(struct wire *w, const struct say_welcome *s);
 void say_hash(struct wire *w, enum say tag, const struct content *c);
+void say_former(struct wire *w, const struct former *f);
 void say_ready(struct wire *w);
 void say_ask(struct wire *w, const struct say_ask *a);
 void say_entry(struct wire *w, const char *dir, const struct row *r);
@@ -85,6 +89,7 @@ void hear_hello(struct reader *r, struct say_hello *ret);
 void hear_text(struct reader *r, char *text, size_t size);
 void hear_welcome(struct reader *r, struct say_welcome *ret);
 void hear_hash(struct reader *r, struct content *ret);
+void hear_former(struct reader *r, struct former *ret);
 void hear_ask(struct reader *r, struct say_ask *ret);
 /* The item is the caller's unless it fails. A name is there all the same if it could be here: a later release tells what this
  * one does not know. */

@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "mirror/chunk.h"
 #include "mirror/say.h"
+#include "mirror/talk.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -24,18 +25,22 @@ struct serve {
         pthread_mutex_t lock;
         pthread_cond_t news;
         bool open;
+        bool prepared;      /* not open, and `seed` holds */
         bool settles;       /* serve_settle() */
         char why[TREE_WHY]; /* not open: what is told instead */
         const struct tree *tree;
         char epoch[24];
         uint8_t seed[HASH_SEED];
-        uint64_t line, floor, version, sight, heard;
+        uint64_t line, floor, version, sight, heard, before;
         struct lines past;
         struct moment { /* which version was the newest then: who has that had everything */
                 uint64_t version;
                 int64_t at_ms;
         } moment[MOMENTS];
         size_t moments; /* so far */
+        char nodes[MIRROR_COPIES];
+        size_t whole_count; /* who has had everything, of this timeline */
+        char whole[RECEIVERS_MAX][64];
         struct receiver receiver[RECEIVERS_MAX];
         struct wire *wire[RECEIVERS_MAX];
         _Atomic uint64_t rate;
@@ -85,9 +90,17 @@ void serve_pace(struct serve *s, uint64_t rate)
 
 /* --- what the owner says of itself --- */
 
+void serve_prepare(struct serve *s, const uint8_t seed[static HASH_SEED])
+{
+        pthread_mutex_lock(&s->lock);
+        memcpy(s->seed, seed, HASH_SEED);
+        s->prepared = true;
+        pthread_mutex_unlock(&s->lock);
+}
+
 void serve_begin(struct serve *s, const struct tree *t, const char *epoch,
                  const uint8_t seed[static HASH_SEED], uint64_t line, uint64_t floor,
-                 const struct lines *past)
+                 const struct lines *past, uint64_t before)
 {
         pthread_mutex_lock(&s->lock);
         s->tree = t;
@@ -98,6 +111,8 @@ void serve_begin(struct serve *s, const struct tree *t, const char *epoch,
         s->sight = 0;
         memset(s->moment, 0, sizeof(s->moment));
         s->past = *past;
+        s->before = before;
+        s->whole_count = 0;
         s->open = true;
         pthread_mutex_unlock(&s->lock);
 }
@@ -115,6 +130,45 @@ void serve_news(struct serve *s, uint64_t version, uint64_t sight)
         pthread_mutex_unlock(&s->lock);
 }
 
+/* --- who has had everything --- */
+
+static bool was_whole(const struct serve *s, const char *name)
+{
+        for (size_t i = 0; i < s->whole_count; i++)
+                if (strcmp(s->whole[i], name) == 0)
+                        return true;
+        return false;
+}
+
+static void note_whole(struct serve *s, const char *name)
+{
+        if (s->whole_count < RECEIVERS_MAX && !was_whole(s, name))
+                text_copy(s->whole[s->whole_count++], sizeof(s->whole[0]), name);
+}
+
+void serve_name_nodes(struct serve *s, const char *nodes)
+{
+        pthread_mutex_lock(&s->lock);
+        text_copy(s->nodes, sizeof(s->nodes), nodes);
+        pthread_mutex_unlock(&s->lock);
+}
+
+bool serve_had_all(struct serve *s)
+{
+        char name[64];
+
+        pthread_mutex_lock(&s->lock);
+        bool all = s->nodes[0] != '\0';
+        for (const char *at = s->nodes; *at && all; at += strcspn(at, " "), at += *at == ' ') {
+                text_format(name, sizeof(name), "%.*s", (int)strcspn(at, " "), at);
+                all = was_whole(s, name);
+        }
+        for (size_t i = 0; i < s->setup.guest_count && all; i++)
+                all = was_whole(s, s->setup.guest[i].name);
+        pthread_mutex_unlock(&s->lock);
+        return all;
+}
+
 static bool is_empty(const struct serve *s)
 {
         for (size_t i = 0; i < RECEIVERS_MAX; i++)
@@ -126,7 +180,7 @@ static bool is_empty(const struct serve *s)
 void serve_end(struct serve *s, const char *why)
 {
         pthread_mutex_lock(&s->lock);
-        s->open = false;
+        s->open = s->prepared = false;
         text_copy(s->why, sizeof(s->why), why);
         for (size_t i = 0; i < RECEIVERS_MAX; i++)
                 if (s->wire[i])
@@ -273,11 +327,13 @@ static int welcome(struct connection *c)
         c->line = w.line = s->line;
         w.floor = s->floor;
         w.past = s->past;
+        w.before = s->before;
         memcpy(w.seed, s->seed, sizeof(w.seed));
         memcpy(c->seed, s->seed, sizeof(c->seed));
+        bool prepared = !s->open && s->prepared;
         pthread_mutex_unlock(&s->lock);
         if (why[0]) {
-                say_refused(c->wire, why);
+                say_refused(c->wire, why, prepared ? c->seed : NULL);
                 error = wire_flush(c->wire);
                 return error ? error : -EAGAIN;
         }
@@ -298,6 +354,12 @@ static bool say_left(void *user, const struct content *k)
         return true;
 }
 
+static bool say_moved(void *user, const struct former *f)
+{
+        say_former(user, f);
+        return true;
+}
+
 static void note(struct connection *c, const struct say_ask *a)
 {
         struct receiver *r = c->receiver;
@@ -313,6 +375,8 @@ static void note(struct connection *c, const struct say_ask *a)
         }
         if (a->reach >= c->serve->version)
                 r->level_ms = r->heard_ms;
+        if (a->reach >= c->serve->floor && a->unfinished == 0)
+                note_whole(c->serve, r->node);
         pthread_cond_broadcast(&c->serve->news);
 }
 
@@ -410,7 +474,13 @@ static int answer(struct connection *c, const struct say_ask *a)
                 manifest_changes(c->manifest, (struct stamp){.line = c->line, .version = a->after}, say_row,
                                  c);
         manifest_content(c->manifest, CONTENT_LEFT, say_left, c->wire);
+        if (!c->guest) {
+                struct stamp after = {.line = told.all ? 0 : c->line, .version = told.all ? 0 : a->after};
+                manifest_former(c->manifest, after, say_moved, c->wire);
+        }
         int error = manifest_commit(c->manifest);
+        if (told.all)
+                manifest_relax(c->manifest);
         if (error)
                 return error;
         tell_root(c);

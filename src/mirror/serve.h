@@ -42,11 +42,18 @@ void serve_free(struct serve *s);
 
 /* So many bytes a second go to each receiver at most; 0: no limit. */
 void serve_pace(struct serve *s, uint64_t rate);
+/* The nodes that are to have the tree, a blank after each; "": not known. */
+void serve_name_nodes(struct serve *s, const char *nodes);
+/* Whether all of them and all guests have had everything at some time since the timeline began: so none of them has anything left
+ * that an earlier owner told, and this one lacks. */
+bool serve_had_all(struct serve *s);
+/* It will be told with hashes of this seed: who has nothing yet can look at its own files meanwhile. */
+void serve_prepare(struct serve *s, const uint8_t seed[static HASH_SEED]);
 /* Under this epoch the tree is told from now on, as that timeline, whose first look ended at `floor`. `seed` is
- * that of the hashes. */
+ * that of the hashes. `before`: the timeline of the same owner with which it goes on, or 0. */
 void serve_begin(struct serve *s, const struct tree *t, const char *epoch,
                  const uint8_t seed[static HASH_SEED], uint64_t line, uint64_t floor,
-                 const struct lines *past);
+                 const struct lines *past, uint64_t before);
 /* What the manifest holds, committed, and up to where nothing is out of sight. */
 void serve_news(struct serve *s, uint64_t version, uint64_t sight);
 /* Returns when no connection is left; until the next begin `why` is told. */

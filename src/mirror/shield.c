@@ -1,6 +1,7 @@
 #include "mirror/shield.h"
 
 #include "base/file.h"
+#include "base/mounts.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -8,7 +9,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
@@ -23,26 +23,21 @@ struct mounts {
 /* 0 or a negative errno. */
 static int find_mounts(const char *tree, struct mounts *ret_mounts)
 {
-        char *line = NULL, point[ITEM_PATH], path[ITEM_PATH] = "", real[PATH_MAX];
-        FILE *f = realpath(tree, real) ? fopen("/proc/self/mountinfo", "re") : NULL;
-        size_t n = 0, size = 0;
+        struct mount_table t;
+        char real[PATH_MAX];
 
         *ret_mounts = (struct mounts){0};
-        if (!f)
+        if (!realpath(tree, real))
                 return -errno;
-        for (const char *c = real; *c && n < sizeof(path) - 5; c++) /* as the kernel writes it */
-                if (strchr(" \t\n\\", *c))
-                        n += text_format(path + n, sizeof(path) - n, "\\%03o", (unsigned)*c);
+        int error = mount_table_read("/proc/self/mountinfo", &t);
+        if (error)
+                return error;
+        for (size_t i = 0; i < t.count; i++)
+                if (strcmp(t.entry[i].point, real) == 0)
+                        ret_mounts->count++;
                 else
-                        path[n++] = *c;
-        path[n] = '\0';
-        while (getline(&line, &size, f) > 0)
-                if (sscanf(line, "%*s %*s %*s %*s %4095s", point) == 1 && strncmp(point, path, n) == 0) {
-                        ret_mounts->count += point[n] == '\0';
-                        ret_mounts->below |= point[n] == '/';
-                }
-        free(line);
-        fclose(f);
+                        ret_mounts->below |= mount_path_is_in(t.entry[i].point, real);
+        mount_table_free(&t);
         return 0;
 }
 

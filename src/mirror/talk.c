@@ -33,10 +33,10 @@ size_t mirror_settings_write(const struct mirror_settings *s, char *text, size_t
 
 size_t mirror_want_write(const struct mirror_want *w, char *text, size_t size)
 {
-        return write_out(json_pack("{s:s, s:s, s:s, s:b, s:I, s:I, s:I}", "want", goals[w->goal], "epoch",
-                                   w->epoch, "owner", w->owner, "begin", (int)w->begin, "settle_ms",
-                                   (json_int_t)w->settle_ms, "rate", (json_int_t)w->rate, "order",
-                                   (json_int_t)w->order),
+        return write_out(json_pack("{s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I}", "want", goals[w->goal],
+                                   "others", w->others, "epoch", w->epoch, "owner", w->owner, "begin",
+                                   (int)w->begin, "settle_ms", (json_int_t)w->settle_ms, "rate",
+                                   (json_int_t)w->rate, "order", (json_int_t)w->order),
                          text, size);
 }
 
@@ -48,12 +48,13 @@ size_t mirror_said_write(const struct mirror_said *s, char *text, size_t size)
                 json_array_append_new(list, json_pack("{s:s, s:I, s:I}", "node", s->receiver[i].node,
                                                       "unfinished", (json_int_t)s->receiver[i].unfinished,
                                                       "behind_ms", (json_int_t)s->receiver[i].behind_ms));
-        return write_out(json_pack("{s:s, s:I, s:s, s:I, s:I, s:b, s:b, s:I, s:I, s:I, s:s, s:o}", "role",
-                                   roles[s->role], "order", (json_int_t)s->order, "mark", marks[s->mark],
-                                   "line", (json_int_t)s->line, "version", (json_int_t)s->version, "own",
-                                   (int)s->own, "chosen", (int)s->chosen, "unfinished",
-                                   (json_int_t)s->unfinished, "behind_ms", (json_int_t)s->behind_ms, "aside",
-                                   (json_int_t)s->aside, "text", s->text, "receivers", list),
+        return write_out(json_pack("{s:s, s:I, s:s, s:I, s:I, s:b, s:b, s:I, s:I, s:I, s:s, s:s, s:o}",
+                                   "role", roles[s->role], "order", (json_int_t)s->order, "mark",
+                                   marks[s->mark], "line", (json_int_t)s->line, "version",
+                                   (json_int_t)s->version, "own", (int)s->own, "chosen", (int)s->chosen,
+                                   "unfinished", (json_int_t)s->unfinished, "behind_ms",
+                                   (json_int_t)s->behind_ms, "aside", (json_int_t)s->aside, "text", s->text,
+                                   "lacks", s->lacks, "receivers", list),
                          text, size);
 }
 
@@ -109,6 +110,8 @@ bool mirror_want_read(const char *text, size_t n, struct mirror_want *ret)
 
         if (good)
                 ret->goal = (enum mirror_goal)goal;
+        if (!take(json, "others", ret->others, sizeof(ret->others)))
+                ret->others[0] = '\0';
         ret->begin = json_is_true(json_object_get(json, "begin"));
         ret->settle_ms = (uint32_t)number(json, "settle_ms");
         ret->rate = number(json, "rate");
@@ -154,6 +157,8 @@ bool mirror_said_read(const char *text, size_t n, struct mirror_said *ret)
                 ret->aside = number(json, "aside");
                 text_copy(ret->text, sizeof(ret->text), json_string_value(json_object_get(json, "text")));
                 text_clean(ret->text);
+                if (take(json, "lacks", ret->lacks, sizeof(ret->lacks)))
+                        text_clean(ret->lacks);
                 read_receivers(json_object_get(json, "receivers"), ret);
         }
         json_decref(json);

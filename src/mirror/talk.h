@@ -18,6 +18,7 @@
 #define MIRROR_NODES    16
 #define MIRROR_OTHERS   16 /* receivers that are no nodes */
 #define MIRROR_NAMES    ((MIRROR_OTHERS)*64)
+#define MIRROR_COPIES   ((MIRROR_NODES)*64)
 #define MIRROR_NAME     256
 
 struct mirror_settings {
@@ -43,7 +44,9 @@ struct mirror_want {
         bool begin;          /* LEAD: no node has a copy yet, so what is here is what is told */
         uint32_t settle_ms;  /* from LEAD: so long the others may take to come level */
         uint64_t rate;       /* bytes a second to each other server at most; 0: no limit */
-        uint64_t order;      /* the core's number of this message; only grows */
+        char others
+                [MIRROR_COPIES]; /* LEAD: the other nodes that are to have the tree; a blank after each. "": not known */
+        uint64_t order; /* the core's number of this message; only grows */
 };
 
 enum mirror_role { MIRROR_IDLE, MIRROR_FOLLOWS, MIRROR_LEADS, MIRROR_FAILED, MIRROR_ROLES };
@@ -75,6 +78,7 @@ struct mirror_said {
         int64_t behind_ms; /* FOLLOWS: since it had everything that the owner had; -1: not since it started */
         uint64_t aside;    /* files kept aside since it started */
         char text[512];    /* for people */
+        char lacks[512];   /* likewise: one of the files that this copy cannot have, and why; "": none */
         size_t count;
         struct mirror_receiver receiver[MIRROR_NODES + MIRROR_OTHERS];
 };

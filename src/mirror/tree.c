@@ -133,6 +133,14 @@ bool tree_is_there(const struct tree *t)
                here.st_ino == root.st_ino;
 }
 
+bool tree_is_replaced(const struct tree *t)
+{
+        struct stat here, root;
+
+        return stat(t->path, &here) == 0 && fstat(t->root, &root) == 0 && here.st_dev == root.st_dev &&
+               here.st_ino != root.st_ino;
+}
+
 /* --- in it --- */
 
 int tree_directory(const struct tree *t, const char *dir)

@@ -37,6 +37,8 @@ void tree_close(struct tree *t);
 /* Whether its path still leads there: no other disk was mounted over it, or it unmounted. And whether it has its work area
  * still, which people remove with what is kept in it. */
 bool tree_is_there(const struct tree *t);
+/* It does not, for another directory of the same file system has been renamed to there: no disk is missing. */
+bool tree_is_replaced(const struct tree *t);
 
 /* A descriptor of the directory "a/b", or a negative errno. The caller closes it. */
 int tree_directory(const struct tree *t, const char *dir);

@@ -16,6 +16,13 @@
         (FAN_CREATE | FAN_DELETE | FAN_MOVED_FROM | FAN_MOVED_TO | FAN_CLOSE_WRITE | FAN_MODIFY |            \
          FAN_ATTRIB | FAN_ONDIR)
 
+/* Since Linux 5.17 who removes a name is told with the file, which may have others. */
+#ifdef FAN_REPORT_DFID_NAME_TARGET
+#define TOLD FAN_REPORT_DFID_NAME_TARGET
+#else
+#define TOLD FAN_REPORT_DFID_NAME
+#endif
+
 struct watch {
         int fd, root;
         pid_t self;
@@ -59,7 +66,10 @@ struct watch *watch_new(const struct tree *t)
         w->prefix_size = path_of(t->root, w->prefix);
         if (w->prefix_size == 1) /* "/" */
                 w->prefix_size = 0;
-        w->fd = fanotify_init(FAN_CLASS_NOTIF | FAN_REPORT_DFID_NAME | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
+        w->fd = fanotify_init(FAN_CLASS_NOTIF | TOLD | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
+        if (w->fd == -1 && errno == EINVAL)
+                w->fd = fanotify_init(FAN_CLASS_NOTIF | FAN_REPORT_DFID_NAME | FAN_CLOEXEC | FAN_NONBLOCK,
+                                      O_RDONLY);
         if (w->fd == -1 ||
             fanotify_mark(w->fd, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, EVENTS, t->root, NULL) == -1) {
                 int error = errno;
@@ -149,15 +159,47 @@ static void find(struct watch *w, struct file_handle *h, struct marks *marks)
         close(fd);
 }
 
+/* `info` says whose file it is: its names, or those that are left of it, are looked at. */
+static void find_names(const struct watch *w, struct fanotify_event_info_fid *info, nlink_t least,
+                       struct marks *marks)
+{
+        struct stat st;
+        int fd = open_by_handle_at(w->root, (struct file_handle *)info->handle, O_PATH | O_CLOEXEC);
+
+        if (fd == -1)
+                return; /* it had no other */
+        if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink >= least)
+                marks_add_inode(marks, st.st_ino);
+        close(fd);
+}
+
+/* A name that came, was written through and went between two looks is in no manifest: only the file itself leads to its other
+ * names. `info` is what says where the name was; what says whose it was follows. */
+static void find_others(const struct watch *w, const struct fanotify_event_metadata *e,
+                        struct fanotify_event_info_fid *info, struct marks *marks)
+{
+        size_t left = e->event_len - sizeof(*e), n = info->hdr.len;
+
+        if (n > left || left - n < sizeof(*info))
+                return;
+        info = (struct fanotify_event_info_fid *)((char *)info + n);
+        if (info->hdr.info_type == FAN_EVENT_INFO_TYPE_FID)
+                find_names(w, info, e->mask & FAN_DELETE ? 1 : 2, marks);
+}
+
 /* `info` is what follows the event's head. */
 static void take(struct watch *w, const struct fanotify_event_metadata *e,
                  struct fanotify_event_info_fid *info, struct marks *marks)
 {
         if (e->mask & FAN_Q_OVERFLOW)
                 marks->whole = true;
-        if (e->pid == w->self || e->event_len < sizeof(*e) + sizeof(*info) ||
-            (info->hdr.info_type != FAN_EVENT_INFO_TYPE_DFID &&
-             info->hdr.info_type != FAN_EVENT_INFO_TYPE_DFID_NAME))
+        if (e->pid == w->self || e->event_len < sizeof(*e) + sizeof(*info))
+                return;
+        /* the number of its names has changed; of one whose name another file has taken, nothing else tells */
+        if (info->hdr.info_type == FAN_EVENT_INFO_TYPE_FID && e->mask & FAN_ATTRIB)
+                find_names(w, info, 1, marks);
+        if (info->hdr.info_type != FAN_EVENT_INFO_TYPE_DFID &&
+            info->hdr.info_type != FAN_EVENT_INFO_TYPE_DFID_NAME)
                 return;
         struct file_handle *h = (struct file_handle *)info->handle;
         if (!is_last(w, h))
@@ -168,6 +210,8 @@ static void take(struct watch *w, const struct fanotify_event_metadata *e,
                                    ? (const char *)h->f_handle + h->handle_bytes
                                    : ".";
         marks_add_name(marks, w->dir, strcmp(name, ".") == 0 ? "" : name); /* ".": the directory itself */
+        if (e->mask & (FAN_DELETE | FAN_MOVED_FROM) && !(e->mask & FAN_ONDIR))
+                find_others(w, e, info, marks);
 }
 
 void watch_read(struct watch *w, struct marks *marks)

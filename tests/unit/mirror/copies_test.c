@@ -20,19 +20,6 @@
 #include <time.h>
 #include <unistd.h>
 
-static void own_things_stay_where_they_are(void **state)
-{
-        sh(1, "mkdir a/run; mkfifo a/run/fifo");
-        play_level(&p);
-        sh(0, "rm -r a");
-        play_level(&p);
-        sh(1, "test -p a/run/fifo; test ! -e a/x");
-        sh(0, "echo file >a");
-        play_look(&p);
-        play_follow(&p, 1);
-        sh(1, "test -p a/run/fifo");
-}
-
 static void changes_that_no_event_tells(void **state)
 {
         struct follow *f = &p.node[1].follow;
@@ -438,6 +425,43 @@ static void a_file_that_has_grown_lacks_nothing(void **state)
         assert_false(is_aside(1, "."));
 }
 
+/* What is done on the owner is found where the kernel tells of it. False: it tells this node nothing. */
+static bool do_watched(const char *text)
+{
+        struct node *n = &p.node[0];
+
+        n->m.watch = watch_new(&n->m.tree);
+        if (!n->m.watch)
+                return false;
+        sh(0, text);
+        for (int i = 0; i < 3; i++) {
+                usleep(20000);
+                lead_look(&n->lead);
+        }
+        watch_free(n->m.watch);
+        n->m.watch = NULL;
+        return true;
+}
+
+/* Between two looks: no manifest ever had it. */
+static void written_through_a_name_that_came_and_went(void **state)
+{
+        if (!do_watched(
+                    "ln a/x b/link; echo changed >b/link; rm b/link; ln a/x b/link; echo again >b/link; mv b/link ../link"))
+                skip();
+        sh(0, "rm ../link");
+        play_follow(&p, 1);
+        sh(1, "test \"$(cat a/x)\" = again");
+}
+
+static void written_through_a_name_that_another_file_took(void **state)
+{
+        if (!do_watched("ln a/x b/link; echo changed >b/link; mv b/y b/link"))
+                skip();
+        play_follow(&p, 1);
+        sh(1, "test \"$(cat a/x)\" = changed; test \"$(cat b/link)\" = two");
+}
+
 /* As when a site gets a directory for each release. What somebody has put there stays, alone. */
 static void a_link_takes_the_place_of_a_directory(void **state)
 {
@@ -615,7 +639,6 @@ int main(int argc, char **argv)
 {
         const struct CMUnitTest tests[] = {
                 TEST(names_of_one_file_leave_nothing_aside),
-                TEST(own_things_stay_where_they_are),
                 TEST(changes_that_no_event_tells),
                 TEST(changed_by_hand_while_it_rests),
                 TEST(changed_by_hand_as_it_is_replaced),
@@ -635,6 +658,8 @@ int main(int argc, char **argv)
                 TEST(half_a_copy_is_none),
                 TEST(a_copy_that_starts_anew_leaves_nothing_aside),
                 TEST(a_file_that_has_grown_lacks_nothing),
+                TEST(written_through_a_name_that_came_and_went),
+                TEST(written_through_a_name_that_another_file_took),
                 TEST(a_link_takes_the_place_of_a_directory),
                 TEST(a_takeover_leaves_nothing_aside),
                 TEST(what_was_out_of_sight_is_lacked),

@@ -1,11 +1,12 @@
 test('mirror-talk', executable('test-mirror-talk', 'talk_test.c', dependencies: [mirror_talk, cmocka]))
 if sqlite.found() and zstd.found() and xxhash.found()
+  test('mirror-holes', executable('test-mirror-holes', 'holes_test.c', dependencies: [mirror, cmocka]))
   test('mirror-judge', executable('test-mirror-judge', 'judge_test.c', dependencies: [mirror, cmocka]))
-  foreach name : ['scenarios', 'copies']
+  foreach name : ['scenarios', 'copies', 'left', 'anew', 'names']
     test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
          timeout: 120)
   endforeach
-  test('mirror-program', executable('test-mirror-program', 'program_test.c', c_args: release, dependencies: [mirror_talk, cmocka]),
+  test('mirror-program', executable('test-mirror-program', 'program_test.c', c_args: release, dependencies: [mirror, cmocka]),
        args: haven_mirror, timeout: 120)
   test('mirror-random', executable('test-mirror-random', 'random_test.c', 'play.c', dependencies: mirror), timeout: 120)
 endif

@@ -142,6 +142,17 @@ void play_power_cut(struct play *p, int i)
         play_crash(p, i);
 }
 
+static void name_others(struct node *n, int self)
+{
+        char others[64] = "";
+        size_t used = 0;
+
+        for (int i = 0; i < NODES; i++)
+                if (i != self)
+                        used += text_format(others + used, sizeof(others) - used, "node%d ", i);
+        serve_name_nodes(n->m.serve, others);
+}
+
 void play_lead(struct play *p, int i)
 {
         struct node *n = &p->node[i];
@@ -165,12 +176,16 @@ void play_lead(struct play *p, int i)
                         fail("fanotify", errno);
                 watch_own(n->m.watch);
         }
+        p->epoch += !p->same;
+        p->same = false;
+        text_format(n->m.epoch, sizeof(n->m.epoch), "1.%d", p->epoch);
         lead_prepare(&n->lead, &n->m);
         int error = lead_open(&n->lead);
         if (error)
                 fail("the first look", error);
         n->leads = true;
         p->owner = i;
+        name_others(n, i);
 }
 
 void play_look(struct play *p)
@@ -237,6 +252,7 @@ bool play_follow(struct play *p, int i)
 
         if (i == p->owner || p->owner < 0)
                 return true;
+        text_copy(n->m.epoch, sizeof(n->m.epoch), p->node[p->owner].m.epoch);
         if (!n->follows) {
                 follow_prepare(f, &n->m);
                 f->patience = 0;

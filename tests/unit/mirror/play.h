@@ -20,7 +20,9 @@ struct node {
 struct play {
         char place[128];
         struct node node[NODES];
-        int owner;    /* -1: none */
+        int owner; /* -1: none */
+        int epoch;
+        bool same; /* the next play_lead() is under the epoch of the last one: only the process has begun anew */
         bool watches; /* the owner finds changes by the kernel's events, too; set before play_lead() */
 };
 

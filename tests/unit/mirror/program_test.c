@@ -1,4 +1,5 @@
 /* The program itself, as the core runs it: test-mirror-program HAVEN-MIRROR. */
+#include "mirror/manifest.h"
 #include "mirror/talk.h"
 
 #include "base/text.h"
@@ -146,12 +147,125 @@ static void a_work_area_that_was_removed_is_made_anew(void **state)
         wait_for(MIRROR_LEADS, MIRROR_COPY);
 }
 
+static void wait_until_told(void)
+{
+        do
+                wait_for(MIRROR_LEADS, MIRROR_COPY);
+        while (!self.said.version || !strcmp(self.said.text, "looks at all files before it tells them"));
+}
+
+static bool is_that(void *user, const struct content *c)
+{
+        *(bool *)user |= c->version > 0;
+        return true;
+}
+
+/* Whether the owner says that it should have something, and has not. */
+static bool lacks(void)
+{
+        struct manifest *m;
+        char path[200];
+        bool any = false;
+
+        text_format(path, sizeof(path), "%s/manifest", self.place);
+        assert_int_equal(manifest_open(path, false, &m), 0);
+        manifest_begin(m);
+        manifest_content(m, CONTENT_LACKED, is_that, &any);
+        assert_int_equal(manifest_commit(m), 0);
+        manifest_close(m);
+        return any;
+}
+
+/* Under the same epoch, and without a boot: what it has lost meanwhile is not deleted everywhere (M9). */
+static void a_disk_comes_back_without_a_file(void **state)
+{
+        char away[300], file[300];
+
+        text_format(away, sizeof(away), "%s.away", self.tree);
+        text_format(file, sizeof(file), "%s/file", self.tree);
+        int fd = open(file, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+        assert_int_equal(write(fd, "text", 4), 4);
+        close(fd);
+        want(MIRROR_LEAD, true);
+        wait_for(MIRROR_LEADS, MIRROR_COPY);
+        wait_until_told();
+        assert_false(lacks());
+        assert_int_equal(rename(self.tree, away), 0);
+        wait_for(MIRROR_FAILED, MIRROR_UNKNOWN);
+        text_format(file, sizeof(file), "%s/file", away);
+        assert_int_equal(unlink(file), 0);
+        assert_int_equal(rename(away, self.tree), 0);
+        wait_for(MIRROR_LEADS, MIRROR_COPY);
+        for (int waited = 0; !lacks(); waited += 100) {
+                assert_true(waited < PATIENCE);
+                usleep(100000);
+        }
+}
+
+/* The timeline of what the owner has at that name. */
+static uint64_t line_of(const char *name)
+{
+        struct manifest *m;
+        char path[200];
+        struct row r;
+
+        text_format(path, sizeof(path), "%s/manifest", self.place);
+        assert_int_equal(manifest_open(path, false, &m), 0);
+        manifest_begin(m);
+        assert_true(manifest_get(m, "", name, &r));
+        assert_int_equal(manifest_commit(m), 0);
+        manifest_close(m);
+        row_done(&r);
+        return r.stamp.line;
+}
+
+/* A copy of it, changed, and renamed into its place: what is not in that is deleted everywhere, and kept nowhere; and whoever
+ * removes the old one deletes nothing. */
+static void a_deploy_replaces_the_directory(void **state)
+{
+        uint64_t line;
+        char text[1500];
+
+        text_format(text, sizeof(text), "cd '%s'; touch stays; echo text >goes", self.tree);
+        assert_int_equal(system(text), 0);
+        want(MIRROR_LEAD, true);
+        wait_until_told();
+        line = self.said.line;
+        text_format(text, sizeof(text), "cp -a '%s' '%s.new'; rm '%s.new/goes'", self.tree, self.tree,
+                    self.tree);
+        assert_int_equal(system(text), 0);
+        text_format(text, sizeof(text), "%s.new", self.tree);
+        assert_int_equal(renameat2(AT_FDCWD, text, AT_FDCWD, self.tree, RENAME_EXCHANGE), 0);
+        text_format(text, sizeof(text), "rm -r '%s.new'; chmod 644 '%s/stays'", self.tree, self.tree);
+        assert_int_equal(system(text), 0);
+        while (self.said.line == line)
+                wait_until_told();
+        assert_false(lacks());
+        assert_int_equal(line_of("stays"), line);
+}
+
+/* Names from before UTF-8, such as a backup brings back: the core hears of them all the same. */
+static void names_that_are_no_text(void **state)
+{
+        char path[300];
+
+        text_format(path, sizeof(path), "%s/caf\xe9", self.tree);
+        assert_int_equal(mkfifo(path, 0600), 0);
+        want(MIRROR_LEAD, true);
+        do
+                wait_for(MIRROR_LEADS, MIRROR_COPY);
+        while (!strstr(self.said.text, "caf? is no file"));
+}
+
 int main(int argc, char **argv)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test_setup_teardown(nobody_leads_without_a_whole_copy, begin, end),
                 cmocka_unit_test_setup_teardown(another_directory_is_not_told, begin, end),
                 cmocka_unit_test_setup_teardown(a_work_area_that_was_removed_is_made_anew, begin, end),
+                cmocka_unit_test_setup_teardown(a_disk_comes_back_without_a_file, begin, end),
+                cmocka_unit_test_setup_teardown(a_deploy_replaces_the_directory, begin, end),
+                cmocka_unit_test_setup_teardown(names_that_are_no_text, begin, end),
         };
 
         if (argc < 2)

@@ -3,11 +3,12 @@
  * has had it. Afterwards all trees are equal, and whatever was written and not removed by somebody who had it is in the tree
  * or kept aside.
  *
- *     test-mirror-random [SEED [RUNS [STEPS]]]
+ *     test-mirror-random [SEED [RUNS [STEPS [machines]]]]
  *
  * It tells each step where there is one run of a given length, or one seed alone.
  * In memory, and without waiting for clocks: a run takes a fraction of a second. With odd seeds the owner goes by what
- * the kernel tells of changes, with even ones it looks at everything.
+ * the kernel tells of changes, with even ones it looks at everything. With `machines` any file is the disk of a virtual machine now
+ * and then.
  */
 #include "play.h"
 
@@ -30,6 +31,7 @@
 
 static uint64_t state;
 static unsigned steps = STEPS;
+static bool machines;
 
 static unsigned pick(unsigned n)
 {
@@ -406,8 +408,39 @@ static void tell_lost(const struct play *p)
 
 /* --- */
 
+static int machine = -1; /* its disk */
+
+static void stop_machine(void)
+{
+        if (machine != -1)
+                close(machine);
+        machine = -1;
+}
+
+/* Locked as QEMU does it; what else is done to the file, the machine does. */
+static void run_machine(const char *root, bool tells)
+{
+        struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = 100, .l_len = 2};
+        struct listing l = {0};
+
+        scan(root, &l, NULL);
+        const char *file = l.files ? l.file[pick((unsigned)l.files)] : NULL;
+        if (file && is_regular(file))
+                machine = open(file, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+        if (machine != -1 && fcntl(machine, F_OFD_SETLK, &lock) == -1)
+                stop_machine();
+        if (tells && machine != -1)
+                fprintf(stderr, "a machine runs from %s\n", file);
+        listing_done(&l);
+}
+
 static bool step(struct play *p, bool tells)
 {
+        if (machines && pick(5) == 0) {
+                stop_machine();
+                if (pick(2) == 0)
+                        run_machine(p->node[p->owner].path, tells);
+        }
         unsigned what = pick(100);
         int node = (int)pick(NODES);
         bool good = true;
@@ -429,6 +462,7 @@ static bool step(struct play *p, bool tells)
                 node = p->owner; /* its process has crashed, or its machine */
                 if (what < 94)
                         cut_power(p, node);
+                p->same = what >= 94;
                 play_lead(p, node);
         } else if (what < 98) {
                 if (node != p->owner)
@@ -467,6 +501,9 @@ static bool run(uint64_t seed, bool tells)
                 if (tells)
                         tell_lost(&p);
         }
+        stop_machine();
+        busy_wake(p.node[p.owner].m.busy);
+        p.node[p.owner].lead.rest_at = 0;
         play_level(&p);
         good &= are_equal(&p) && is_all_there(&p);
         hash_free(hash);
@@ -481,6 +518,7 @@ int main(int argc, char **argv)
         uint64_t bad = 0;
 
         steps = argc > 3 ? (unsigned)strtoul(argv[3], NULL, 10) : STEPS;
+        machines = argc > 4;
 
         if (geteuid() != 0) {
                 fprintf(stderr, "only root may give files to others\n");
@@ -490,7 +528,7 @@ int main(int argc, char **argv)
                 setenv("TMPDIR", "/dev/shm", 0);
         play_fast();
         for (uint64_t i = seed; i < seed + runs; i++)
-                if (!run(i, argc == 2 || (argc == 4 && runs == 1))) {
+                if (!run(i, argc == 2 || (argc >= 4 && runs == 1))) {
                         fprintf(stderr, "seed %llu\n", (unsigned long long)i);
                         bad++;
                 }

@@ -99,9 +99,16 @@ REMOVALS = [
      "                manifest_content_add(l->manifest, CONTENT_LACKED, &c);\n", "                ;\n",
      "copies what_one_owner_lacked_the_next_lacks"),
     ("M9", "what it has not has replaced older states of that file", "look.c",
-     "                lack_names(l, dir, r);\n", "", "copies what_is_lacked_has_replaced_nothing"),
-    ("M9", "nor under the names that it had before", "look.c",
-     "        manifest_lack_names(l->manifest, r->inode, r->stamp);\n", "", "copies what_is_lacked_had_another_name"),
+     "                names_lack(l, dir, r);\n", "", "copies what_is_lacked_has_replaced_nothing"),
+    ("M9", "nor under the names that it had before", "names.c",
+     "        manifest_lack_names(l->manifest, c.hash, r->inode, r->stamp);\n", "", "copies what_is_lacked_had_another_name"),
+    ("M9", "nor under those that it had at a former owner", "follow.c",
+     "        manifest_former_put(f->m->manifest, &name);\n", "", "names the_next_owner_knows_former_names"),
+    ("M9", "nor under those that were looked at after the new one", "names.c",
+     "        manifest_former_put(l->manifest, &f);\n", "", "names moved_step_by_step"),
+    ("M9", "nor under those of the run before", "lead.c",
+     "manifest_names_age(m->manifest);", "manifest_content_drop(m->manifest, CONTENT_NAMES, INT64_MAX);",
+     "anew moved_out_and_back_in_another_run"),
     ("M9", "nor what its former owner had out of sight", "account.c",
      "        manifest_content(m, CONTENT_LEFT, lack, m);\n", "", "copies what_was_out_of_sight_is_lacked"),
     ("M9", "nor what that one should have had", "account.c",
@@ -109,6 +116,15 @@ REMOVALS = [
     ("M9", "it lacks for ever what has come again", "copy_place.c",
      "        if (old->stamp.line == c->line)\n                return false;\n", "",
      "copies what_has_come_again_is_not_lacked"),
+    ("M9", "what its disk has lost while it was away, the owner has deleted", "account.c",
+     "                manifest_set_bytes(m->manifest, \"epoch\", \"\", 0);\n", "                ;\n",
+     "program a_disk_comes_back_without_a_file"),
+    ("M9", "whoever has a machine's disk as it was told lacks nothing", "account.c",
+     "                lack_left(m, &mine);\n", "                (void)lack_left;\n", "left an_older_disk_replaces_none"),
+    ("M9", "what is lacked is forgotten before everybody has judged by it", "lead.c",
+     " || !serve_had_all(l->m->serve)", "", "anew what_is_lacked_is_forgotten_when_nobody_has_it"),
+    ("M9", "what is removed from a directory that was renamed away is told", "lead.c",
+     "        if (!tree_is_there(&l->m->tree))\n                return false;\n", "", "program a_deploy_replaces_the_directory"),
     ("M10", "a copy goes back to an older timeline", ["follow.c", "serve.c"],
      ["hear_older(f, w.line < hello.newest)", "        else if (!c->guest && hello.newest > s->line)\n"],
      ["hear_older(f, false)", "        else if (false)\n"], "copies an_older_timeline_is_not_followed"),
@@ -258,7 +274,7 @@ def main():
             continue
         known = row[5] or ""
         here = known and not known.startswith(("lab ", "covered "))
-        tests = ["scenarios", "copies", "judge", "program", RANDOM] if find else [known] if here else []
+        tests = ["scenarios", "copies", "left", "anew", "names", "judge", "program", RANDOM] if find else [known] if here else []
         with tempfile.TemporaryDirectory(prefix="haven-removals-") as work:
             build = Build(words[0], work)
             objects = remove(build, row)

@@ -26,6 +26,7 @@ static void what_is_said_is_heard(void **state)
                                 .owner = "10.0.0.2",
                                 .settle_ms = 10000,
                                 .rate = 2 << 20,
+                                .others = "beta gamma ",
                                 .order = 31},
                            w2 = {0};
         struct mirror_said is = {.role = MIRROR_LEADS,
@@ -37,6 +38,7 @@ static void what_is_said_is_heard(void **state)
                                  .chosen = true,
                                  .behind_ms = -1,
                                  .text = "looks",
+                                 .lacks = "a/b: too long",
                                  .count = 1,
                                  .receiver = {{.node = "beta", .unfinished = 3, .behind_ms = -1}}};
         struct mirror_said is2 = {0};
