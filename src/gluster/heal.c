@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,6 +23,36 @@ static const char *after(const char *line, const char *mark)
         size_t n = strlen(mark);
 
         return strncmp(line, mark, n) == 0 ? line + n : NULL;
+}
+
+/* `node` comes to `place`, and those between go one further. */
+static void put_at(struct work *w, size_t place, size_t node)
+{
+        const char *name = w->name[node], *address = w->address[node];
+
+        for (size_t i = node; i > place; i--) {
+                w->name[i] = w->name[i - 1];
+                w->address[i] = w->address[i - 1];
+        }
+        w->name[place] = name;
+        w->address[place] = address;
+        if (w->self == node)
+                w->self = place;
+        else if (w->self >= place && w->self < node)
+                w->self++;
+}
+
+void copies_read(struct work *w, const char *info)
+{
+        size_t place = 0;
+
+        for (const char *line = info; line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL) {
+                const char *said = after(line, "Brick");
+                const char *brick = said && isdigit((unsigned char)*said) ? strstr(said, ": ") : NULL;
+                int node = brick && place < COPIES ? node_of(w, brick + 2) : -1;
+                if (node >= (int)place)
+                        put_at(w, place++, (size_t)node);
+        }
 }
 
 static void at_least(unsigned long long *count, const char *number)
@@ -62,6 +93,17 @@ bool heal_ask(const struct work *w, struct heal *ret)
 
         return ASK(text, "volume", "heal", (char *)w->volume, "info", "summary") == 0 &&
                heal_read(w, text, ret);
+}
+
+void heal_hurry(const struct work *w, const struct heal *h)
+{
+        static char text[ANSWER_TEXT];
+
+        for (size_t i = 0; i < w->count; i++)
+                if (h->away[i])
+                        return;
+        if (w->self < COPIES && h->files > h->split)
+                (void)ASK(text, "volume", "heal", (char *)w->volume);
 }
 
 bool heal_describe(const struct work *w, const struct heal *h, char *text, size_t size)

@@ -4,9 +4,9 @@
  * or a disk, and hang here. */
 #include "agent/agent.h"
 #include "agent/run.h"
+#include "base/mounts.h"
 #include "base/text.h"
 #include "gluster/gluster.h"
-#include "mount/table.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -16,6 +16,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #define COMMAND "/usr/sbin/gluster"
@@ -24,6 +25,8 @@
 #define PAUSE   500000 /* us */
 #define MOUNTS  30     /* tries */
 #define BUSY    10     /* such pauses until who uses the directory loses it */
+
+#define LOST ": its directory is empty. Is its disk mounted? If that is new, see haven-mirror(5), gluster"
 
 void progress(const char *format, ...)
 {
@@ -137,13 +140,15 @@ static void detach(const struct work *w)
 
 /* --- what it is asked for --- */
 
-static void start(const struct work *w)
+static void start(struct work *w)
 {
         if (access(COMMAND, X_OK) == -1 || access(CLIENT, X_OK) == -1)
                 fail(AGENT_NOT_INSTALLED, "gluster is missing: install glusterfs-server");
         make_directory(w->mount);
         if (w->self < COPIES)
                 make_directory(w->brick);
+        if (!place_known()) /* before the daemon runs: it need not end again */
+                (void)place_take(w);
         daemon_start();
         volume_prepare(w);
         attach(w);
@@ -169,15 +174,22 @@ static void await_healing(const struct work *w)
         }
 }
 
-static void stop(const struct work *w)
+static void stop(struct work *w)
 {
+        volume_look(w);
         if (w->self < COPIES)
                 await_healing(w);
         detach(w);
-        daemon_stop();
+        daemon_leave();
 }
 
-static void monitor(const struct work *w)
+bool copy_lost(const struct work *w)
+{
+        return w->self < COPIES && getxattr(w->brick, "trusted.glusterfs.volume-id", NULL, 0) == -1 &&
+               errno == ENODATA;
+}
+
+static void monitor(struct work *w)
 {
         char text[512];
         struct heal h;
@@ -186,11 +198,13 @@ static void monitor(const struct work *w)
                 exit(AGENT_NOT_RUNNING);
         if (!is_served(w))
                 fail(AGENT_FAILED, "%s does not answer: are two of its copies there?", w->mount);
+        volume_look(w);
         pool_complete(w);
         if (!heal_ask(w, &h))
                 fail(AGENT_DEGRADED, "glusterd does not say how its copies are");
+        heal_hurry(w, &h);
         if (heal_describe(w, &h, text, sizeof(text)))
-                fail(AGENT_DEGRADED, "%s", text);
+                fail(AGENT_DEGRADED, "%s%s", text, h.away[w->self] && copy_lost(w) ? LOST : "");
 }
 
 /* --- */

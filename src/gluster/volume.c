@@ -4,6 +4,10 @@
 #include "base/file.h"
 #include "base/text.h"
 
+#include <ctype.h>
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
@@ -15,11 +19,12 @@
 #define DAEMON "/usr/sbin/glusterd"
 #define PAUSE  500000 /* us between questions */
 #define TRIES  60     /* of one command */
+#define SECOND 40     /* pauses until a second glusterd that was refused should answer as the first */
 #define ENDS   100    /* tenths of a second that its processes have to end */
 
 /* --- the daemon --- */
 
-static bool answers(void)
+bool daemon_answers(void)
 {
         static char text[ANSWER_TEXT];
 
@@ -32,57 +37,162 @@ void daemon_start(void)
         static const char *const own[] = {"/var/lib/glusterd", "/var/log/glusterfs", "/var/run",
                                           "/var/run/gluster"};
         static char text[ANSWER_TEXT];
+        int tries = 0;
 
-        if (answers())
+        if (daemon_answers())
                 return;
         for (size_t i = 0; i < COUNT(own); i++)
                 (void)mkdir(own[i], 0755);
-        if (run((char *[]){DAEMON, NULL}, span_s(60), text) != 0)
-                fail(AGENT_FAILED, "glusterd does not start: %.300s", text);
-        while (!answers()) {
+        /* where another volume starts it, too, one of them is refused */
+        bool began = run((char *[]){DAEMON, NULL}, span_s(60), text) == 0;
+        while (!daemon_answers()) {
+                if (!began && tries++ == SECOND)
+                        fail(AGENT_FAILED, "glusterd does not start: %.300s", text);
                 progress("waits for glusterd");
                 usleep(PAUSE);
         }
 }
 
-static bool is_gluster(const char *pid)
+/* "/system.slice/havend.service/haven.1/GROUP/VOLUME", or "". */
+static const char *cgroup_of(const char *pid, char path[static PATH_MAX])
 {
-        char path[64], program[PATH_MAX];
+        static char text[PATH_MAX];
+        char file[64];
 
-        snprintf(path, sizeof(path), "/proc/%.20s/exe", pid);
-        ssize_t n = readlink(path, program, sizeof(program) - 1);
-        program[n > 0 ? n : 0] = '\0';
-        const char *name = strrchr(program, '/');
-        return name && strncmp(name, "/gluster", 8) == 0;
+        snprintf(file, sizeof(file), "/proc/%.20s/cgroup", pid);
+        ssize_t n = file_read(file, text, sizeof(text) - 1);
+        text[n > 0 ? n : 0] = '\0';
+        const char *at = strstr(text, "0::");
+        snprintf(path, PATH_MAX, "%.*s", at ? (int)strcspn(at + 3, "\n") : 0, at ? at + 3 : "");
+        return path;
 }
 
-/* Signals those in the cgroup of this process, which is the resource's; how many there were. */
-static int signal_all(int number)
+/* Whether it is in the cgroup of another volume of haven's. */
+static bool is_neighbour(const char *cgroup, const char *own)
 {
-        static char own[PATH_MAX], pids[65536];
-        char path[PATH_MAX + 64];
-        int count = 0;
-        ssize_t n = file_read("/proc/self/cgroup", own, sizeof(own) - 1);
+        const char *end = own + strlen(own);
 
-        own[n > 0 ? n : 0] = '\0';
-        const char *at = strstr(own, "0::");
-        if (!at)
-                return 0;
-        snprintf(path, sizeof(path), "/sys/fs/cgroup%.*s/cgroup.procs", (int)strcspn(at + 3, "\n"), at + 3);
-        n = file_read(path, pids, sizeof(pids) - 1);
-        pids[n > 0 ? n : 0] = '\0';
-        for (char *rest, *pid = strtok_r(pids, "\n", &rest); pid; pid = strtok_r(NULL, "\n", &rest))
-                if (is_gluster(pid)) {
-                        kill((pid_t)strtol(pid, NULL, 10), number);
-                        count++;
-                }
+        for (int slashes = 0; end > own && slashes < 2;)
+                slashes += *--end == '/';
+        return end > own && strcmp(cgroup, own) != 0 && strncmp(cgroup, own, (size_t)(end - own) + 1) == 0;
+}
+
+/* What haven has started of gluster, and its starts of volumes. */
+struct process {
+        char pid[24], name[32];
+        char cgroup[PATH_MAX];
+        bool neighbour;
+};
+
+static bool is_start(const struct process *p)
+{
+        char file[64], words[PATH_MAX];
+
+        if (strcmp(p->name, "haven-gluster") != 0)
+                return false;
+        snprintf(file, sizeof(file), "/proc/%.20s/cmdline", p->pid);
+        ssize_t n = file_read(file, words, sizeof(words) - 2);
+        words[n > 0 ? n : 0] = words[n > 0 ? n + 1 : 1] = '\0';
+        return strcmp(words + strlen(words) + 1, "start") == 0;
+}
+
+static bool next_process(DIR *proc, struct process *ret)
+{
+        char file[64], own[PATH_MAX];
+        const struct dirent *e;
+
+        cgroup_of("self", own);
+        while (proc && (e = readdir(proc))) {
+                if (!isdigit((unsigned char)e->d_name[0]))
+                        continue;
+                text_format(ret->pid, sizeof(ret->pid), "%s", e->d_name);
+                snprintf(file, sizeof(file), "/proc/%.20s/comm", ret->pid);
+                ssize_t n = file_read(file, ret->name, sizeof(ret->name) - 1);
+                ret->name[n > 0 ? n : 0] = '\0';
+                ret->name[strcspn(ret->name, "\n")] = '\0';
+                if (strncmp(ret->name, "gluster", 7) != 0 && !is_start(ret))
+                        continue;
+                ret->neighbour = is_neighbour(cgroup_of(ret->pid, ret->cgroup), own);
+                if (ret->neighbour || (own[0] && strcmp(ret->cgroup, own) == 0))
+                        return true;
+        }
+        return false;
+}
+
+/* Signals glusterd, wherever it is of ours; or all that is in this volume's cgroup. How many there were. */
+static int signal_all(int number, bool daemon)
+{
+        DIR *proc = opendir("/proc");
+        struct process p;
+        int count = 0;
+
+        while (next_process(proc, &p)) {
+                if (daemon ? strcmp(p.name, "glusterd") != 0 : p.neighbour || is_start(&p))
+                        continue;
+                kill((pid_t)strtol(p.pid, NULL, 10), number);
+                count++;
+        }
+        if (proc)
+                closedir(proc);
         return count;
 }
 
-void daemon_stop(void)
+static bool end_all(bool daemon)
 {
-        for (int i = 0; signal_all(i == 0 ? SIGTERM : 0) > 0 && i < ENDS; i++)
+        int left;
+
+        for (int i = 0; (left = signal_all(i == 0 ? SIGTERM : 0, daemon)) > 0 && i < ENDS; i++)
                 usleep(100000);
+        return left == 0;
+}
+
+bool daemon_end(void)
+{
+        return end_all(true);
+}
+
+/* One that is mounted, and so has a client of its own, or is about to be. */
+static bool find_neighbour(char cgroup[static PATH_MAX])
+{
+        DIR *proc = opendir("/proc");
+        struct process p;
+        bool found = false;
+
+        while (!found && next_process(proc, &p))
+                found = p.neighbour && (strcmp(p.name, "glusterfs") == 0 || is_start(&p));
+        if (proc)
+                closedir(proc);
+        snprintf(cgroup, PATH_MAX, "%s", found ? p.cgroup : "");
+        return found;
+}
+
+static void move_all(const char *cgroup)
+{
+        char path[PATH_MAX + 64];
+        DIR *proc = opendir("/proc");
+        struct process p;
+
+        snprintf(path, sizeof(path), "/sys/fs/cgroup%s/cgroup.procs", cgroup);
+        while (next_process(proc, &p)) {
+                int fd = p.neighbour ? -1 : open(path, O_WRONLY | O_CLOEXEC);
+                if (fd == -1)
+                        continue;
+                if (write(fd, p.pid, strlen(p.pid)) == -1)
+                        fprintf(stderr, "cannot leave %s to %s: %s\n", p.name, cgroup, strerror(errno));
+                close(fd);
+        }
+        if (proc)
+                closedir(proc);
+}
+
+void daemon_leave(void)
+{
+        char neighbour[PATH_MAX];
+
+        if (find_neighbour(neighbour))
+                move_all(neighbour);
+        else
+                (void)end_all(false);
 }
 
 /* --- the pool --- */
@@ -123,7 +233,7 @@ void pool_complete(const struct work *w)
                 (void)allow_nodes(w);
 }
 
-static size_t connected(void)
+size_t pool_connected(void)
 {
         static char list[ANSWER_TEXT];
         size_t count = 0;
@@ -148,7 +258,7 @@ static void gather_pool(const struct work *w)
                         progress("waits for glusterd on %s", w->name[i]);
                         usleep(PAUSE);
                 }
-        while (connected() < w->count) {
+        while (pool_connected() < w->count) {
                 progress("waits until all are connected");
                 usleep(PAUSE);
         }
@@ -206,12 +316,30 @@ static void settle(const struct work *w, const char *info)
                 ORDER("volume", "start", volume);
 }
 
-void volume_prepare(const struct work *w)
+void volume_look(struct work *w)
 {
         static char info[ANSWER_TEXT];
 
-        if (w->self == 0 && !is_made(w, info) && strstr(info, "does not exist"))
-                make(w);
+        if (is_made(w, info))
+                copies_read(w, info);
+}
+
+void volume_prepare(struct work *w)
+{
+        static char info[ANSWER_TEXT];
+
+        while (!is_made(w, info)) {
+                daemon_start(); /* another volume that goes may have taken it along */
+                if (strstr(info, "does not exist") && !place_take(w)) {
+                        if (w->self == 0)
+                                make(w);
+                        else
+                                progress("waits for %s, which makes the volume", w->name[0]);
+                }
+                usleep(PAUSE);
+        }
+        copies_read(w, info);
+        place_fill(w);
         if (w->self == 0 && is_made(w, info))
                 settle(w, info);
         while (!is_made(w, info) || !strstr(info, "Status: Started")) {

@@ -56,10 +56,27 @@ static void test_other_answers_say_nothing(void **state)
         assert_false(heal_ask(&three, &h));
 }
 
+static void test_copies_stay_where_they_were_made(void **state)
+{
+        struct work w = {.count = 4,
+                         .self = 3,
+                         .name = {"alpha", "delta", "beta", "gamma"},
+                         .address = {"10.0.0.1", "10.0.0.4", "10.0.0.2", "10.0.0.3"}};
+        static const char *const wanted[] = {"alpha", "beta", "gamma", "delta"};
+
+        copies_read(&w, "Volume Name: pictures\nBricks:\nBrick1: 10.0.0.1:/b\nBrick2: 10.0.0.2:/b\n"
+                        "Brick3: 10.0.0.3:/b\nOptions Reconfigured:\n");
+        for (size_t i = 0; i < w.count; i++)
+                assert_string_equal(w.name[i], wanted[i]);
+        assert_string_equal(w.address[3], "10.0.0.4");
+        assert_int_equal(w.self, 2);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(test_copies_are_described),
+                cmocka_unit_test(test_copies_stay_where_they_were_made),
                 cmocka_unit_test(test_other_answers_say_nothing),
         };
 

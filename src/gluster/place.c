@@ -1,0 +1,269 @@
+/* The place of a node in the pool after it was installed anew: glusterd knows nobody there, and the others know its address
+ * under the UUID that it had. With that UUID they take it back and tell it of their volumes. Its copy is then declared to be
+ * new: only so does gluster count all that is missing in it, and nobody takes it for a whole one. */
+#include "gluster/gluster.h"
+
+#include "agent/agent.h"
+#include "base/file.h"
+#include "base/text.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define OWN       "/var/lib/glusterd" /* what glusterd remembers */
+#define UUID_TEXT 37
+#define PAUSE     500000 /* us between questions */
+#define ENDS      6      /* tries */
+#define SURE      6      /* looks */
+
+/* What the others say. */
+struct place {
+        size_t having;      /* so many have the volume */
+        size_t agreeing;    /* of those, so many know this node as `self`, */
+        size_t strange;     /* and so many have never had it in their pool */
+        const char *silent; /* one that says nothing; NULL: all have answered */
+        char self[UUID_TEXT];
+        char copy[COPIES][UUID_TEXT]; /* "": not known */
+};
+
+static bool is_empty(const char *path)
+{
+        DIR *d = opendir(path);
+        bool empty = true;
+
+        if (!d)
+                return errno == ENOENT;
+        for (struct dirent *e; empty && (e = readdir(d));)
+                empty = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 ||
+                        strcmp(e->d_name, "lost+found") == 0;
+        closedir(d);
+        return empty;
+}
+
+/* --- what the others know --- */
+
+/* It becomes the name of a file, and is what a stranger has said. */
+static bool is_uuid(const char *text)
+{
+        return strlen(text) == UUID_TEXT - 1 && strspn(text, "0123456789abcdef-") == UUID_TEXT - 1;
+}
+
+/* The UUID right before `mark`, which ends there. */
+static bool uuid_before(const char *text, const char *mark, char uuid[static UUID_TEXT])
+{
+        size_t n = strlen(mark);
+
+        for (const char *at = text; (at = strstr(at, mark)); at += n)
+                if (at - text >= UUID_TEXT - 1 && at[n] && strchr(" \t<", at[n])) {
+                        text_format(uuid, UUID_TEXT, "%s", at - (UUID_TEXT - 1));
+                        if (is_uuid(uuid))
+                                return true;
+                }
+        uuid[0] = '\0';
+        return false;
+}
+
+/* `info`: of the volume, as XML. */
+static bool find_copy(const struct work *w, const char *info, size_t node, char uuid[static UUID_TEXT])
+{
+        char mark[640];
+
+        text_format(mark, sizeof(mark), "\">%s:%s", w->address[node], w->brick);
+        return uuid_before(info, mark, uuid);
+}
+
+/* By its copy, where it has one; `ret_strange`: neither so nor otherwise. */
+static bool find_self(const struct work *w, char *other, const char *info, char uuid[static UUID_TEXT],
+                      bool *ret_strange)
+{
+        static char list[ANSWER_TEXT];
+        char mark[64];
+
+        *ret_strange = false;
+        if (w->self < COPIES && find_copy(w, info, w->self, uuid))
+                return true;
+        text_format(mark, sizeof(mark), "\t%s", w->address[w->self]);
+        if (ASK(list, other, "pool", "list") != 0)
+                return false;
+        *ret_strange = !uuid_before(list, mark, uuid);
+        return !*ret_strange && w->self >= COPIES;
+}
+
+static void ask_others(const struct work *w, struct place *ret)
+{
+        static char info[ANSWER_TEXT];
+        char other[64], uuid[UUID_TEXT];
+        bool strange;
+
+        *ret = (struct place){0};
+        for (size_t i = 0; i < w->count; i++) {
+                if (i == w->self)
+                        continue;
+                text_format(other, sizeof(other), "--remote-host=%s", w->address[i]);
+                (void)ASK(info, other, "--xml", "volume", "info", (char *)w->volume);
+                if (!strstr(info, "<hostUuid>")) {
+                        if (!strstr(info, "does not exist"))
+                                ret->silent = w->name[i];
+                        continue;
+                }
+                ret->having++;
+                for (size_t k = 0; k < COPIES; k++)
+                        (void)find_copy(w, info, k, ret->copy[k]);
+                bool found = find_self(w, other, info, uuid, &strange);
+                ret->strange += strange;
+                if (!found || (ret->agreeing && strcmp(uuid, ret->self) != 0))
+                        continue;
+                text_copy(ret->self, sizeof(ret->self), uuid);
+                ret->agreeing++;
+        }
+}
+
+/* --- taking it --- */
+
+static void put(const char *path, const char *text)
+{
+        int error = file_replace(path, text, strlen(text), 0600);
+
+        if (error)
+                fail(AGENT_FAILED, "cannot write %s: %s", path, strerror(-error));
+}
+
+/* While it is there, this node's copy has to be declared new. */
+static void name_mark(const struct work *w, char path[static 128])
+{
+        text_format(path, 128, OWN "/haven-new-%s", w->volume);
+}
+
+static int version(void)
+{
+        static char text[ANSWER_TEXT];
+        const char *number = ASK(text, "--version") == 0 ? strstr(text, "glusterfs ") : NULL;
+
+        return number ? (int)strtol(number + strlen("glusterfs "), NULL, 10) * 10000 : 0;
+}
+
+/* False: one runs that somebody else has started. */
+static bool end_daemon(void)
+{
+        for (int i = 0; i < ENDS && !daemon_end(); i++)
+                progress("waits until glusterd has ended");
+        return !daemon_answers();
+}
+
+/* Who the others are comes last: without them all of it is done again. */
+static void take(const struct work *w, const struct place *p)
+{
+        char path[128], text[192];
+
+        if (!end_daemon())
+                fail(AGENT_FAILED,
+                     "was installed anew, and others start glusterd: type 'systemctl disable --now glusterd'");
+        (void)mkdir(OWN, 0755);
+        (void)mkdir(OWN "/peers", 0755);
+        if (w->self < COPIES) {
+                name_mark(w, path);
+                put(path, "");
+        }
+        text_format(text, sizeof(text), "UUID=%s\noperating-version=%d\n", p->self, version());
+        put(OWN "/glusterd.info", text);
+        for (size_t i = 0; i < COPIES; i++)
+                if (i != w->self && p->copy[i][0]) {
+                        text_format(path, sizeof(path), OWN "/peers/%s", p->copy[i]);
+                        text_format(text, sizeof(text), "uuid=%s\nstate=3\nhostname1=%s\n", p->copy[i],
+                                    w->address[i]);
+                        put(path, text);
+                }
+        tell("was on this node before it was installed anew: it is let in again");
+        daemon_start();
+}
+
+static bool is_self(const char *uuid)
+{
+        char text[4096];
+        ssize_t n = file_read(OWN "/glusterd.info", text, sizeof(text) - 1);
+
+        text[n > 0 ? n : 0] = '\0';
+        return uuid[0] && strstr(text, uuid);
+}
+
+/* Another volume may have taken the place, and this copy is new all the same; but for one that is just being made. */
+static void await_told(const struct work *w)
+{
+        char path[128];
+
+        name_mark(w, path);
+        if (w->self < COPIES && is_empty(w->brick) && access(path, F_OK) == -1)
+                put(path, "");
+        progress("waits until the others have told it of %s", w->volume);
+}
+
+bool place_known(void)
+{
+        return !is_empty(OWN "/peers") || !is_empty(OWN "/vols");
+}
+
+bool place_take(const struct work *w)
+{
+        static int foreign;         /* looks in a row that have found another pool */
+        bool known = place_known(); /* asked first: who is let in now is known to the others by then, */
+        struct place p;
+
+        ask_others(w, &p);
+        if (p.having == 0 && !p.silent)
+                return false;
+        if (p.having == 0)
+                progress("waits for glusterd on %s", p.silent);
+        else if (known && is_self(p.self))
+                await_told(w);
+        else if (known && ++foreign < SURE) /* but for its UUID, a moment longer */
+                progress("looks whose pool glusterd is in");
+        else if (known)
+                fail(AGENT_FAILED,
+                     "the others have %s, and glusterd here has another pool, or volumes of its own: see 'gluster pool "
+                     "list' and 'gluster volume list'",
+                     w->volume);
+        else if (p.strange == p.having)
+                progress("is new, and waits for the others to let it in");
+        else if (p.agreeing * 2 < w->count && p.silent)
+                progress("was installed anew, and waits for glusterd on %s, to be sure who it was", p.silent);
+        else if (p.agreeing < p.having || p.agreeing * 2 < w->count)
+                fail(AGENT_FAILED,
+                     "was installed anew, and most others know no copy at %s:%s: compare 'gluster volume info %s' there",
+                     w->address[w->self], w->brick, w->volume);
+        else if (w->self < COPIES && !is_empty(w->brick))
+                fail(AGENT_FAILED,
+                     "was installed anew, and %s has files: move them elsewhere, and the others fill it",
+                     w->brick);
+        else
+                take(w, &p);
+        return true;
+}
+
+/* glusterd looks for the directories of copies only when it begins, and refuses before. */
+void place_fill(const struct work *w)
+{
+        static char text[ANSWER_TEXT];
+        char mark[128], copy[640], *volume = (char *)w->volume;
+
+        name_mark(w, mark);
+        if (w->self >= COPIES || access(mark, F_OK) == -1)
+                return;
+        text_format(copy, sizeof(copy), "%s:%s", w->address[w->self], w->brick);
+        for (bool new = copy_lost(w); new;) {
+                progress("its copy is new, and the others fill it");
+                (void)end_daemon();
+                daemon_start();
+                while (pool_connected() * 2 <= w->count)
+                        usleep(PAUSE);
+                (void)ASK(text, "volume", "reset-brick", volume, copy,
+                          "start"); /* may have been done before */
+                new = ASK(text, "volume", "reset-brick", volume, copy, copy, "commit", "force") != 0;
+        }
+        if (unlink(mark) == -1)
+                fail(AGENT_FAILED, "cannot remove %s: %s", mark, strerror(errno));
+}
