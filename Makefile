@@ -6,8 +6,11 @@ FUZZ_SECONDS ?= 60
 all: $(BUILD)/build.ninja
 	ninja -C $(BUILD)
 
+# Where Debian's loader and pkg-config look for libhaven: without dpkg-dev meson does not know, and takes lib64.
+LIBDIR = $(addprefix --libdir=lib/,$(shell gcc -print-multiarch 2>/dev/null))
+
 $(BUILD)/build.ninja:
-	meson setup $(BUILD) -Dtests=false
+	meson setup $(BUILD) -Dtests=false $(LIBDIR)
 
 with-tests: deps-test $(BUILD)/build.ninja
 	meson configure $(BUILD) -Dtests=true

@@ -14,13 +14,13 @@ check KIND {
 }
 ```
 
-All checks of a node run in one process without privileges, _haven-checker_, those of each director in one of its own,
-each on its own clock: none waits for another, and thousands are spread evenly over their intervals. What a service answers is read there alone, within
-fixed bounds: 64 KiB of headers, 1 MiB of a body, and the time of *timeout*.
+All checks of a node run in one process without privileges, _haven-checker_, those of each director in one of its own: none waits for another. What a
+service answers is read there alone, within fixed bounds: 64 KiB of headers, 1 MiB of a body, and the time of *timeout*.
 
-A check is _unknown_ until *rise* successes in a row make it _up_ or *fall* failures in a row make it _down_. Where the
-node itself could not look (no free descriptor, no such source address, no checker), that is not the service's failure:
-it leaves the state alone, and *fall* of it in a row make it _unknown_. A look in whose time this node itself stood still is repeated.
+A check is _unknown_ until *rise* successes in a row make it _up_ or *fall* failures in a row make it _down_. Where the node itself could
+not look (no free descriptor, no such source address, no checker), that is not the service's failure: it leaves the state alone, and *fall* of
+it in a row make it _unknown_. A look in whose time this node itself stood still is repeated. That nobody listens is no failure of a group that has
+just been started, until the check has been up once or the longest *start-timeout* of the group's services is over.
 
 *haven status* shows state, reason, and what was seen. The reasons are the same for all kinds, and short words in JSON:
 *works*, *refused* (nobody listens), *no-connection* (within the timeout), *no-answer* (connected, but the answer is not

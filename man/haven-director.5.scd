@@ -97,8 +97,7 @@ A reload changes what differs: connections to servers that stay are not touched.
 
 *ldirectord* names files as *ldirectord*(8) has them. Their services stand beside those of the configuration. A server of
 such a file comes into the table once its check has found it up, not before. Each file is looked at every two seconds: with
-*autoreload = yes* it is read anew when it has changed, else, and where it is larger than 1 MiB, with the next reload; 8 MiB are the
-most. A file that is wrong stops nobody, nor one
+*autoreload = yes* it is read anew when it has changed, else with the next reload; 8 MiB are the most. A file that is wrong stops nobody, nor one
 that a power cut has damaged: the table stays as it was, and the log and *haven events* say where. A director that never had a good file does not start, so
 that its group goes to another node, and reads the file once it is mended. *haven-ldirectord*(8) does the same without a
 cluster, and says what is different from ldirectord.

@@ -37,13 +37,14 @@ asked and may take an order. Some commands prepare a node or its configuration a
 	The same, live, and with it what this node's directors do (*lvs*). *q* ends it. When its output is no terminal, it
 	prints one line for each change instead.
 
-*events* [*-f*|*--follow*] [*--json*] [*-n*|*--count* _NUMBER_]
-	What happened, when, and why: the last 20 events of this node, or the last _NUMBER_ (1000 at most). With
+*events* [_GROUP_|_NODE_] [*-f*|*--follow*] [*--json*] [*-n*|*--count* _NUMBER_]
+	What happened, when, and why: the last 20 events of this node, or the last _NUMBER_ (1000 at most); with a name, those
+	about that group or node. With
 	*-f*, and all that follow, over restarts of havend. With *--json*, one object a line. *timing*: the cluster has changed *heartbeat* and *dead* by
 	itself. *held*: work of haven's own kept heartbeats waiting for a quarter of the lease. After *disk-down* a node cannot
 	write its state, for the disk is full, read-only or broken: it has no vote and leads nobody until *disk-up*.
 
-*events* *-a*|*--all* [*--json*] [*-n*|*--count* _NUMBER_]
+*events* *-a*|*--all* [_GROUP_|_NODE_] [*--json*] [*-n*|*--count* _NUMBER_]
 	The events of all nodes that can be reached, as one timeline, by the clocks of the nodes: each with the node that
 	wrote it. 200 at most. Nodes that do not answer are named on standard error: those that are off, and those of a
 	release that cannot tell its events to others.
@@ -185,7 +186,7 @@ bytes at most; letters beyond ASCII take two to four.
 *drain* _SERVER_
 	A real server, by its address, with or without a port, gets no new connections from this node's directors, wherever
 	it stands; what it has begun it may end, and *haven lvs* shows what is left. It lasts until *undrain*, or a reboot of
-	this node. The other nodes are asked by themselves, for when they take over.
+	this node. The other nodes hear nothing of it: type it there, too, for when they take over.
 
 *undrain* _SERVER_
 	Ends it.
@@ -196,7 +197,7 @@ bytes at most; letters beyond ASCII take two to four.
 
 *reload* [*--confirm* _DURATION_]
 	Reads the configuration again. A file with mistakes changes nothing; what is equal goes on untouched. With
-	*--confirm* the old configuration returns by itself unless *confirm* comes in time. *heartbeat* and *dead* change
+	*--confirm* the old configuration returns by itself unless *confirm* comes in time; ldirectord's files stay as they are now. *heartbeat* and *dead* change
 	once all nodes have reloaded; what cannot change while the cluster runs is refused.
 
 	To add a node, give it the file and the key, start *havend* there, without *haven init*, and reload on the
@@ -224,7 +225,8 @@ bytes at most; letters beyond ASCII take two to four.
 	Replaces this node's havend by the one that is installed now, or by itself, while all it runs goes on and
 	nothing moves; see *UPGRADING* in *havend*(8). The new one is tried first: where it cannot go on from here
 	(its configuration, the node's state, the ledger of the running one; a group that runs here and is no longer in the
-	file; a database by another name; a full etcd while the other node is away), *restart* says why and changes nothing.
+	file; a database by another name; a wrong file of ldirectord's; a full etcd while the other node is away), *restart* says why
+	and changes nothing.
 
 # PREPARING
 
@@ -234,7 +236,8 @@ bytes at most; letters beyond ASCII take two to four.
 	files with passwords that it names, as far as they may be read. Of a good one it says in words what its groups and
 	watches do, what becomes of connections through its directors, and what may have been meant otherwise. With
 	*--print* it prints the configuration in full, with every default, and three asterisks for each password and what may
-	be one: to be shown to others. With *--secrets*, too, it prints a file that can be read back.
+	be one: to be shown to others. With *--secrets*, too, it prints a file that can be read back. Lines on standard error
+	that begin with *on this machine* name what the file wants and this machine lacks now: addresses, interfaces, units, files.
 
 *check* *--against-running* [*-n*|*--node* _NODE_] [_FILE_]
 	Compares the file with what this machine has now, by whichever program, such as keepalived, heartbeat or ldirectord: whether
@@ -359,7 +362,7 @@ A number and a unit: *us*, *ms*, *s*, *m*, *h*, *d*. Examples: 500ms, 90s, 1.5h.
 ```
 { version, cluster, self, leader, term, document, promise, timing,
   speed:       { heartbeat_us, dead_us, held_us, chosen, least_us, could_us, without_us, cause, late_us, wall_us },
-  quorum:      { held, arbiter, strength, text, age_us, votes, needed, survives },
+  quorum:      { held, arbiter, strength, text, age_us, votes, needed, survives, stops },
   gate:        { state, text },
   maintenance: { on, text, who, why },
   nodes:  [{ name, state, text, watchdog, power, self, config_differs, boot, core,
@@ -377,6 +380,8 @@ A number and a unit: *us*, *ms*, *s*, *m*, *h*, *d*. Examples: 500ms, 90s, 1.5h.
 States of a node are *online*, *standby*, *offline* and *leaving*; of a link *up*, *late*, *one-way-in* (we hear them,
 they do not hear us), *one-way-out* and *down*; of a group *started*, *starting*, *stopping*, *stopped*, *failed* and
 *blocked*; of this node's lease gate *in-force*, *incomplete* (not on every interface), *impossible* and *off*.
+*survives* is what the votes bear; *stops* says which groups would stop all the same, for no other node may run them,
+and is empty when there are none.
 *power* is *off* when the node was powered off for certain, *fencing* while that is under way, else empty.
 *silent_us* and *age_us* are microseconds, -1 if never. *since_us* of a group is when it was started where it is, as
 *wall_us* below; 0 if it is nowhere, or nobody knows. *leader*, *node* and *epoch* are empty where there is none.

@@ -420,7 +420,7 @@ they stand and stopped in reverse. 64 groups at most, with 32 resources and 8 ch
 *address* _ADDRESS_*/*_PREFIX_ in a group is a floating address. The node that runs the group has it, and tells the
 neighbours. What the node itself begins comes from its own addresses, as long as it has one there: an IPv6 address is made
 deprecated for that (RFC 4862). When it leaves a node by plan, TCP connections to it are ended first, so that clients with a
-request under way are told at once, where the kernel can do that (CONFIG_INET_DIAG_DESTROY). No more than 256 may come to
+request under way are told at once, where the kernel can do that (CONFIG_INET_DIAG_DESTROY). No more than 1024 may come to
 one node, whatever fails (*LIMITS*).
 
 For hosts whose IPv6 router this is, the address may be link-local, such as fe80::1/64 with its *device*: the router that
@@ -452,7 +452,8 @@ they know then moves with it. Each interface takes another one.
 ## service
 
 *service* _UNIT_ in a group is a unit of *systemd*(1), by any of its names; ".service" may be left out. It should not be
-enabled: haven starts it. One unit may stand in several groups only if these have no node in common.
+enabled: haven starts it. Name the unit that runs the server: Debian's _postgresql_ only starts others, and stays active when
+_postgresql@15-main_ dies. One unit may stand in several groups only if these have no node in common.
 
 A unit that dies is started again as *restart* of the group says; one that somebody stops, too: use *haven stop* or *haven
 maintenance*. Where systemd restarts it itself (Restart=), it is given *start-timeout* to be up for good. A unit that somebody

@@ -131,6 +131,10 @@ _/run/haven/running.conf_
 	The configuration in force. A core that follows one that died goes on with it where the file no longer names a group
 	that runs here; the events say so.
 
+_/run/haven/unconfirmed.conf_
+	What *haven reload --confirm* returns to, and when. A core that follows one that died keeps to it until there is
+	another reload, another file, or a new start of havend.
+
 _/run/haven/web.logins_
 	Who is logged in to the page of *haven-web*(5). Only root can read it.
 

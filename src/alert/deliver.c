@@ -22,6 +22,7 @@
 #define PATH          "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 struct delivery {
+        char *program; /* the user's; NULL: one of ours */
         struct child *child;
         uv_timer_t *timer; /* freed when libuv has closed it */
         int output;        /* read end of what it says; -1: nothing is read */
@@ -299,6 +300,7 @@ static void delivery_free(struct delivery *d)
 {
         if (d->output != -1)
                 close(d->output);
+        free(d->program);
         uv_close((uv_handle_t *)d->timer, on_timer_closed);
         free(d);
 }
@@ -336,6 +338,14 @@ static enum delivery_end end_of(const struct delivery *d, int status)
                                           : DELIVERY_LATER;
 }
 
+/* A program of ours needs no name: people cannot mend it by another one. */
+static const char *name_program(const struct delivery *d, const char *why, char text[static SAID_MAX])
+{
+        text_format(text, DELIVER_REASON, "%s%s%s", d->program ? d->program : "", d->program ? ": " : "",
+                    why);
+        return text;
+}
+
 static void on_child_exit(void *user, int status)
 {
         struct delivery *d = user;
@@ -347,6 +357,8 @@ static void on_child_exit(void *user, int status)
 
         if (d->cut)
                 why = "did not end in time, killed";
+        else if (child_status_error(status))
+                why = name_program(d, strerror(child_status_error(status)), said);
         else if (end != DELIVERY_TOLD && said[0] == '\0')
                 why = child_status_format(status, how);
         delivery_free(d);
@@ -407,7 +419,10 @@ int deliver(const struct delivery_setup *s, struct delivery **ret_delivery)
         d->user = s->user;
         uv_timer_init(s->loop, d->timer);
         d->timer->data = d;
-        r = make_call(s, c, &hosts, &d->output);
+        if (s->alert->argv && !(d->program = strdup(s->alert->argv[0])))
+                r = -ENOMEM;
+        else
+                r = make_call(s, c, &hosts, &d->output);
         if (r == 0)
                 r = start(s, c, d);
         if (c->input >= 0)

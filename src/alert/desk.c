@@ -52,18 +52,10 @@ struct desk {
         int64_t newest_us; /* when the last notice from here came */
 };
 
-static int64_t wall_us(void)
-{
-        struct timespec ts;
-
-        clock_gettime(CLOCK_REALTIME, &ts);
-        return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000;
-}
-
 /* The time of a new notice. Those of a node stay in their order, though its clock is set back a little. */
 static int64_t next_us(struct desk *d)
 {
-        int64_t now = wall_us();
+        int64_t now = wall_now_us();
 
         if (now <= d->newest_us && d->newest_us - now < CLOCK_STEP_US)
                 now = d->newest_us + 1;
@@ -73,7 +65,7 @@ static int64_t next_us(struct desk *d)
 
 static uint32_t wall_s(void)
 {
-        return (uint32_t)(wall_us() / 1000000);
+        return (uint32_t)(wall_now_us() / 1000000);
 }
 
 static const struct config_alert *find_alert(const struct desk *d, const char *name)
@@ -211,7 +203,7 @@ void desk_raise(struct desk *d, unsigned on, const char *kind, const char *subje
                         snprintf(own, sizeof(own), "%s %s", a->name, id);
                 else
                         snprintf(own, sizeof(own), "%s %s %lld.%u", a->name, d->config->node[d->self].name,
-                                 (long long)wall_us(), ++d->counter);
+                                 (long long)wall_now_us(), ++d->counter);
                 desk_take(d, i, on, kind, subject, text, own);
         }
 }
@@ -237,7 +229,7 @@ static span allowed_in(const struct desk *d, const struct config_alert *a, bool 
 {
         const struct sent s = read_sent(d, a->name);
 
-        return sent_wait(&s, news ? a->most - a->most / 4 : a->most, a->most_window, wall_us());
+        return sent_wait(&s, news ? a->most - a->most / 4 : a->most, a->most_window, wall_now_us());
 }
 
 static void note_sent(struct teller *t)
@@ -249,7 +241,7 @@ static void note_sent(struct teller *t)
 
         if (a == NULL)
                 return;
-        sent_add(&s, wall_us(), a->most_window);
+        sent_add(&s, wall_now_us(), a->most_window);
         board_put(d->board, board_key(BOARD_SENT, t->name), BOARD_SENT, bytes, sent_encode(&s, bytes),
                   wall_s());
 }
@@ -392,8 +384,12 @@ static void tell(struct teller *t, const struct config_alert *a)
                           "'haven events' says more: its text was refused");
         snprintf(id, sizeof(id), "%016llx", (unsigned long long)t->batch[0]);
         int error = deliver(&setup, &t->delivery);
-        if (error != 0)
-                failed(t, strerror(-error));
+        if (error != 0) {
+                char why[DELIVER_REASON];
+                text_format(why, sizeof(why), "%s%s%s", a->argv ? a->argv[0] : "", a->argv ? ": " : "",
+                            strerror(-error));
+                failed(t, why);
+        }
 }
 
 /* A program that fails for one notice may not for the next: while it fails, each gets its turn. */
@@ -420,7 +416,7 @@ static span teller_look(struct teller *t, const struct config_alert *a)
         if (read_batch(t, unused) == 0) {
                 size_t waiting = collect(t, list);
                 size_t room = deliver_most(a), most = t->most > 0 && t->most < room ? t->most : room;
-                int64_t age = waiting > 0 ? wall_us() - waiting_oldest(list, waiting) : 0;
+                int64_t age = waiting > 0 ? wall_now_us() - waiting_oldest(list, waiting) : 0;
 
                 if (waiting == 0)
                         return SPAN_ZERO;
@@ -455,7 +451,7 @@ static void find_tellers(struct desk *d)
 
                 if (read_notice(r, &n) && n.only[0] != '\0') {
                         (void)teller_of(d, n.alert, n.only);
-                        if (wall_us() - n.wall_us > ALONE_MOST_US)
+                        if (wall_now_us() - n.wall_us > ALONE_MOST_US)
                                 board_erase(d->board, key, wall_s());
                 }
                 from = key + 1;
@@ -610,7 +606,7 @@ static void add_trouble(struct desk_view *v, const char *alert, const char *text
 static void view_limit(const struct desk *d, const struct config_alert *a, bool news, struct desk_view *v)
 {
         span wait = allowed_in(d, a, news);
-        time_t next = (time_t)((wall_us() + wait.us) / 1000000);
+        time_t next = (time_t)((wall_now_us() + wait.us) / 1000000);
         char text[96], at[16], window[SPAN_TEXT];
         struct tm tm;
 

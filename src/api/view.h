@@ -154,6 +154,7 @@ struct view {
         int64_t arbiter_age_us; /* since then; -1: it has said nothing yet */
         int votes, votes_needed;
         char survives[160];  /* "one more node may fail" ... */
+        char stops[160];     /* though a majority is left: "if alpha fails, web stops" ...; "" nothing */
         char promise[160];   /* "a network split can run both" ... */
         char gate[16];       /* in-force incomplete impossible off: of this node */
         char gate_text[200]; /* on how many interfaces, or why not */

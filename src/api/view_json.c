@@ -205,6 +205,7 @@ json_t *view_to_json(const struct view *v)
         set(quorum, "votes", json_integer(v->votes));
         set(quorum, "needed", json_integer(v->votes_needed));
         set_text(quorum, "survives", v->survives);
+        set_text(quorum, "stops", v->stops);
         set(json, "quorum", quorum);
         set_text(json, "promise", v->promise);
         set_text(json, "timing", v->timing);
@@ -427,6 +428,7 @@ int view_from_json(const json_t *json, struct view *v)
         v->votes = (int)get_integer(quorum, "votes", 0);
         v->votes_needed = (int)get_integer(quorum, "needed", 0);
         GET_STRING(quorum, "survives", v->survives);
+        GET_STRING(quorum, "stops", v->stops);
         GET_STRING(json, "promise", v->promise);
         GET_STRING(json, "timing", v->timing);
         read_speed(json_object_get(json, "speed"), &v->speed);

@@ -1,71 +1,33 @@
 #include "child/child.h"
 
-#include <assert.h>
+#include "child/birth.h"
+#include "child/ordinary.h"
+
 #include <errno.h>
 #include <fcntl.h>
-#include <sched.h>
 #include <signal.h>
-#include <spawn.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#define ERROR_SHIFT 16 /* in a status, above what waitpid(2) puts there: why it did not become its program */
+
 struct child {
-        pid_t pid;
+        struct birth *birth;
+        pid_t pid; /* 0: not yet */
         int pidfd;
-        uv_poll_t exited;
+        uv_poll_t born, exited;
         uv_timer_t grace;
-        int handles;            /* open ones of the two above; free with the last */
+        int handles; /* open ones of the three above; free with the last */
+        int signal;  /* 0, or what it gets as soon as it is there */
+        bool released;
         child_exit_fn *on_exit; /* NULL: forgotten */
         void *user;
 };
-
-static int attributes_init(posix_spawnattr_t *attributes)
-{
-        struct sched_param ordinary = {.sched_priority = 0};
-        sigset_t all, none;
-        int r = posix_spawnattr_init(attributes);
-
-        if (r != 0)
-                return -r;
-        sigfillset(&all);
-        sigemptyset(&none);
-        posix_spawnattr_setsigdefault(attributes, &all);
-        posix_spawnattr_setsigmask(attributes, &none);
-        posix_spawnattr_setschedpolicy(attributes, SCHED_OTHER);
-        posix_spawnattr_setschedparam(attributes, &ordinary);
-        posix_spawnattr_setflags(attributes, POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK |
-                                                     POSIX_SPAWN_SETSCHEDULER | POSIX_SPAWN_SETSID);
-        return 0;
-}
-
-static int actions_init(posix_spawn_file_actions_t *actions, const struct child_setup *setup)
-{
-        int r = posix_spawn_file_actions_init(actions);
-
-        if (r != 0)
-                return -r;
-        /* The extra one first: its number could be taken by what follows. */
-        if (setup->extra_fd != -1)
-                r = posix_spawn_file_actions_adddup2(actions, setup->extra_fd, 3);
-        if (r == 0 && setup->stdin_fd != -1)
-                r = posix_spawn_file_actions_adddup2(actions, setup->stdin_fd, 0);
-        else if (r == 0)
-                r = posix_spawn_file_actions_addopen(actions, 0, "/dev/null", O_RDONLY, 0);
-        if (r == 0)
-                r = posix_spawn_file_actions_adddup2(actions, setup->output_fd > 0 ? setup->output_fd : 2, 1);
-        if (r == 0 && setup->output_fd > 0)
-                r = posix_spawn_file_actions_adddup2(actions, 1, 2);
-        if (r == 0)
-                r = posix_spawn_file_actions_addclosefrom_np(actions, setup->extra_fd != -1 ? 4 : 3);
-        if (r != 0)
-                posix_spawn_file_actions_destroy(actions);
-        return -r;
-}
 
 /* Our own programs are told whose they are (helper.c). NULL: out of memory. */
 static char **make_environment(const struct child_setup *setup)
@@ -85,38 +47,28 @@ static char **make_environment(const struct child_setup *setup)
         return environment;
 }
 
-static int spawn(const struct child_setup *setup, pid_t *ret_pid)
+static int begin(const struct child_setup *setup, struct birth **ret_birth)
 {
+        int nothing = setup->stdin_fd == -1 ? open("/dev/null", O_RDONLY | O_CLOEXEC) : -1;
+        int output = setup->output_fd > 0 ? setup->output_fd : STDERR_FILENO;
+        const int fd[] = {setup->stdin_fd == -1 ? nothing : setup->stdin_fd, output, output, setup->extra_fd};
         char **environment = make_environment(setup);
-        posix_spawn_file_actions_t actions;
-        posix_spawnattr_t attributes;
-        int r;
+        int error = environment ? birth_begin(setup->argv, environment, fd, setup->extra_fd == -1 ? 3 : 4,
+                                              ret_birth)
+                                : -ENOMEM;
 
-        assert(setup->stdin_fd != 3); /* would be overwritten by the extra one */
-        r = environment == NULL ? -ENOMEM : attributes_init(&attributes);
-        if (r != 0) {
-                free(environment);
-                return r;
-        }
-        r = actions_init(&actions, setup);
-        if (r == 0) {
-                r = -posix_spawn(ret_pid, setup->argv[0], &actions, &attributes, setup->argv, environment);
-                posix_spawn_file_actions_destroy(&actions);
-        }
-        posix_spawnattr_destroy(&attributes);
         free(environment);
-        return r;
+        if (nothing != -1)
+                close(nothing);
+        return error;
 }
 
-/* posix_spawn knows neither nice nor the OOM killer; both are set from outside. Failing is harmless: an
- * unprivileged core has nothing to take back. */
+/* The OOM killer's opinion is set from outside: an unprivileged core has none to take back. */
 static void make_ordinary(pid_t pid)
 {
         char path[48];
         int fd;
 
-        if (getpriority(PRIO_PROCESS, (id_t)pid) < 0)
-                (void)setpriority(PRIO_PROCESS, (id_t)pid, 0);
         snprintf(path, sizeof(path), "/proc/%d/oom_score_adj", (int)pid);
         fd = open(path, O_WRONLY | O_CLOEXEC);
         if (fd == -1)
@@ -132,14 +84,26 @@ static void on_handle_closed(uv_handle_t *handle)
 
         if (--child->handles > 0)
                 return;
-        close(child->pidfd);
+        if (child->pidfd != -1)
+                close(child->pidfd);
+        birth_forget(child->birth);
         free(child);
 }
 
 static void child_close(struct child *child)
 {
-        uv_close((uv_handle_t *)&child->exited, on_handle_closed);
+        if (!uv_is_closing((uv_handle_t *)&child->born))
+                uv_close((uv_handle_t *)&child->born, on_handle_closed);
+        if (child->pidfd != -1)
+                uv_close((uv_handle_t *)&child->exited, on_handle_closed);
         uv_close((uv_handle_t *)&child->grace, on_handle_closed);
+}
+
+static void end(struct child *child, int status)
+{
+        child_close(child);
+        if (child->on_exit != NULL)
+                child->on_exit(child->user, status);
 }
 
 static void on_exited(uv_poll_t *handle, int status, int events)
@@ -152,9 +116,7 @@ static void on_exited(uv_poll_t *handle, int status, int events)
                 return;
         if (r == -1) /* someone else took it: it is gone, how we do not know */
                 wait_status = 0;
-        child_close(child);
-        if (child->on_exit != NULL)
-                child->on_exit(child->user, wait_status);
+        end(child, wait_status | birth_error(child->birth) << ERROR_SHIFT);
 }
 
 static void on_grace_over(uv_timer_t *timer)
@@ -162,48 +124,84 @@ static void on_grace_over(uv_timer_t *timer)
         child_signal(timer->data, SIGKILL);
 }
 
+static int watch(struct child *child)
+{
+        child->pidfd = (int)syscall(SYS_pidfd_open, child->pid, 0);
+        if (child->pidfd == -1)
+                return -errno;
+        fcntl(child->pidfd, F_SETFD, FD_CLOEXEC);
+        int error = uv_poll_init(child->born.loop, &child->exited, child->pidfd);
+        if (error) {
+                close(child->pidfd);
+                child->pidfd = -1;
+                return error;
+        }
+        child->handles++;
+        child->exited.data = child;
+        return uv_poll_start(&child->exited, UV_READABLE, on_exited);
+}
+
+/* There is a process, or why there is none. */
+static void on_born(uv_poll_t *handle, int status, int events)
+{
+        struct child *child = handle->data;
+        int pid = birth_pid(child->birth), error = pid < 0 ? pid : 0;
+
+        uv_close((uv_handle_t *)handle, on_handle_closed);
+        if (!error) {
+                child->pid = pid;
+                make_ordinary(pid);
+                if (child->signal)
+                        child_signal(child, child->signal);
+                if (child->released) {
+                        child_close(child);
+                        return;
+                }
+                error = watch(child);
+        }
+        if (!error)
+                return;
+        if (child->pid) { /* nobody would see its end */
+                child_signal(child, SIGKILL);
+                waitpid(child->pid, NULL, WNOHANG);
+        }
+        end(child, W_EXITCODE(ORDINARY_NOT_RUN, 0) | -error << ERROR_SHIFT);
+}
+
 int child_start(const struct child_setup *setup, struct child **ret_child)
 {
         struct child *child = calloc(1, sizeof(*child));
-        int r;
+        int error;
 
         if (child == NULL)
                 return -ENOMEM;
-        r = spawn(setup, &child->pid);
-        if (r != 0) {
+        child->pidfd = -1;
+        error = begin(setup, &child->birth);
+        if (!error) {
+                error = uv_poll_init(setup->loop, &child->born, birth_event(child->birth));
+                if (error) /* as good as impossible: the descriptor is new */
+                        birth_forget(child->birth);
+        }
+        if (error) {
                 free(child);
-                return r;
+                return error;
         }
-        make_ordinary(child->pid);
-        child->pidfd = (int)syscall(SYS_pidfd_open, child->pid, 0);
-        if (child->pidfd == -1) {
-                r = -errno;
-                goto undo;
-        }
-        fcntl(child->pidfd, F_SETFD, FD_CLOEXEC);
-        r = uv_poll_init(setup->loop, &child->exited, child->pidfd);
-        if (r != 0)
-                goto undo;
         uv_timer_init(setup->loop, &child->grace);
-        child->exited.data = child->grace.data = child;
+        child->born.data = child->grace.data = child;
         child->handles = 2;
         child->on_exit = setup->on_exit;
         child->user = setup->user;
-        uv_poll_start(&child->exited, UV_READABLE, on_exited);
+        uv_poll_start(&child->born, UV_READABLE, on_born);
         *ret_child = child;
         return 0;
-undo:
-        kill(-child->pid, SIGKILL);
-        kill(child->pid, SIGKILL);
-        waitpid(child->pid, NULL, 0);
-        if (child->pidfd != -1)
-                close(child->pidfd);
-        free(child);
-        return r;
 }
 
 void child_signal(struct child *child, int signal)
 {
+        if (child->pid == 0) { /* once it is there */
+                child->signal = signal;
+                return;
+        }
         /* Not reaped yet, so the number is still its own. */
         if (kill(-child->pid, signal) == -1)
                 (void)kill(child->pid, signal);
@@ -221,12 +219,22 @@ void child_forget(struct child *child, uint64_t grace_ms)
 void child_release(struct child *child)
 {
         child->on_exit = NULL;
-        child_close(child);
+        if (child->pid == 0)
+                child->released = true;
+        else
+                child_close(child);
+}
+
+int child_status_error(int status)
+{
+        return status >> ERROR_SHIFT;
 }
 
 const char *child_status_format(int status, char text[static CHILD_STATUS_TEXT])
 {
-        if (WIFSIGNALED(status))
+        if (child_status_error(status))
+                snprintf(text, CHILD_STATUS_TEXT, "not run: %s", strerror(child_status_error(status)));
+        else if (WIFSIGNALED(status))
                 snprintf(text, CHILD_STATUS_TEXT, "killed by signal %d (%s)", WTERMSIG(status),
                          strsignal(WTERMSIG(status)));
         else

@@ -1,16 +1,16 @@
 /* child.h - a program run beside us, on the loop: for the checker and for alerts.
  *
  * The child starts clean whatever the core has become: an ordinary scheduling class, nice 0, no protection
- * from the OOM killer, default signals, a session of its own, and no descriptor but those given. Memory is
- * not copied (posix_spawn), so that a core with locked memory starts a program without a pause. Exits are
- * seen by pidfd; nobody else may wait for our children by pid -1. */
+ * from the OOM killer, default signals, a session of its own, and no descriptor but those given. It is born
+ * beside the loop (birth.h), which never waits for a program's disk. Exits are seen by pidfd; nobody else may
+ * wait for our children by pid -1. */
 #pragma once
 
 #include <uv.h>
 
 struct child;
 
-/* `status` as from waitpid(2). The child frees itself after this. */
+/* `status` as from waitpid(2), and more: see below. The child frees itself after this. */
 typedef void child_exit_fn(void *user, int status);
 
 struct child_setup {
@@ -24,9 +24,9 @@ struct child_setup {
         void *user;
 };
 
-/* 0, or a negative errno when the program cannot be run (its exec included); then there is no callback.
- */
+/* 0, or a negative errno: then there is no callback. That a program cannot be run is known later: it is its end. */
 int child_start(const struct child_setup *setup, struct child **ret_child);
+/* 0: there is no process yet. */
 int child_pid(const struct child *child);
 /* To the child and everything in its session's process group. */
 void child_signal(struct child *child, int signal);
@@ -36,6 +36,9 @@ void child_forget(struct child *child, uint64_t grace_ms);
 /* Forgets it and lets it live. */
 void child_release(struct child *child);
 
-#define CHILD_STATUS_TEXT 48
-/* "exit status 3", "killed by signal 9 (Killed)". Returns `text`. */
+/* Why the program was not run, an errno; 0: it was. */
+int child_status_error(int status);
+
+#define CHILD_STATUS_TEXT 64
+/* "exit status 3", "killed by signal 9 (Killed)", "not run: No such file or directory". Returns `text`. */
 const char *child_status_format(int status, char text[static CHILD_STATUS_TEXT]);

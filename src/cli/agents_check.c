@@ -37,20 +37,13 @@ static void say(const struct subject *s, struct config_place where, const char *
         config_print_mistake(stderr, s->config->file[where.file], where.line, text_clean(text));
 }
 
-static const char *text_of(const json_t *object, const char *member)
-{
-        const char *text = json_string_value(json_object_get(object, member));
-
-        return text ? text : "";
-}
-
 static const json_t *find_parameter(const json_t *meta, const char *name)
 {
         const json_t *p;
         size_t i;
 
         json_array_foreach(json_object_get(meta, "parameters"), i,
-                           p) if (strcmp(text_of(p, "name"), name) == 0) return p;
+                           p) if (strcmp(cli_text(p, "name"), name) == 0) return p;
         return NULL;
 }
 
@@ -63,10 +56,10 @@ static void complain_unknown(struct subject *s, struct config_place where, const
         size_t i, count = 0;
 
         json_array_foreach(json_object_get(s->meta, "parameters"), i, p) if (count < PARAMETERS_MAX)
-                known[count++] = text_of(p, "name");
+                known[count++] = cli_text(p, "name");
         count += words_of("ocf", &known[count]);
         const char *meant = nearest(name, known, count);
-        const char *title = meant ? text_of(find_parameter(s->meta, meant), "title") : "";
+        const char *title = meant ? cli_text(find_parameter(s->meta, meant), "title") : "";
         s->good = false;
         if (meant)
                 say(s, where, "ocf %s: %s has no parameter '%s': did you mean %s?%s%.*s%s", r->name, r->agent,
@@ -110,7 +103,7 @@ static bool is_choice(const json_t *parameter, const char *text)
 /* What the value should have been, or NULL. */
 static const char *wrong_with(const json_t *parameter, const char *text)
 {
-        const char *type = text_of(parameter, "type");
+        const char *type = cli_text(parameter, "type");
 
         if (strcmp(type, "integer") == 0 && !is_number(text))
                 return "a number";
@@ -132,12 +125,12 @@ static void check_parameter(struct subject *s, const char *setting, struct confi
                 return;
         }
         /* some agents say that it is a number, and have a default that is none */
-        const char *own = text_of(p, "default"), *right = wrong_with(p, value);
+        const char *own = cli_text(p, "default"), *right = wrong_with(p, value);
         if (!right || !value[0] || (own[0] && wrong_with(p, own)))
                 return;
         s->good = false;
         say(s, where, "ocf %s: %s: '%s' is not %s: %.*s", r->name, name,
-            secret_is_named(name) ? SECRET_SIGN : value, right, TITLE, text_of(p, "title"));
+            secret_is_named(name) ? SECRET_SIGN : value, right, TITLE, cli_text(p, "title"));
 }
 
 /* NULL: it is not set. */
@@ -159,13 +152,13 @@ static void check_required(struct subject *s)
 
         json_array_foreach(json_object_get(s->meta, "parameters"), i, p)
         {
-                const char *name = text_of(p, "name");
-                if (!json_is_true(json_object_get(p, "required")) || text_of(p, "default")[0] ||
+                const char *name = cli_text(p, "name");
+                if (!json_is_true(json_object_get(p, "required")) || cli_text(p, "default")[0] ||
                     value_of(r, name))
                         continue;
                 s->good = false;
                 say(s, r->place, "ocf %s: %s needs %s: %.*s", r->name, r->agent, name, TITLE,
-                    text_of(p, "title"));
+                    cli_text(p, "title"));
         }
 }
 
@@ -190,7 +183,8 @@ static void note_same(const struct subject *s, const struct config_resource *oth
 
         json_array_foreach(json_object_get(s->meta, "parameters"), i, p)
         {
-                const char *name = text_of(p, "name"), *own = value_of(r, name), *its = value_of(other, name);
+                const char *name = cli_text(p, "name"), *own = value_of(r, name),
+                           *its = value_of(other, name);
                 if (own && its && json_is_true(json_object_get(p, "unique")) && strcmp(own, its) == 0)
                         say(s, r->place,
                             "ocf %s: %s is that of ocf %s, too, and %s wants another one for each", r->name,

@@ -1,5 +1,6 @@
 /* What `haven check` says of directors: whether the files that they follow are right, and what becomes of
  * established connections when another node takes over. */
+#include "cli/client.h"
 #include "cli/offline.h"
 #include "director/plan.h"
 
@@ -34,6 +35,51 @@ bool check_director_files(const struct config *c)
                                 good = files_are_right(d) && good;
                 }
         return good;
+}
+
+/* A server that is reached through this machine, or NULL. */
+static const struct config_real *find_behind(const struct config_director *d, sa_family_t family)
+{
+        char text[IP_TEXT];
+
+        for (size_t p = 0; p < d->pool_count; p++)
+                for (size_t i = 0; i < d->pool[p].server_count; i++) {
+                        const struct config_real *r = &d->pool[p].server[i];
+                        if (r->forward == FORWARD_MASQ && r->ip.family == family && !ip_is_loopback(&r->ip) &&
+                            !client_is_own(ip_format(&r->ip, text)))
+                                return r;
+                }
+        return NULL;
+}
+
+static void look_at_forwarding(const struct config_group *g, const struct config_resource *r)
+{
+        static const struct {
+                sa_family_t family;
+                const char *name, *path;
+        } setting[] = {{AF_INET, "net.ipv4.ip_forward", "/proc/sys/net/ipv4/ip_forward"},
+                       {AF_INET6, "net.ipv6.conf.all.forwarding", "/proc/sys/net/ipv6/conf/all/forwarding"}};
+
+        for (size_t i = 0; i < sizeof(setting) / sizeof(setting[0]); i++) {
+                const struct config_real *behind = find_behind(r->director, setting[i].family);
+                FILE *f = behind ? fopen(setting[i].path, "re") : NULL;
+                if (f && fgetc(f) == '0')
+                        fprintf(stderr,
+                                "on this machine: group %s: director %s: %s is 0, and clients get no answer from %s "
+                                "then: sysctl -w %s=1, and a file in /etc/sysctl.d\n",
+                                g->name, r->name, setting[i].name, behind->name, setting[i].name);
+                if (f)
+                        fclose(f);
+        }
+}
+
+void check_forwarding(const struct config *c, int self)
+{
+        for (size_t g = 0; self >= 0 && g < c->group_count; g++)
+                for (size_t i = 0; i < c->group[g].resource_count; i++)
+                        if (c->group[g].resource[i].director &&
+                            memchr(c->group[g].node, self, c->group[g].node_count))
+                                look_at_forwarding(&c->group[g], &c->group[g].resource[i]);
 }
 
 /* How many of its services find a client's server by a hash, which is the same on each node. */

@@ -1,5 +1,6 @@
 /* What `haven check` says of what a configuration names on this machine: the key, without which havend does
  * not start, secrets, which are missed on the day they are needed, and interfaces. */
+#include "cli/client.h"
 #include "cli/offline.h"
 
 #include "base/secret.h"
@@ -81,6 +82,19 @@ static bool secret_is_good(const char *what, const char *name, const char *path,
         return !strict;
 }
 
+/* It may come later, too. Until then nobody hears this node there. */
+static void look_at_own_addresses(const struct config *c, int self)
+{
+        char text[IP_TEXT];
+
+        for (int l = 0; self >= 0 && l < (int)c->link_count; l++) {
+                const struct ip *own = config_link_ip(c, l, self);
+                if (own && !client_is_own(ip_format(own, text)))
+                        fprintf(stderr, "on this machine: node %s: no interface has %s now\n",
+                                c->node[self].name, text);
+        }
+}
+
 /* An interface may come later, and is waited for; one that is misspelt never does. */
 static void look_at_interfaces(const struct config *c, int self)
 {
@@ -118,6 +132,27 @@ static void look_at_disks(const struct config_group *g, int self)
         }
 }
 
+/* Where one is missing its group starts nowhere, and one that runs is stopped. */
+static void look_at_trees(const struct config_group *g, int self)
+{
+        bool here = self >= 0 && memchr(g->node, self, g->node_count);
+        struct stat st;
+
+        for (size_t i = 0; here && i < g->resource_count; i++) {
+                const char *path = g->resource[i].name;
+                if (g->resource[i].kind != RESOURCE_MIRROR || is_hidden(path))
+                        continue;
+                if (is_absent(path))
+                        fprintf(stderr,
+                                "on this machine: mirror %s: there is no such directory: mkdir -p %s\n", path,
+                                path);
+                else if (stat(path, &st) == 0 && !S_ISDIR(st.st_mode))
+                        fprintf(stderr, "on this machine: mirror %s: it is no directory\n", path);
+                else
+                        check_tree(path);
+        }
+}
+
 /* They may be there on another node, or come later. */
 static void look_at_people(const char *what, const struct config_person *list, size_t count)
 {
@@ -130,11 +165,14 @@ static void look_at_people(const char *what, const struct config_person *list, s
 static void look_at_web(const struct config_web *w)
 {
         const char *const path[] = {w->certificate, w->key, w->users};
+        struct stat st;
 
         for (size_t i = 0; i < sizeof(path) / sizeof(path[0]); i++)
                 if (path[i][0] && is_absent(path[i]))
                         fprintf(stderr, "on this machine: web: %s is missing%s\n", path[i],
                                 path[i] == w->users ? ": 'haven password NAME' makes its lines" : "");
+                else if (path[i][0] && stat(path[i], &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0)
+                        fprintf(stderr, "on this machine: web: %s is empty\n", path[i]);
 }
 
 bool check_files(const struct config *c, bool installed)
@@ -145,11 +183,20 @@ bool check_files(const struct config *c, bool installed)
 
         for (size_t i = 0; i < c->fence_count; i++)
                 good &= secret_is_good("fence", c->fence[i].name, c->fence[i].password_file, true);
-        for (size_t i = 0; i < c->alert_count; i++)
+        for (size_t i = 0; i < c->alert_count; i++) {
+                if (c->alert[i].argv && is_absent(c->alert[i].argv[0]))
+                        fprintf(stderr, "on this machine: alert %s: %s is missing\n", c->alert[i].name,
+                                c->alert[i].argv[0]);
                 good &= secret_is_good("alert", c->alert[i].name, c->alert[i].secret_file, false);
-        for (size_t i = 0; i < c->group_count; i++)
+        }
+        for (size_t i = 0; i < c->group_count; i++) {
                 look_at_disks(&c->group[i], self);
+                look_at_trees(&c->group[i], self);
+        }
+        look_at_own_addresses(c, self);
         look_at_interfaces(c, self);
+        check_forwarding(c, self);
+        check_services(c, self);
         look_at_web(&c->web);
         look_at_people("operators", c->operators, c->operator_count);
         look_at_people("viewers", c->viewers, c->viewer_count);

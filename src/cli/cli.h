@@ -105,6 +105,9 @@ bool cli_screen(void);
 /* and whether it wants these (NO_COLOR unset). */
 bool cli_colour(void);
 
+/* A member of an answer; "" or 0 where there is none of that kind. */
+const char *cli_text(const json_t *object, const char *member);
+long long cli_number(const json_t *object, const char *member);
 /* Whether it is one of the words, which blanks part: a node of those on which a group has failed. */
 bool cli_has_word(const char *words, const char *word);
 /* Whoever sits there, also behind sudo: for the record. Valid until the next call. */

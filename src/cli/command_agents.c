@@ -6,13 +6,6 @@
 
 #define WIDTH 96
 
-static const char *text_of(const json_t *object, const char *member)
-{
-        const char *text = json_string_value(json_object_get(object, member));
-
-        return text ? text : "";
-}
-
 /* The words of one paragraph, filled anew: agents break and indent their lines as their source does. Returns
  * where the next one begins. */
 static const char *print_paragraph(const char *text, int indent)
@@ -53,12 +46,12 @@ static void print_text(const char *text, int indent)
 
 static void print_parameter(const json_t *p)
 {
-        const char *own = text_of(p, "default"), *text = text_of(p, "text");
+        const char *own = cli_text(p, "default"), *text = cli_text(p, "text");
         const json_t *choice;
         size_t i;
 
         printf("\n  ");
-        text_print(stdout, text_of(p, "name"));
+        text_print(stdout, cli_text(p, "name"));
         if (json_is_true(json_object_get(p, "required")))
                 printf(" (required)");
         if (own[0]) {
@@ -71,7 +64,7 @@ static void print_parameter(const json_t *p)
                 text_print(stdout, json_string_value(choice));
         }
         putchar('\n');
-        print_text(text[0] ? text : text_of(p, "title"), 6);
+        print_text(text[0] ? text : cli_text(p, "title"), 6);
 }
 
 static void print_times(const json_t *meta)
@@ -83,7 +76,7 @@ static void print_times(const json_t *meta)
 
         json_array_foreach(json_object_get(meta, "actions"), i, action)
         {
-                const char *name = text_of(action, "name");
+                const char *name = cli_text(action, "name");
                 json_int_t interval = json_integer_value(json_object_get(action, "interval"));
                 if (strcmp(name, "start") != 0 && strcmp(name, "stop") != 0 && strcmp(name, "monitor") != 0)
                         continue;
@@ -108,7 +101,7 @@ static void print_example(const char *agent, const json_t *meta)
                 if (!json_is_true(json_object_get(p, "required")))
                         continue;
                 printf("      ");
-                text_print(stdout, text_of(p, "name"));
+                text_print(stdout, cli_text(p, "name"));
                 printf(" = ...\n");
         }
         printf("  }\n");
@@ -139,9 +132,9 @@ static enum cli_status explain(const char *agent, bool as_json)
                 putchar('\n');
         } else {
                 printf("%s: ", agent);
-                text_print(stdout, text_of(meta, "title"));
+                text_print(stdout, cli_text(meta, "title"));
                 printf("\n\n");
-                print_text(text_of(meta, "text"), 2);
+                print_text(cli_text(meta, "text"), 2);
                 printf("\nParameters:\n");
                 const json_t *p;
                 size_t i;

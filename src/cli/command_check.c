@@ -102,6 +102,18 @@ static void print_copy(const struct config *c, const struct config_group *g,
         printf(", and where it was the one that is written, until another has taken over\n");
 }
 
+/* What a takeover may cost of files that each node has on a disk of its own. */
+static void print_mirrors(const struct config_group *g)
+{
+        for (size_t i = 0; i < g->resource_count && g->node_count > 1; i++) {
+                if (g->resource[i].kind != RESOURCE_MIRROR)
+                        continue;
+                printf("  mirror %s: a planned move has every change with it", g->resource[i].name);
+                print_span("; after a failure the last ", g->resource[i].loss);
+                printf(" may be missing, and where it is more the group waits\n");
+        }
+}
+
 /* What the few words about a group mean, in a sentence. */
 static void print_group(const struct config *c, const struct config_group *g)
 {
@@ -109,7 +121,11 @@ static void print_group(const struct config *c, const struct config_group *g)
 
         printf("group %s: ", g->name);
         for (size_t i = 0; i < g->node_count; i++)
-                printf("%s%s", i ? ", then " : "", c->node[g->node[i]].name);
+                printf("%s%s", i ? g->everywhere ? ", " : ", then " : "", c->node[g->node[i]].name);
+        if (g->everywhere) {
+                printf("; on each of them at once\n");
+                return;
+        }
         if (g->node_count > 1) {
                 switch (g->failback) {
                 case FAILBACK_AUTO:
@@ -135,6 +151,7 @@ static void print_group(const struct config *c, const struct config_group *g)
                 break;
         }
         putchar('\n');
+        print_mirrors(g);
 }
 
 /* What this set of nodes can promise, in the words that `haven status` has; and what their number asks for.
@@ -308,8 +325,12 @@ enum cli_status command_check(const struct command *command, const struct argume
         }
         bool good = a->given[OPTION_PRINT] || check_files(c, a->count == 0);
         good = (a->given[OPTION_PRINT] || check_director_files(c)) && good;
-        good = (a->given[OPTION_PRINT] || check_agents(c)) && good;
-        if (!good) {
+        bool itself = a->given[OPTION_PRINT] || check_agents(c); /* what agents are given stands in it */
+        if (!good || !itself) {
+                if (itself)
+                        fprintf(stderr,
+                                "%s itself has no mistake; what is said above has to be mended beside it\n",
+                                c->path);
                 config_free(c);
                 return CLI_NOT_DONE;
         }

@@ -12,13 +12,6 @@
 #include <string.h>
 #include <unistd.h>
 
-static const char *text_of(const json_t *object, const char *key)
-{
-        const char *text = json_string_value(json_object_get(object, key));
-
-        return text ? text : "";
-}
-
 /* What checked machines and people wrote is in it: it drives no terminal. */
 __attribute__((format(printf, 1, 2))) static void print_part(const char *format, ...)
 {
@@ -45,10 +38,10 @@ static void print_own(const json_t *c)
 {
         char age[SPAN_TEXT];
 
-        print_part("node %s  %s  %s", text_of(c, "node"), text_of(c, "name"), text_of(c, "state"));
+        print_part("node %s  %s  %s", cli_text(c, "node"), cli_text(c, "name"), cli_text(c, "state"));
         if (age_of(c, "age_us", age)[0])
                 print_part(" for %s", age);
-        print_part("%s%s", text_of(c, "text")[0] ? ": " : "", text_of(c, "text"));
+        print_part("%s%s", cli_text(c, "text")[0] ? ": " : "", cli_text(c, "text"));
         putchar('\n');
 }
 
@@ -56,13 +49,13 @@ static void print_watched(const json_t *w)
 {
         char age[SPAN_TEXT];
 
-        print_part("%s:%s@%s  %s", text_of(w, "watch"), text_of(w, "service"), text_of(w, "host"),
-                   text_of(w, "state"));
+        print_part("%s:%s@%s  %s", cli_text(w, "watch"), cli_text(w, "service"), cli_text(w, "host"),
+                   cli_text(w, "state"));
         if (age_of(w, "age_us", age)[0])
                 print_part(" for %s", age);
-        if (text_of(w, "quiet")[0])
-                print_part(" (%s)", text_of(w, "quiet"));
-        print_part("%s%s", text_of(w, "text")[0] ? ": " : "", text_of(w, "text"));
+        if (cli_text(w, "quiet")[0])
+                print_part(" (%s)", cli_text(w, "quiet"));
+        print_part("%s%s", cli_text(w, "text")[0] ? ": " : "", cli_text(w, "text"));
         putchar('\n');
 }
 
@@ -70,10 +63,10 @@ static void print_mark(const json_t *m)
 {
         char left[SPAN_TEXT];
 
-        print_part("%s  %s by %s", text_of(m, "about"), text_of(m, "kind"), text_of(m, "who"));
+        print_part("%s  %s by %s", cli_text(m, "about"), cli_text(m, "kind"), cli_text(m, "who"));
         if (age_of(m, "left_us", left)[0])
                 print_part(", for %s more", left);
-        print_part("%s%s", text_of(m, "text")[0] ? ": " : "", text_of(m, "text"));
+        print_part("%s%s", cli_text(m, "text")[0] ? ": " : "", cli_text(m, "text"));
         putchar('\n');
 }
 
@@ -160,7 +153,7 @@ static enum cli_status say(const struct arguments *a, const char *command, const
         enum cli_status r = ask(a->socket, request, PATIENCE_LOOK_S, &answer);
         if (r != CLI_DONE)
                 return r;
-        printf("%s: %s\n", about, text_of(answer, "text"));
+        printf("%s: %s\n", about, cli_text(answer, "text"));
         json_decref(answer);
         return CLI_DONE;
 }

@@ -1,5 +1,6 @@
 #include "cli/connection.h"
 
+#include "api/request.h"
 #include "api/view_json.h"
 #include "api/view_text.h"
 
@@ -9,6 +10,7 @@
 
 #define PATIENCE_ALL_S 60 /* other nodes are asked, by what heartbeats have room for */
 #define COUNT_MOST     1000
+#define COUNT_ALL_MOST 200
 
 static void print_event(const struct arguments *a, const json_t *json)
 {
@@ -22,26 +24,36 @@ static void print_event(const struct arguments *a, const json_t *json)
         }
 }
 
+/* What is asked for, and what has come of it. */
+struct reading {
+        const struct arguments *a;
+        struct connection connection;
+        const char *about; /* a group's or a node's name; NULL: all */
+        json_t *past;      /* kept until the last has come; NULL: each is printed at once */
+        size_t most;       /* so many of `past` are wanted */
+        json_int_t last;   /* the number of the newest */
+};
+
 /* Of several nodes: who wrote each stands in a column, and who has not answered on stderr. */
-static void print_timeline(const struct arguments *a, const json_t *events, const json_t *silent)
+static void print_past(const struct reading *r, const json_t *silent)
 {
         struct view_event e;
         const json_t *one;
         int width = 0;
         size_t i;
 
-        json_array_foreach(events, i, one)
+        json_array_foreach(r->past, i, one)
         {
                 int n = (int)json_string_length(json_object_get(one, "node"));
                 width = n > width ? n : width;
         }
-        json_array_foreach(events, i, one)
+        json_array_foreach(r->past, i, one)
         {
-                const char *node = json_string_value(json_object_get(one, "node"));
-                if (a->given[OPTION_JSON])
-                        print_event(a, one);
+                if (r->a->given[OPTION_JSON])
+                        print_event(r->a, one);
                 else if (view_event_from_json(one, &e) == 0)
-                        view_event_print_of(&e, node ? node : "", width, cli_colour(), stdout);
+                        view_event_print_of(&e, json_string_value(json_object_get(one, "node")), width,
+                                            cli_colour(), stdout);
         }
         fflush(stdout);
         json_array_foreach(silent, i, one)
@@ -52,61 +64,77 @@ static void print_timeline(const struct arguments *a, const json_t *events, cons
                         "events to others; 'haven events' there shows them\n",
                         json_string_value(one));
         }
+        if (r->about && r->most > 0 && json_array_size(r->past) == 0)
+                fprintf(stderr,
+                        "haven: none of the events that are kept is about '%s'; 'haven status' shows groups and nodes\n",
+                        r->about);
 }
 
-/* Another core follows the one that has ended, as after an upgrade: what has happened since comes first. */
-static enum cli_status follow_on(const struct arguments *a, struct connection *c, json_int_t last)
+/* `count`: how many of the past; with `follow` all that is new, too. */
+static void send_request(struct reading *r, bool follow, int count)
 {
-        enum cli_status status = connection_again(c, a->socket);
+        json_t *request = json_pack("{s:s, s:b, s:i}", "command", "events", "follow", follow, "count", count);
 
-        if (status == CLI_DONE) /* if that fails, reading tells why */
-                connection_send(c, json_pack("{s:s, s:b, s:i, s:I}", "command", "events", "follow", 1,
-                                             "count", last ? COUNT_MOST : 0, "after", last));
-        return status;
+        if (r->a->given[OPTION_ALL])
+                json_object_set_new(request, "all", json_true());
+        else if (r->last)
+                json_object_set_new(request, "after", json_integer(r->last));
+        connection_send(&r->connection, request); /* if that fails, reading tells why */
 }
 
-/* The next line of havend's, which is waited for; NULL: it has said why there is none. `last`: the number of the last event.
- */
-static json_t *next_line(const struct arguments *a, struct connection *c, json_int_t last,
-                         enum cli_status *ret_status)
+/* The next line of havend's, which is waited for; NULL: it has said why there is none. */
+static json_t *next_line(struct reading *r, enum cli_status *ret_status)
 {
         json_t *line;
         bool bad;
 
         *ret_status = CLI_DONE;
-        while (!(line = connection_next(c, &bad)) && !bad && *ret_status == CLI_DONE) {
+        while (!(line = connection_next(&r->connection, &bad)) && !bad && *ret_status == CLI_DONE) {
                 *ret_status = cli_flush(); /* whoever reads us through a pipe waits for what has come */
-                int error = *ret_status == CLI_DONE ? connection_fill(c) : 0;
-                if (error && a->given[OPTION_FOLLOW])
-                        *ret_status = follow_on(a, c, last);
-                else if (error)
+                int error = *ret_status == CLI_DONE ? connection_fill(&r->connection) : 0;
+                if (error && r->a->given[OPTION_FOLLOW] && !r->past) {
+                        /* another core follows the one that has ended, as after an upgrade: what has happened since comes first */
+                        *ret_status = connection_again(&r->connection, r->a->socket);
+                        if (*ret_status == CLI_DONE)
+                                send_request(r, true, r->last ? COUNT_MOST : 0);
+                } else if (error) {
                         *ret_status =
-                                say_lost(error, a->given[OPTION_ALL] ? PATIENCE_ALL_S : PATIENCE_LOOK_S);
+                                say_lost(error, r->a->given[OPTION_ALL] ? PATIENCE_ALL_S : PATIENCE_LOOK_S);
+                }
         }
         if (bad)
-                *ret_status = cli_fail("what listens on %s does not speak havend's language", a->socket);
+                *ret_status = cli_fail("what listens on %s does not speak havend's language", r->a->socket);
         return line;
 }
 
+static void take_event(struct reading *r, json_t *event)
+{
+        r->last = json_integer_value(json_object_get(event, "number"));
+        if (r->about && strcmp(cli_text(event, "subject"), r->about) != 0)
+                return;
+        if (!r->past) {
+                print_event(r->a, event);
+                return;
+        }
+        json_array_append(r->past, event);
+        if (json_array_size(r->past) > r->most)
+                json_array_remove(r->past, 0);
+}
+
 /* Takes events until havend says that these were all. */
-static enum cli_status take_events(const struct arguments *a, struct connection *c, json_t *timeline)
+static enum cli_status take_events(struct reading *r)
 {
         enum cli_status status;
-        json_int_t last = 0;
         json_t *line;
 
-        while ((line = next_line(a, c, last, &status))) {
+        while ((line = next_line(r, &status))) {
                 json_t *event = json_object_get(line, "event");
                 if (event)
-                        last = json_integer_value(json_object_get(event, "number"));
-                if (event && timeline)
-                        json_array_append(timeline, event);
-                else if (event)
-                        print_event(a, event);
+                        take_event(r, event);
                 else if (json_object_get(line, "error"))
                         status = say_refused(line);
-                else if (timeline)
-                        print_timeline(a, timeline, json_object_get(line, "silent"));
+                else if (r->past)
+                        print_past(r, json_object_get(line, "silent"));
                 json_decref(line);
                 if (!event)
                         break;
@@ -116,38 +144,37 @@ static enum cli_status take_events(const struct arguments *a, struct connection 
 
 enum cli_status command_events(const struct command *command, const struct arguments *a)
 {
+        bool all = a->given[OPTION_ALL], follow = a->given[OPTION_FOLLOW];
+        struct reading r = {.a = a, .about = a->count ? a->word[0] : NULL};
         const char *count = a->value[OPTION_COUNT];
-        json_t *request = json_pack("{s:s, s:b}", "command", "events", "follow", a->given[OPTION_FOLLOW]);
-        bool all = a->given[OPTION_ALL];
-        struct connection c;
+        int most = all ? COUNT_ALL_MOST : COUNT_MOST;
+        long n = REQUEST_EVENTS_DEFAULT;
+        char *end;
 
-        if (all && a->given[OPTION_FOLLOW]) {
-                json_decref(request);
+        if (all && follow)
                 return command_usage_error(command, "--follow shows this node alone: leave out --all");
-        }
-        if (all)
-                json_object_set_new(request, "all", json_true());
         if (count) {
-                char *end;
-                long n = strtol(count, &end, 10), most = all ? 200 : COUNT_MOST;
-                if (*end || end == count || n < 0 || n > most) {
-                        json_decref(request);
-                        return command_usage_error(command, "'%s' is not a number from 0 to %ld", count,
-                                                   most);
-                }
-                json_object_set_new(request, "count", json_integer(n));
+                n = strtol(count, &end, 10);
+                if (*end || end == count || n < 0 || n > most)
+                        return command_usage_error(command, "'%s' is not a number from 0 to %d", count, most);
         }
-        enum cli_status status = connection_open(&c, a->socket, false);
-        if (status != CLI_DONE) {
-                json_decref(request);
+        enum cli_status status = connection_open(&r.connection, a->socket, false);
+        if (status != CLI_DONE)
                 return status;
+        if (!follow)
+                connection_set_patience(&r.connection, all ? PATIENCE_ALL_S : PATIENCE_LOOK_S);
+        r.most = (size_t)n;
+        r.past = all || r.about ? json_array() : NULL;
+        /* those about one are picked out of all here, also where an earlier havend runs */
+        send_request(&r, follow && !r.past, r.about ? most : (int)n);
+        status = take_events(&r);
+        if (status == CLI_DONE && follow && r.past) {
+                json_decref(r.past);
+                r.past = NULL;
+                send_request(&r, true, COUNT_MOST);
+                status = take_events(&r);
         }
-        if (!a->given[OPTION_FOLLOW])
-                connection_set_patience(&c, all ? PATIENCE_ALL_S : PATIENCE_LOOK_S);
-        connection_send(&c, request); /* if that fails, reading tells why */
-        json_t *timeline = all ? json_array() : NULL;
-        status = take_events(a, &c, timeline);
-        json_decref(timeline);
-        connection_close(&c);
+        json_decref(r.past);
+        connection_close(&r.connection);
         return status;
 }

@@ -10,18 +10,6 @@
 #define ASK_AGAIN_MS 100
 #define ASK_MOST     10
 
-static const char *text(const json_t *object, const char *name)
-{
-        const char *value = json_string_value(json_object_get(object, name));
-
-        return value ? value : "";
-}
-
-static long long number(const json_t *object, const char *name)
-{
-        return (long long)json_integer_value(json_object_get(object, name));
-}
-
 /* A large table is read in its own time: the answer says how old what it says is. */
 static bool is_old(const json_t *lvs)
 {
@@ -30,8 +18,8 @@ static bool is_old(const json_t *lvs)
 
         json_array_foreach(json_object_get(lvs, "directors"), i, director)
         {
-                if (strcmp(text(director, "state"), "active") == 0 &&
-                    number(director, "read_ms_ago") > OLD_MS)
+                if (strcmp(cli_text(director, "state"), "active") == 0 &&
+                    cli_number(director, "read_ms_ago") > OLD_MS)
                         return true;
         }
         return false;
@@ -81,7 +69,7 @@ enum cli_status command_drain(const struct command *command, const struct argume
 
         if (status != CLI_DONE)
                 return status;
-        puts(text(answer, "text"));
+        puts(cli_text(answer, "text"));
         json_decref(answer);
         return CLI_DONE;
 }

@@ -25,9 +25,9 @@ static enum cli_status print_view(const json_t *json, print_fn *print)
 /* With what stands before it, if it is there. */
 static void print_field(const json_t *object, const char *name, const char *before)
 {
-        const char *text = json_string_value(json_object_get(object, name));
+        const char *text = cli_text(object, name);
 
-        if (text && text[0])
+        if (text[0])
                 printf("%s%s", before, text);
 }
 

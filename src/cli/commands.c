@@ -24,10 +24,13 @@ const struct command commands[] = {
          "  haven watch\n"
          "  haven watch | grep --line-buffered 'group web'\n",
          command_watch},
-        {"events", "", 0, 0, BIT(OPTION_FOLLOW) | BIT(OPTION_JSON) | BIT(OPTION_COUNT) | BIT(OPTION_ALL),
+        {"events", "[GROUP|NODE]", 0, 1,
+         BIT(OPTION_FOLLOW) | BIT(OPTION_JSON) | BIT(OPTION_COUNT) | BIT(OPTION_ALL),
          "what happened, when, and why",
-         "Prints the last 20 events of this node, the oldest first.\n"
+         "Prints the last 20 events of this node, the oldest first; of these, if one is named, those\n"
+         "that are about that group or node.\n"
          "\n"
+         "  haven events web         the last 20 about the group web\n"
          "  haven events --all       of all nodes that can be reached, by their clocks; -n 200 at most\n"
          "  haven events -n 100      the last hundred\n"
          "  haven events -f          and all that follow\n"

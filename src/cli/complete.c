@@ -13,13 +13,6 @@ static void offer(const char *candidate, const char *start, FILE *to)
                 fprintf(to, "%s\n", candidate);
 }
 
-static const char *text_of(const json_t *object, const char *name)
-{
-        const char *text = json_string_value(json_object_get(object, name));
-
-        return text ? text : "";
-}
-
 /* The names in the array `key` ("groups", "nodes") of the status. */
 static void offer_names(const char *socket, const char *key, const char *start, FILE *to)
 {
@@ -28,7 +21,7 @@ static void offer_names(const char *socket, const char *key, const char *start, 
 
         json_array_foreach(json_object_get(json_object_get(answer, "view"), key), i, item)
         {
-                offer(text_of(item, "name"), start, to);
+                offer(cli_text(item, "name"), start, to);
         }
         json_decref(answer);
 }
@@ -41,16 +34,17 @@ static void offer_watched(const char *socket, const char *start, FILE *to)
 
         json_array_foreach(json_object_get(json_object_get(answer, "checks"), "watched"), i, item)
         {
-                const char *watch = text_of(item, "watch"), *service = text_of(item, "service");
+                const char *watch = cli_text(item, "watch"), *service = cli_text(item, "service");
                 char name[4][256] = {{0}};
 
                 snprintf(name[0], sizeof(name[0]), "%s", watch);
                 if (strchr(start, ':')) {
                         snprintf(name[1], sizeof(name[1]), "%s:%s", watch, service);
-                        snprintf(name[2], sizeof(name[2]), "%s:%s@%s", watch, service, text_of(item, "host"));
+                        snprintf(name[2], sizeof(name[2]), "%s:%s@%s", watch, service,
+                                 cli_text(item, "host"));
                 }
                 if (start[0] == '@')
-                        snprintf(name[3], sizeof(name[3]), "@%s", text_of(item, "host"));
+                        snprintf(name[3], sizeof(name[3]), "@%s", cli_text(item, "host"));
                 for (int k = 0; k < 4; k++) {
                         if (name[k][0] && !json_object_get(seen, name[k]))
                                 offer(name[k], start, to);
@@ -69,7 +63,7 @@ static void offer_marked(const char *socket, const char *start, FILE *to)
 
         json_array_foreach(json_object_get(json_object_get(answer, "checks"), "marks"), i, item)
         {
-                offer(text_of(item, "about"), start, to);
+                offer(cli_text(item, "about"), start, to);
         }
         json_decref(answer);
 }
@@ -85,7 +79,7 @@ static void offer_servers(const char *socket, const char *start, FILE *to)
                 {
                         json_array_foreach(json_object_get(service, "servers"), n, server)
                         {
-                                const char *name = text_of(server, "address");
+                                const char *name = cli_text(server, "address");
 
                                 if (!json_object_get(seen, name))
                                         offer(name, start, to);
@@ -112,6 +106,9 @@ static void complete_word(const struct command *c, const char *socket, int n, co
                 return;
         if (strcmp(word, "GROUP") == 0) {
                 offer_names(socket, "groups", start, to);
+        } else if (strcmp(word, "GROUP|NODE") == 0) {
+                offer_names(socket, "groups", start, to);
+                offer_names(socket, "nodes", start, to);
         } else if (strcmp(word, "NODE") == 0) {
                 offer_names(socket, "nodes", start, to);
         } else if (strcmp(word, "WHAT") == 0 || strcmp(word, "WHAT...") == 0) {

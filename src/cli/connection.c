@@ -38,6 +38,16 @@ static void say_witness(const char *path)
                 fprintf(stderr, "; the witness that runs here answers to 'haven -s %s status'", witness);
 }
 
+/* systemd starts no havend without its file, and calls that a success. */
+static const char *remedy(const char *path)
+{
+        if (strcmp(path, CLI_SOCKET) == 0 && access(CLI_CONFIG, F_OK) == -1 && errno == ENOENT)
+                return "this machine is no node of a cluster, for " CLI_CONFIG
+                       " is not there: 'haven join' fetches it from a node, and 'man haven.conf' ends with one to "
+                       "begin with";
+        return "start it with 'haven check && systemctl start havend', or name its socket with -s";
+}
+
 static enum cli_status say_no_daemon(const char *path, int error)
 {
         switch (error) {
@@ -53,10 +63,8 @@ static enum cli_status say_no_daemon(const char *path, int error)
         case ECONNREFUSED:
         case ENOTSOCK:
         case ENOTDIR:
-                fprintf(stderr,
-                        "haven: no havend listens on %s (%s): start it with 'systemctl start havend', or name its "
-                        "socket with -s",
-                        path, strerror(error));
+                fprintf(stderr, "haven: no havend listens on %s (%s): %s", path, strerror(error),
+                        remedy(path));
                 say_witness(path);
                 fputc('\n', stderr);
                 return CLI_NO_DAEMON;
@@ -66,42 +74,22 @@ static enum cli_status say_no_daemon(const char *path, int error)
         }
 }
 
-static int connect_to(int fd, struct sockaddr_un *address)
+static int connect_to(int fd, const char *path)
 {
-        char view[sizeof(
-                address->sun_path)]; /* for those who may look, and are told there that they may not order */
+        /* for those who may look, and are told there that they may not order */
+        char view[sizeof(((struct sockaddr_un *)0)->sun_path)];
+        int error = havend_connect(fd, path, NEXT_CORE);
 
-        if (connect(fd, (struct sockaddr *)address, sizeof(*address)) == 0)
-                return 0;
-        if (errno != EACCES || !name_beside(address->sun_path, PATH_VIEW, view, sizeof(view)))
-                return errno;
-        text_copy(address->sun_path, sizeof(address->sun_path), view);
-        return connect(fd, (struct sockaddr *)address, sizeof(*address)) == 0 ? 0 : EACCES;
-}
-
-static int connect_to_this_core_or_the_next(int fd, struct sockaddr_un *address)
-{
-        instant until = instant_add(instant_now(), NEXT_CORE);
-        int error;
-
-        do
-                error = connect_to(fd, address);
-        while (error && havend_comes(address->sun_path, error, until));
-        return error;
+        if (error != EACCES || !name_beside(path, PATH_VIEW, view, sizeof(view)))
+                return error;
+        return havend_connect(fd, view, NEXT_CORE) == 0 ? 0 : EACCES;
 }
 
 enum cli_status connection_open(struct connection *c, const char *path, bool quiet)
 {
-        struct sockaddr_un address = {.sun_family = AF_UNIX};
-        int error = 0;
+        *c = (struct connection){.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+        int error = c->fd == -1 ? errno : connect_to(c->fd, path);
 
-        *c = (struct connection){.fd = -1};
-        if (!text_copy(address.sun_path, sizeof(address.sun_path), path))
-                error = ENAMETOOLONG;
-        else
-                c->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        if (!error)
-                error = c->fd == -1 ? errno : connect_to_this_core_or_the_next(c->fd, &address);
         if (!error)
                 return CLI_DONE;
         if (c->fd != -1)

@@ -98,7 +98,8 @@ static enum cli_status welcome(const struct invitation *v, int node)
         const char *name = v->config->node[node].name;
         bool led = invite_cluster_runs(v), runs = true;
 
-        printf("%s has the configuration and the key\n", name);
+        printf("%s has the configuration and the key%s\n", name,
+               v->text || v->config->node_count < 3 ? "" : "; for a node that has not: 'haven invite' again");
         if (v->text && !write_text(v))
                 return cli_fail(
                         "%s has changed meanwhile, or cannot be written: write node %s into it, as it "

@@ -162,7 +162,7 @@ static bool check(struct taking *t)
 static void print_needs(const struct taking *t)
 {
         const struct config *c = t->config;
-        const char *before = "to be installed here, and left to haven to start: ";
+        const char *before = "left to haven to start: ";
 
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t r = 0; r < c->group[g].resource_count; r++)

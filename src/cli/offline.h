@@ -28,8 +28,15 @@ void check_print_filesystems(const struct config_group *g);
 bool check_files(const struct config *c, bool installed);
 /* check_running.c: what this machine has now beside what the file gives it; on stdout. False: they differ. */
 bool check_running(const struct arguments *a, const struct config *c);
+/* check_director.c: whether this machine lets packets through to the servers of its directors; on stderr. `self`: as below. */
+void check_forwarding(const struct config *c, int self);
+/* check_services.c: units that this machine has not, or that run nothing; on stderr. `self`: its node; -1: none. */
+void check_services(const struct config *c, int self);
 /* check_databases.c: who else would start them here, and what is missing; on stderr. */
 void check_databases(const struct config *c);
+
+/* check_trees.c: what in a mirrored directory is not mirrored; on stderr. */
+void check_tree(const char *path);
 
 /* files_receiver.c: the file that a server needs to have mirrored files without being a node. */
 enum cli_status files_print_receiver(const struct config *c, const char *receiver);

@@ -51,12 +51,26 @@ const struct config_resource *config_filesystem(const struct config_group *g)
         return NULL;
 }
 
+bool config_has_mirror(const struct config_group *g, const char *path)
+{
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (g->resource[i].kind == RESOURCE_MIRROR &&
+                    (!path || strcmp(g->resource[i].name, path) == 0))
+                        return true;
+        return false;
+}
+
 const struct ip *config_node_ip(const struct config_node *n)
 {
         return n->address_count     ? &n->address[0]
                : n->multicast_count ? &n->multicast[0]
                : n->broadcast_count ? &n->broadcast[0]
                                     : NULL;
+}
+
+bool config_node_lacks_ip(const struct config_node *n)
+{
+        return n->serial_count && !config_node_ip(n);
 }
 
 const char *alert_kind_name(enum alert_kind kind)

@@ -36,7 +36,7 @@
 /* One end of a serial line. */
 #define SERIAL_BAUD 115200
 struct config_serial {
-        char device[64];
+        char device[128]; /* names in /dev/serial/by-id are long */
         int baud;
         char peer_name[NAME_SIZE]; /* empty: not said */
         int peer;                  /* the node at the other end, or -1; by config_links_make() */
@@ -512,6 +512,8 @@ bool resource_kind_is_copy(enum resource_kind kind);
 const struct config_resource *config_copy(const struct config_group *g);
 /* The group's first file system, or NULL. */
 const struct config_resource *config_filesystem(const struct config_group *g);
+/* Whether it has a mirror of that directory; NULL: of any. */
+bool config_has_mirror(const struct config_group *g, const char *path);
 /* The length of "/dev/GROUP/" or "/dev/mapper/GROUP-" in the name of what may be a volume of LVM; 0: it is none, by its name. */
 size_t config_volume_group(const char *device);
 /* Whether its disks themselves shut out a node that has lost the group, and one side alone of a split can take it: it may
@@ -519,6 +521,8 @@ size_t config_volume_group(const char *device);
 bool config_disks_shut_out(const struct config *c, const struct config_group *g);
 /* An address by which the other nodes reach this one over IP; NULL: it has serial lines only. */
 const struct ip *config_node_ip(const struct config_node *n);
+/* That its serial lines are all it has; one that has nothing at all is a mistake of its own. */
+bool config_node_lacks_ip(const struct config_node *n);
 const char *alert_kind_name(enum alert_kind kind);
 /* Of one bit of enum alert_on: "down". */
 const char *alert_on_name(unsigned on);

@@ -454,7 +454,8 @@ static int missing(const struct config *a, const struct config *b, const char *w
         for (size_t i = 0; i < a->node_count; i++) {
                 if (a->node[i].name[0] == '\0' || config_find_node(b, a->node[i].name) >= 0)
                         continue;
-                fprintf(to, "node %s: %s\n", a->node[i].name, what);
+                if (to)
+                        fprintf(to, "node %s: %s\n", a->node[i].name, what);
                 count++;
         }
         return count;

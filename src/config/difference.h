@@ -12,7 +12,7 @@ bool config_group_equal(const struct config *a, const struct config_group *x, co
 /* Writes a line for each difference ("group web: failback auto -> manual") and returns how many there are. */
 int config_difference(const struct config *old, const struct config *fresh, FILE *to);
 
-/* The nodes that come or go; with a line for each. */
+/* How many nodes come or go; with a line for each, unless `to` is NULL. */
 int config_nodes_difference(const struct config *old, const struct config *fresh, FILE *to);
 /* Whether all nodes that are in both hear each other by the same means. */
 bool config_links_equal(const struct config *old, const struct config *fresh);

@@ -56,7 +56,7 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
         const char *kind = resource_kind_name(copy->kind);
 
         for (size_t i = 0; i < g->node_count; i++)
-                if (!config_node_ip(&c->node[g->node[i]]))
+                if (config_node_lacks_ip(&c->node[g->node[i]]))
                         tree_mistake(
                                 t, copy->place,
                                 "%s %s: node %s has serial lines only, and copies are made over IP: give "

@@ -59,7 +59,7 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
                           "a copy",
                           r->name);
         for (size_t i = 0; i < g->node_count && travels; i++)
-                if (!config_node_ip(&c->node[g->node[i]]))
+                if (config_node_lacks_ip(&c->node[g->node[i]]))
                         tree_mistake(
                                 t, r->place,
                                 "mirror %s: node %s has serial lines only, and files travel over IP: give it an "

@@ -162,6 +162,18 @@ static bool has_section(const char *section, const char *word)
         return is_among(word, known, count);
 }
 
+/* As YAML has it. */
+static bool is_setting_with_colon(const char *section, const char *word)
+{
+        char bare[64];
+        size_t n = strlen(word);
+
+        if (n < 2 || n > sizeof(bare) || word[n - 1] != ':')
+                return false;
+        snprintf(bare, sizeof(bare), "%.*s", (int)n - 1, word);
+        return has_setting(section, bare);
+}
+
 /* Neither "WORD =" nor "WORD [TITLE] {": what it should have been depends on the word. `section`: where it
  * stands, as in the table of words; NULL: nothing is known of that. */
 static void fail_after(struct reader *r, const char *section, const char *word, int line, bool has_title)
@@ -176,6 +188,9 @@ static void fail_after(struct reader *r, const char *section, const char *word, 
                 fail(r, r->token_line,
                      "%s is a section, and here or before its '{' is missing: write %s%s { ... }", word, word,
                      section_has_title(word) ? " NAME" : "");
+        else if (section && is_setting_with_colon(section, word))
+                fail(r, line, "a setting needs '=' and no ':': write %.*s = VALUE", (int)strlen(word) - 1,
+                     word);
         else
                 fail(r, line,
                      "'%.200s' is unknown here, and so is what follows; a value of several words needs "

@@ -320,8 +320,31 @@ static void text_put(const struct word *w, const struct target *from, struct tex
 
 const struct value_type type_text = {"a text", text_set, text_put};
 
+/* As fstab names disks: where the same names are as paths. */
+static const char *disk_folder(const char *text, size_t *ret_skip)
+{
+        static const char *const tag[][2] = {{"UUID=", "uuid"},
+                                             {"LABEL=", "label"},
+                                             {"PARTUUID=", "partuuid"},
+                                             {"PARTLABEL=", "partlabel"}};
+
+        for (size_t i = 0; i < COUNT(tag); i++)
+                if (strncmp(text, tag[i][0], strlen(tag[i][0])) == 0) {
+                        *ret_skip = strlen(tag[i][0]);
+                        return tag[i][1];
+                }
+        return NULL;
+}
+
 static int path_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
+        size_t skip;
+        const char *folder = disk_folder(text, &skip);
+
+        if (folder) {
+                snprintf(why, size, "is no path: write /dev/disk/by-%s/%.100s", folder, text + skip);
+                return -EINVAL;
+        }
         if (text[0] != '/') {
                 snprintf(why, size, "is no absolute path: begin with '/'");
                 return -EINVAL;

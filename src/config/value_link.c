@@ -23,7 +23,7 @@ static bool is_baud(int baud)
 /* "DEVICE [BAUD] [NODE]" */
 static int serial_read(const char *text, struct config_serial *s, char *why, size_t size)
 {
-        char copy[128], trap[TRAP_TEXT];
+        char copy[192], trap[TRAP_TEXT];
         char *rest = copy;
 
         *s = (struct config_serial){.baud = SERIAL_BAUD, .peer = -1};

@@ -22,7 +22,8 @@ static int nodes_set(const struct word *w, const struct target *to, const char *
         if (i < 0) {
                 for (size_t n = 0; n < to->config->node_count; n++)
                         known[n] = to->config->node[n].name;
-                const char *meant = nearest(text, known, to->config->node_count);
+                int host = config_find_host(to->config, text); /* with or without its domain */
+                const char *meant = host >= 0 ? known[host] : nearest(text, known, to->config->node_count);
                 snprintf(why, size, "is no node of this cluster%s%s%s", meant ? ": did you mean " : "",
                          meant ? meant : "", meant ? "?" : ": it needs a node section of its own");
                 return -EINVAL;

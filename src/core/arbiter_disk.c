@@ -50,18 +50,18 @@ static int send_mail(void *user, int node, const uint8_t *bytes, size_t n)
         return core->disk ? disk_mail(core->disk, (uint8_t)node, bytes, n) : -EIO;
 }
 
-static void derive_keys(const struct config *config, const struct keyring *keys, struct disk_keys *ret_keys)
+void core_disk_keys(const struct core *core, const struct keyring *keys, struct disk_keys *ret_keys)
 {
         *ret_keys = (struct disk_keys){.count = keys->count};
         for (size_t i = 0; i < keys->count; i++)
-                disk_key_derive(keys->key[i].secret, config->cluster, ret_keys->key[i]);
+                disk_key_derive(keys->key[i].secret, core->config->cluster, ret_keys->key[i]);
 }
 
 void core_arbiter_disk_keys(struct core *core, const struct keyring *keys)
 {
         struct disk_keys derived;
 
-        derive_keys(core->config, keys, &derived);
+        core_disk_keys(core, keys, &derived);
         if (core->disk)
                 disk_set_keys(core->disk, &derived);
         sodium_memzero(&derived, sizeof(derived));
@@ -103,7 +103,7 @@ int core_arbiter_disk_open(struct core *core, const struct keyring *keys)
                 error = path_join(core->options.run_dir, "disk.lock", lock);
         if (error)
                 return error;
-        derive_keys(config, keys, &setup.keys);
+        core_disk_keys(core, keys, &setup.keys);
         error = disk_new(&setup, &core->disk);
         sodium_memzero(&setup.keys, sizeof(setup.keys));
         struct medium *relay = transport_relay(core->transport);

@@ -103,7 +103,7 @@ void core_arbiter_witness_ask(struct core *core, const struct arbiter_question *
         const char *name = core->config->node[core->self].name;
 
         if (w->unanswered_since.us != 0 && span_between(w->unanswered_since, instant_now()).us >= q->dead.us)
-                say_silence(w, "is it up and reachable over UDP?");
+                say_silence(w, "is it up, reachable over UDP, and has it this cluster's name and key?");
         if (w->unanswered_since.us != 0)
                 w->asks_by_second = !w->asks_by_second;
         w->question = witness_question_of(q, name, (struct incarnation){.boot = l->boot, .core = l->core},

@@ -35,26 +35,38 @@ static bool names_what_runs(const struct config *c, struct ledger *l)
         return true;
 }
 
-void core_before_choose(struct core *core)
+/* False: it cannot be read, or does not name what runs. */
+static bool go_on_with(struct core *core, const char *path)
 {
-        struct ledger *l = core->inherited.ledger;
-        char path[PATH_SIZE];
-
-        if (l->core <= 1 || names_what_runs(core->config, l) ||
-            path_join(core->options.run_dir, PATH_RUNNING, path) < 0)
-                return;
         bool good;
         struct config *before = config_load_at_start(path, on_mistake, NULL, &good);
         int self = before ? config_find_node(before, core->options.node) : -1;
-        if (self < 0 || !names_what_runs(before, l)) {
+
+        if (self < 0 || !names_what_runs(before, core->inherited.ledger)) {
                 config_free(before);
-                return; /* the file's it is: what it does not name, the supervisor ends with the lease */
+                return false;
         }
         text_copy(before->path, sizeof(before->path), core->config->path);
         config_free(core->config);
         core->config = before;
         core->self = self;
-        core->file_refused = true;
+        return true;
+}
+
+void core_before_choose(struct core *core)
+{
+        struct ledger *l = core->inherited.ledger;
+        char path[PATH_SIZE];
+
+        if (l->core <= 1)
+                return;
+        if (core_confirm_is_over(core, path) && go_on_with(core, path)) {
+                core->taken_back = true;
+                return;
+        }
+        /* where that does not name it either, the file's it is: the supervisor ends the rest with the lease */
+        if (!names_what_runs(core->config, l) && path_join(core->options.run_dir, PATH_RUNNING, path) == 0)
+                core->file_refused = go_on_with(core, path);
 }
 
 void core_before_keep(struct core *core)

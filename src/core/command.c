@@ -26,11 +26,9 @@ static enum order_kind order_of(const struct request *r)
         }
 }
 
-static void say_unknown(const struct core *core, const char *what, const char *name, const char *const *known,
-                        size_t count, char *text, size_t size)
+static void say_unknown(const struct core *core, const char *what, const char *name, const char *meant,
+                        char *text, size_t size)
 {
-        const char *meant = nearest(name, known, count);
-
         snprintf(text, size, "there is no %s '%s' in %s%s%s%s", what, name, core->config->path,
                  meant ? ": did you mean " : "", meant ? meant : "", meant ? "?" : "");
 }
@@ -44,7 +42,7 @@ int core_find_group(const struct core *core, const char *name, char *text, size_
                 return group;
         for (size_t i = 0; i < core->config->group_count; i++)
                 known[i] = core->config->group[i].name;
-        say_unknown(core, "group", name, known, core->config->group_count, text, size);
+        say_unknown(core, "group", name, nearest(name, known, core->config->group_count), text, size);
         return -ENOENT;
 }
 
@@ -57,7 +55,9 @@ int core_find_node(const struct core *core, const char *name, char *text, size_t
                 return node;
         for (size_t i = 0; i < core->config->node_count; i++)
                 known[i] = core->config->node[i].name;
-        say_unknown(core, "node", name, known, core->config->node_count, text, size);
+        int host = config_find_host(core->config, name); /* with its domain, as people call the machine */
+        say_unknown(core, "node", name,
+                    host >= 0 ? known[host] : nearest(name, known, core->config->node_count), text, size);
         return -ENOENT;
 }
 
@@ -203,8 +203,10 @@ static const char *order_text(const struct core *core, const struct request *c, 
                 return "done: its program is told to end";
         if (error != ORDER_DONE || c->kind != REQUEST_CLEAR)
                 return order_error_text(error);
-        snprintf(text, size, "done: %s may run on all its nodes, and goes to the one that it prefers",
-                 c->group);
+        int group = config_find_group(core->config, c->group);
+        bool everywhere = group >= 0 && core->config->group[group].everywhere;
+        snprintf(text, size, "done: %s may run on all its nodes%s", c->group,
+                 everywhere ? "" : ", and goes to the one that it prefers");
         return text;
 }
 

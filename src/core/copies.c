@@ -2,19 +2,15 @@
  * they are started and whenever it changes, and what these say goes to the cluster. */
 #include "core/core.h"
 
-#include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "data/memory.h"
 #include "resource/copy.h"
 
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-
-#define MARK_MAX 4096 /* what data_mark_write() makes */
 
 void core_copies_keys(struct core *core, const struct keyring *keys)
 {
@@ -77,33 +73,13 @@ void core_copy_said(struct core *core, int group)
                                                           .answers = v->is.answers}});
 }
 
-/* By what name the data itself calls the database, if this node has data of that group by that name; "": by none. */
-static void read_name(const struct core *core, const struct config_group *g, const struct config_resource *r,
-                      char name[static NAME_SIZE])
-{
-        char path[PATH_SIZE + 2 * NAME_SIZE + 16], text[MARK_MAX];
-        const char *cluster, *group, *resource, *node;
-
-        name[0] = '\0';
-        text_format(path, sizeof(path), "%s/" DATA_MARK_FILE, r->data);
-        ssize_t n = file_read(path, text, sizeof(text));
-        json_t *mark = n > 0 ? json_loadb(text, (size_t)n, 0, NULL) : NULL;
-        if (mark &&
-            json_unpack(mark, "{s:s, s:s, s:s, s:s}", "cluster", &cluster, "group", &group, "resource",
-                        &resource, "node", &node) == 0 &&
-            strcmp(cluster, core->config->cluster) == 0 && strcmp(group, g->name) == 0 &&
-            strcmp(node, core->options.node) == 0 && strlen(resource) < NAME_SIZE && !strchr(resource, '/')) {
-                text_format(path, sizeof(path), "%s/%s.%s/memory", core->data_dir, g->name, resource);
-                if (access(path, F_OK) == 0)
-                        text_copy(name, NAME_SIZE, resource);
-        }
-        json_decref(mark);
-}
-
 void core_copies_recall(struct core *core)
 {
-        char path[PATH_SIZE + 2 * NAME_SIZE + 16], name[NAME_SIZE];
+        struct data_settings s = {0};
+        char path[PATH_SIZE + 2 * NAME_SIZE + 16], name[DATA_NAME];
 
+        text_copy(s.cluster, sizeof(s.cluster), core->config->cluster);
+        text_copy(s.node[0].name, sizeof(s.node[0].name), core->options.node);
         for (size_t i = 0; i < core->config->group_count; i++) {
                 struct config_group *g = &core->config->group[i];
                 struct config_resource *r = g->resource; /* a copy is the first */
@@ -112,8 +88,10 @@ void core_copies_recall(struct core *core)
                 text_format(path, sizeof(path), "%s/%s.%s/memory", core->data_dir, g->name, r->name);
                 if (access(path, F_OK) == 0)
                         continue; /* it is known here by that name */
-                read_name(core, g, r, name);
-                if (!name[0] || strcmp(name, r->name) == 0)
+                text_copy(s.group, sizeof(s.group), g->name);
+                text_copy(s.data, sizeof(s.data), r->data);
+                data_memory_find(&s, core->data_dir, name);
+                if (!name[0])
                         continue;
                 log_warning(
                         "group %s: %s %s is called %s in %s, and its copies would not count by that name: it goes on as %s; "

@@ -66,11 +66,12 @@ static int arrange(struct core *core)
         return 0;
 }
 
-/* Heartbeats must not wait for the disk or for other programs. */
+/* Heartbeats must not wait for the disk or for other programs. What was never run yet is code on a disk, too. */
 static void take_priority(void)
 {
         struct sched_param rr = {.sched_priority = PRIORITY_CORE};
 
+        (void)mlockall(MCL_CURRENT); /* all of it is read now, and not when it is needed */
         if (sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &rr) == -1)
                 log_warning("core: runs without real-time priority: %s", strerror(errno));
         if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) == -1)
@@ -267,6 +268,7 @@ static int open_rooms(struct core *core)
                 error = core_fence_open(core);
         if (!error)
                 error = core_checks_open(core);
+        core_started_recall(core);
         if (!error)
                 error = core_runs_open(core);
         if (!error)
@@ -327,6 +329,7 @@ static int serve(struct core *core)
         core_begin(core);
         core_before_tell(core);
         core_before_keep(core);
+        core_confirm_go_on(core);
         core_health_open(core, NULL);
         core_access_open(core);
         if (core_door_open(core) < 0)

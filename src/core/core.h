@@ -81,6 +81,13 @@ struct core {
         struct arbiter_answer fence_answer;
         instant fence_asked;
         int32_t watchdog_state; /* as told to the brain */
+        struct group_started {
+                instant at;     /* or again, also by a core before this one; 0: not known */
+                bool adopted;   /* by a core before this one */
+                uint8_t served; /* which of its checks have been up since: a bit for each */
+                uint8_t down;   /* likewise, those whose failure an alert has told, and not yet its end */
+                bool missed;    /* the same of the group itself */
+        } started[GROUPS_MAX];
         struct journal *journal;
         bool journal_lost; /* its newest event could not be written */
         struct api *api;
@@ -126,6 +133,8 @@ struct core {
 
         struct reload *reload; /* NULL: there has been none */
         struct config *before; /* reload --confirm: what we go back to; else NULL */
+        instant before_at;     /* when */
+        bool taken_back;       /* this core has begun with it: its time was over */
         uv_timer_t confirm;
         uv_timer_t door;          /* door.c: when it is looked at next, */
         int door_error;           /* and what was said of it: 0, or a negative errno */
@@ -144,7 +153,7 @@ struct core {
 /* turn.c */
 /* Gives the event to the brain and does what it says. The time is read here; `text` is copied. */
 void core_event(struct core *core, const struct cluster_event *event);
-void core_ledger_read(struct core *core, struct cluster_promise *ret_promise);
+/* Once, before the loop: the brain learns what the core before this one has left. */
 void core_begin(struct core *core);
 
 /* group.c */
@@ -153,7 +162,6 @@ void core_begin(struct core *core);
 void core_act_begins(struct core *core, const struct cluster_action *action);
 void core_act(struct core *core, const struct cluster_action *action);
 void core_report(void *user, const struct engine_report *report);
-void core_check_result(void *user, uint32_t id, const struct check_result *result);
 int core_checks_open(struct core *core);
 /* Whether the ledger still has an address that the configuration no longer names. */
 bool core_address_forgotten(const struct core *core);
@@ -176,7 +184,7 @@ void core_copy_said(struct core *core, int group);
 void core_copies_view(const struct core *core, int group, struct view_group *ret_group);
 /* A digest of what people watch of them. */
 uint32_t core_copies_digest(const struct core *core, int group);
-/* A database that the file calls by another name than its data goes on by the name that this has. */
+/* A database that the file calls by another name than this node remembers goes on by that. */
 void core_copies_recall(struct core *core);
 /* Of each database that counts here a line, "GROUP KIND NAME DATA". To be freed. */
 char *core_copies_names(const struct core *core);
@@ -316,8 +324,14 @@ void core_gate_open(struct core *core);
 void core_gate_view(const struct core *core, struct view *ret_view);
 
 /* arbiter_disk.c */
-void core_arbiter_disk_keys(struct core *core, const struct keyring *keys);
 /* 0, or a negative errno. */
+int core_arbiter_disk_open(struct core *core, const struct keyring *keys);
+void core_arbiter_disk_ask(struct core *core, const struct arbiter_question *q);
+void core_arbiter_disk_keys(struct core *core, const struct keyring *keys);
+/* Those that seal what is written on a shared disk; the caller wipes them. */
+void core_disk_keys(const struct core *core, const struct keyring *keys, struct disk_keys *ret_keys);
+/* What it answered last, and how the disk does. */
+void core_arbiter_disk_view(const struct core *core, char *text, size_t size);
 /* Whether our number is ours for certain: what is written under it on a disk cannot be another's. */
 bool core_numbered(const struct core *core);
 
@@ -329,10 +343,6 @@ void core_pill_close(struct core *core);
 void core_pill_keys(struct core *core, const struct keyring *keys);
 /* Each turn: haven-pill runs where the configuration wants it. */
 void core_pill_turn(struct core *core);
-int core_arbiter_disk_open(struct core *core, const struct keyring *keys);
-/* What it answered last, and how the disk does. */
-void core_arbiter_disk_view(const struct core *core, char *text, size_t size);
-void core_arbiter_disk_ask(struct core *core, const struct arbiter_question *q);
 
 /* history.c */
 void core_note(struct core *core, const struct note *note);
@@ -343,12 +353,9 @@ void core_save(struct core *core);
 /* Though nothing is new: to know that it can be. */
 void core_save_soon(struct core *core);
 void core_saved(void *user, int error);
-/* 0, or a negative errno after having logged what is wrong; `ret_start` gets the state. */
+/* What the state file says, if it is there and ours; else a node without a vote, and the log has why. */
 void core_load(struct core *core, struct cluster_start *ret_start);
-
-/* Whether this release understands what stands in the state (rules.md rule 27); if not, standard error
- * says so.
- */
+/* Whether this release understands what stands in the state (rules.md rule 27); if not, standard error says so. */
 bool core_understands(const struct state *state);
 
 /* settings.c */
@@ -377,6 +384,7 @@ int core_explain(void *user, const char *group, char *text, size_t size);
 /* lvs.c */
 json_t *core_lvs(void *user);
 void core_drain(struct core *core, const struct request *c, struct api_reply *reply);
+
 /* command.c */
 /* Index of what an operator has typed, or -ENOENT: then the text says so, and what may have been meant. */
 int core_find_group(const struct core *core, const char *name, char *text, size_t size);
@@ -393,7 +401,25 @@ void core_again(struct core *core, const char *why);
 void core_reload(struct core *core, span confirm, struct api_reply *reply);
 /* Before the end. What is being read is waited for by nobody. */
 void core_reload_close(struct core *core);
+/* Takes ownership of `fresh`; returns the old generation, or NULL when nothing was changed: `to` (or NULL) gets why.
+ * `confirm`: as core_confirm_note() takes it; NULL: it is the one that comes back. */
+struct config *core_put_in_place(struct core *core, struct config *fresh, const span *confirm, FILE *to);
+/* Numbers its nodes as those of the running brain are. 0 or a negative errno. */
+int core_number_alike(const struct core *core, struct config *fresh);
+
+/* confirm.c */
+/* Another configuration comes into force. `old` comes back after that time unless core_confirm() comes first; zero: for good,
+ * unless an older one is to come back already. Written down before anything follows the new one, which may cost this core
+ * its life. */
+void core_confirm_note(struct core *core, struct config *old, span confirm);
+/* It is in force. Takes ownership of `old`; what to answer. */
+const char *core_confirm_reloaded(struct core *core, struct config *old);
+/* -ENOENT: nothing waits for it. */
 int core_confirm(struct core *core);
+/* Whether the file was taken back, or is to be by now; `path` gets the configuration in its place. */
+bool core_confirm_is_over(const struct core *core, char path[static PATH_SIZE]);
+/* At the start: what the core before this one waited for is waited for still. */
+void core_confirm_go_on(struct core *core);
 
 /* door.c: the control socket. 0, or a negative errno, which has been logged. */
 int core_door_open(struct core *core);
@@ -416,6 +442,9 @@ void core_access_tell(struct core *core, const struct request *r, const struct p
 
 /* foresee.c: the answer to `foresee`, a new reference; or why not. */
 int core_foresee(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases);
+/* What runs now and would run nowhere after one of so many `failures` of nodes, or after two: "if alpha fails, web stops";
+ * "": all of it goes on. */
+void core_foresee_stops(const struct core *core, int failures, char *text, size_t size);
 
 /* takeovers.c */
 void core_takeovers_turn(struct core *core);
@@ -438,6 +467,15 @@ void core_page_look(struct core *core);
 void core_page_write(struct core *core);
 /* The core means to wake again by then. */
 void core_page_awake(struct core *core, instant due);
+
+/* started.c */
+void core_started_recall(struct core *core);
+/* The group has just been started, or something of it again. */
+void core_started(struct core *core, int group);
+/* Groups have other numbers in another file. */
+void core_started_renumber(struct core *core, const struct config *old);
+/* Nobody has listened yet since it was started, as the check saw, and it still has time for that. */
+bool core_started_listens_later(const struct core *core, int group, int check);
 
 /* runs.c */
 int core_runs_open(struct core *core);

@@ -2,6 +2,7 @@
  * who want to sleep. */
 #include "core/core.h"
 
+#include "base/text.h"
 #include "cluster/what_if.h"
 
 #include <errno.h>
@@ -13,13 +14,18 @@ static const char *node_of(const struct core *core, uint8_t node)
         return node == NODE_NONE ? "" : core->config->node[node].name;
 }
 
+static bool is_there(const struct core *core, uint8_t node, instant now)
+{
+        char text[NOTE_TEXT];
+
+        return cluster_node(core->brain, node, now, text, sizeof(text)) != NODE_OFFLINE;
+}
+
 /* Whether those that are left would be a majority. */
 static bool decides_without(const struct core *core, uint8_t node, instant now)
 {
         struct survival s = cluster_survival(core->brain, now);
-        char text[NOTE_TEXT];
-        bool counts = cluster_node(core->brain, node, now, text, sizeof(text)) != NODE_OFFLINE &&
-                      cluster_votes(core->brain, node);
+        bool counts = is_there(core, node, now) && cluster_votes(core->brain, node);
 
         return s.votes - counts >= s.needed;
 }
@@ -27,30 +33,47 @@ static bool decides_without(const struct core *core, uint8_t node, instant now)
 /* Data that a silent node may still write is given to nobody else (rule 15). */
 static bool stays_blocked(const struct core *core, const struct cluster_group *g, uint8_t node)
 {
-        return g->data && !g->accept_split && !(core->settings->fenceable & 1ULL << node) &&
-               cluster_watchdog(core->brain, node).us == 0;
+        bool weak = cluster_arbiter(core->brain) == CLUSTER_ARBITER_WEAK;
+
+        return g->data && !(core->settings->fenceable & 1ULL << node) &&
+               !(weak ? g->accept_split : cluster_watchdog(core->brain, node).us != 0);
 }
 
-/* `lost`: the node that fails, or NODE_NONE. */
-static json_t *moves_json(const struct core *core, const struct placement *to, uint8_t lost, bool quorum)
+static uint8_t owner_of(const struct core *core, int group)
 {
-        const struct document *d = cluster_document(core->brain);
+        const struct assignment *a =
+                document_group_const(cluster_document(core->brain), core->settings->group[group].id);
+
+        return a ? a->owner : NODE_NONE;
+}
+
+/* `lost`: nodes that fail. */
+static uint8_t goes_to(const struct core *core, const struct placement *to, int group, uint64_t lost,
+                       const char **ret_why)
+{
+        uint8_t from = owner_of(core, group);
+
+        *ret_why = placement_reason_text(to[group].why);
+        if (to[group].to == NODE_NONE || from == NODE_NONE || !(lost & 1ULL << from) ||
+            !stays_blocked(core, &core->settings->group[group], from))
+                return to[group].to;
+        *ret_why = "nothing would prove that its node lets go of the data";
+        return NODE_NONE;
+}
+
+static json_t *moves_json(const struct core *core, const struct placement *to, uint64_t lost, bool quorum)
+{
         json_t *moves = json_array();
 
         for (int g = 0; g < (int)core->config->group_count; g++) { /* locks are behind them */
                 const struct cluster_group *group = &core->settings->group[g];
-                const struct assignment *a = document_group_const(d, group->id);
-                uint8_t from = a ? a->owner : NODE_NONE, node = quorum ? to[g].to : NODE_NONE;
-                const char *why = quorum ? placement_reason_text(to[g].why) : "no majority is left";
-                if (group->everywhere || from == node)
-                        continue;
-                if (quorum && from == lost && lost != NODE_NONE && stays_blocked(core, group, lost)) {
-                        node = NODE_NONE;
-                        why = "nothing would prove that its node lets go of the data";
-                }
-                json_array_append_new(moves,
-                                      json_pack("{s:s, s:s, s:s, s:s}", "group", group->name, "from",
-                                                node_of(core, from), "to", node_of(core, node), "why", why));
+                const char *why = "no majority is left";
+                uint8_t from = owner_of(core, g),
+                        node = quorum ? goes_to(core, to, g, lost, &why) : NODE_NONE;
+                if (!group->everywhere && from != node)
+                        json_array_append_new(moves, json_pack("{s:s, s:s, s:s, s:s}", "group", group->name,
+                                                               "from", node_of(core, from), "to",
+                                                               node_of(core, node), "why", why));
         }
         return moves;
 }
@@ -71,7 +94,7 @@ static json_t *node_case(const struct core *core, uint8_t node, bool lost)
 
         what_if(core->brain, &what, to, NULL);
         return case_json(lost ? "loss" : "standby", "", node_of(core, node), quorum,
-                         moves_json(core, to, lost ? node : NODE_NONE, quorum));
+                         moves_json(core, to, what.lost, quorum));
 }
 
 static json_t *move_case(const struct core *core, uint8_t group, uint8_t node)
@@ -82,7 +105,7 @@ static json_t *move_case(const struct core *core, uint8_t group, uint8_t node)
 
         what_if(core->brain, &what, to, &place);
         json_t *json = case_json("move", core->settings->group[group].name, node_of(core, node), true,
-                                 moves_json(core, to, NODE_NONE, true));
+                                 moves_json(core, to, 0, true));
         if (to[group].to != node)
                 json_object_set_new(json, "refused",
                                     json_string(place == PLACE_FIT ? placement_reason_text(PLACEMENT_NO_ROOM)
@@ -114,4 +137,68 @@ int core_foresee(void *user, const struct request *r, char *text, size_t size, j
                 json_array_append_new(*ret_cases, node_case(core, (uint8_t)i, false));
         }
         return 0;
+}
+
+/* --- what the next failures stop, though a majority is left --- */
+
+/* Groups that run on nodes of `lost` and would run nowhere without these. `ret_next`: where the others go. */
+static uint64_t stopped_without(const struct core *core, uint64_t lost, uint64_t *ret_next)
+{
+        const struct what_if what = {.lost = lost, .group = CLUSTER_GROUPS_MAX};
+        struct placement to[CLUSTER_GROUPS_MAX];
+        uint64_t stopped = 0;
+        const char *why;
+
+        *ret_next = 0;
+        what_if(core->brain, &what, to, NULL);
+        for (int g = 0; g < (int)core->config->group_count; g++) {
+                uint8_t from = owner_of(core, g), next = goes_to(core, to, g, lost, &why);
+                bool wanted = to[g].why != PLACEMENT_DISABLED && to[g].why != PLACEMENT_HALTED;
+                if (from == NODE_NONE || !(lost & 1ULL << from) || !wanted)
+                        continue;
+                if (next == NODE_NONE)
+                        stopped |= 1ULL << g;
+                else
+                        *ret_next |= 1ULL << next;
+        }
+        return stopped;
+}
+
+static void say_stopped(const struct core *core, uint64_t lost, uint64_t stopped, char *text, size_t size)
+{
+        int node = __builtin_ctzll(lost), other = 63 - __builtin_clzll(lost),
+            group = __builtin_ctzll(stopped), count = __builtin_popcountll(stopped);
+        size_t n = strlen(text);
+
+        n += text_format(text + n, size - n, "%sif %s", n ? "; " : "", core->config->node[node].name);
+        if (other != node)
+                n += text_format(text + n, size - n, " and %s", core->config->node[other].name);
+        n += text_format(text + n, size - n, " %s, %s", other == node ? "fails" : "fail",
+                         core->config->group[group].name);
+        if (count > 1)
+                text_format(text + n, size - n, " and %d more groups stop", count - 1);
+        else
+                text_format(text + n, size - n, " stops");
+}
+
+void core_foresee_stops(const struct core *core, int failures, char *text, size_t size)
+{
+        uint64_t owners = 0, next[NODES_MAX] = {0}, none, stopped;
+        uint8_t nodes = (uint8_t)core->config->node_count;
+        instant now = instant_now();
+
+        text[0] = '\0';
+        for (int g = 0; g < (int)core->config->group_count; g++) {
+                uint8_t owner = owner_of(core, g);
+                if (owner != NODE_NONE && is_there(core, owner, now)) /* others have failed already */
+                        owners |= 1ULL << owner;
+        }
+        for (uint8_t i = 0; failures > 0 && i < nodes; i++)
+                if (owners & 1ULL << i && (stopped = stopped_without(core, 1ULL << i, &next[i])))
+                        say_stopped(core, 1ULL << i, stopped, text, size);
+        for (uint8_t i = 0; failures > 1 && i < nodes; i++)
+                for (uint8_t k = 0; k < nodes && !text[0]; k++)
+                        if (next[i] & 1ULL << k &&
+                            (stopped = stopped_without(core, 1ULL << i | 1ULL << k, &none)))
+                                say_stopped(core, 1ULL << i | 1ULL << k, stopped, text, size);
 }

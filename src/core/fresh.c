@@ -1,13 +1,14 @@
 #include "core/fresh.h"
 
 #include "base/text.h"
-#include "core/beside.h"
+#include "child/beside.h"
 
 #include <errno.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 struct fresh_reader {
         struct beside *beside;
@@ -45,6 +46,34 @@ static void make_plans(struct fresh *f)
                                 make_plan(f, g, r);
 }
 
+/* What a file system of the group brings along comes with it. */
+static bool is_brought(const struct config_group *g, const char *path)
+{
+        for (size_t i = 0; i < g->resource_count; i++) {
+                const struct config_resource *r = &g->resource[i];
+                size_t n = strlen(r->name);
+                if (r->kind == RESOURCE_FILESYSTEM && strncmp(path, r->name, n) == 0 &&
+                    (path[n] == '/' || path[n] == '\0'))
+                        return true;
+        }
+        return false;
+}
+
+static void find_gaps(struct fresh *f)
+{
+        for (size_t g = 0; g < f->config->group_count; g++)
+                for (size_t r = 0; r < f->config->group[g].resource_count; r++) {
+                        const struct config_resource *m = &f->config->group[g].resource[r];
+                        if (m->kind != RESOURCE_MIRROR || is_brought(&f->config->group[g], m->name) ||
+                            access(m->name, F_OK) == 0 || errno != ENOENT)
+                                continue;
+                        f->gap = reallocarray(f->gap, f->gap_count + 1, sizeof(*f->gap));
+                        if (!f->gap)
+                                abort();
+                        f->gap[f->gap_count++] = (struct fresh_gap){.group = (int)g, .resource = (int)r};
+                }
+}
+
 static void work(void *user)
 {
         struct fresh_reader *r = user;
@@ -61,8 +90,10 @@ static void work(void *user)
                 config_free(f->config);
                 f->config = NULL;
         }
-        if (f->config)
+        if (f->config) {
                 make_plans(f);
+                find_gaps(f);
+        }
         fclose(to);
 }
 
@@ -81,6 +112,7 @@ static void on_done(void *user)
                 free(f.plan[i].made);
         }
         free(f.plan);
+        free(f.gap);
         free(f.said);
         key_wipe(&f.keys);
         config_free(f.config);
@@ -116,11 +148,6 @@ void fresh_reader_free(struct fresh_reader *r)
                 return;
         beside_free(r->beside);
         free(r);
-}
-
-bool fresh_reader_busy(const struct fresh_reader *r)
-{
-        return beside_busy(r->beside);
 }
 
 void fresh_read(struct fresh_reader *r, const char *path)

@@ -18,11 +18,19 @@ struct fresh_plan {
         struct plan_made *made;
 };
 
+/* A mirror whose directory this machine does not have. */
+struct fresh_gap {
+        int group;    /* index into config->group, */
+        int resource; /* and into its resources */
+};
+
 struct fresh {
         struct config *config; /* NULL: `said` tells what is wrong */
         struct keyring keys;
         size_t plan_count;
         struct fresh_plan *plan;
+        size_t gap_count;
+        struct fresh_gap *gap;
         char *said; /* lines for people, or "" */
 };
 
@@ -34,6 +42,5 @@ int fresh_reader_new(uv_loop_t *loop, void (*on_read)(void *user, struct fresh *
                      struct fresh_reader **ret_reader);
 /* A reader that is at work is left alone: what it reads may hang. */
 void fresh_reader_free(struct fresh_reader *r);
-bool fresh_reader_busy(const struct fresh_reader *r);
 /* Not while it is busy. */
 void fresh_read(struct fresh_reader *r, const char *path);

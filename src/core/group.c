@@ -159,8 +159,12 @@ void core_act(struct core *core, const struct cluster_action *a)
         case ACTION_WARM:
                 engine_start(core->engine, a->group, to_engine(a->epoch), ENGINE_WARM, false);
                 break;
-        case ACTION_START: start(core, a); break;
+        case ACTION_START:
+                core->started[a->group].adopted = false;
+                start(core, a);
+                break;
         case ACTION_ADOPT:
+                core->started[a->group].adopted = true;
                 if (ledger_state(&entry(core, a->group)->state) != LEDGER_RELEASING)
                         hold_addresses(core, a->group);
                 engine_adopt(core->engine, a->group, to_engine(a->epoch));
@@ -185,72 +189,26 @@ static const struct config_check *find_check(const struct config *c, uint32_t id
         return NULL;
 }
 
-static const char *checks_path(const struct core *core, char path[static PATH_SIZE])
+static void look_anew(struct core *core, const struct config_check *check)
 {
-        path_join(core->options.run_dir, "checks", path);
-        return path;
+        checker_stop(core->checker, check->id);
+        int error = checker_start(core->checker, check->id, check);
+        if (error)
+                log_error("check %s cannot be started: %s", check->name, strerror(-error));
 }
 
-int core_checks_open(struct core *core)
+/* One that fails again after its group was started anew is no news, and neither is one that was never missed. */
+static void tell_check(struct core *core, int group, int check, bool up, const char *text)
 {
-        char program[PATH_SIZE], path[PATH_SIZE];
-        bool any = false;
-        int error;
+        uint8_t *down = &core->started[group].down, bit = (uint8_t)(1U << check);
+        bool was_down = *down & bit;
+        unsigned alert = up && was_down ? ALERT_UP : !up && !was_down ? ALERT_DOWN : 0;
 
-        for (size_t i = 0; i < core->config->group_count; i++)
-                any |= core->config->group[i].check_count > 0;
-        any |= core->config->watch_count > 0 || core->config->node[core->self].check_count > 0;
-        if (!any || core->checker)
-                return 0;
-        error = path_program("haven-checker", program);
-        if (!error)
-                error = checker_new(core->loop, program, core_check_result, core, &core->checker);
-        if (!error)
-                checker_load(core->checker,
-                             checks_path(core, path)); /* without it every check is unknown: fine */
-        if (!error)
-                checker_keep(core->checker, checks_path(core, path));
-        return error;
+        *down = up ? *down & (uint8_t)~bit : *down | bit;
+        core_tell(core, up ? "check-up" : "check-down", core->config->group[group].name, alert, text);
 }
 
-static void checks_start(struct core *core, int group)
-{
-        const struct config_group *g = &core->config->group[group];
-
-        for (size_t i = 0; core->checker && i < g->check_count; i++) {
-                int error = checker_start(core->checker, g->check[i].id, &g->check[i]);
-                if (error)
-                        log_error("group %s: check %s cannot be started: %s", g->name, g->check[i].name,
-                                  strerror(-error));
-        }
-}
-
-static void checks_stop(struct core *core, int group)
-{
-        const struct config_group *g = &core->config->group[group];
-
-        for (size_t i = 0; core->checker && i < g->check_count; i++)
-                checker_stop(core->checker, g->check[i].id);
-}
-
-void core_checks_reload(struct core *core, const struct config *old)
-{
-        int group;
-
-        for (size_t g = 0; core->checker && g < old->group_count; g++)
-                for (size_t i = 0; i < old->group[g].check_count; i++) {
-                        uint32_t id = old->group[g].check[i].id;
-                        if (!find_check(core->config, id, &group))
-                                checker_stop(core->checker, id);
-                }
-        for (size_t g = 0; g < core->config->group_count; g++)
-                if (ledger_state(&entry(core, (int)g)->state) == LEDGER_HELD ||
-                    (core->config->group[g].everywhere &&
-                     cluster_holds(core->brain, core->config->group[g].id)))
-                        checks_start(core, (int)g);
-}
-
-void core_check_result(void *user, uint32_t id, const struct check_result *result)
+static void on_check_result(void *user, uint32_t id, const struct check_result *result)
 {
         struct core *core = user;
         char text[NOTE_TEXT];
@@ -270,12 +228,103 @@ void core_check_result(void *user, uint32_t id, const struct check_result *resul
         snprintf(text, sizeof(text), "check %s: %s", check->name, result->text);
         switch (result->state) {
         case VERDICT_UNKNOWN: core_tell(core, "check-unknown", g->name, 0, text); break;
-        case VERDICT_UP: core_tell(core, "check-up", g->name, 0, text); break;
+        case VERDICT_UP:
+                core->started[group].served |= (uint8_t)(1U << (check - g->check));
+                tell_check(core, group, (int)(check - g->check), true, text);
+                break;
         case VERDICT_DOWN:
-                core_tell(core, "check-down", g->name, ALERT_DOWN, text);
+                /* anything else that is wrong, a server has said */
+                if (result->reason == REASON_REFUSED &&
+                    core_started_listens_later(core, group, (int)(check - g->check))) {
+                        look_anew(core, check);
+                        break;
+                }
+                tell_check(core, group, (int)(check - g->check), false, text);
                 engine_check_failed(core->engine, group, text);
                 break;
         }
+}
+
+static const char *checks_path(const struct core *core, char path[static PATH_SIZE])
+{
+        path_join(core->options.run_dir, "checks", path);
+        return path;
+}
+
+int core_checks_open(struct core *core)
+{
+        char program[PATH_SIZE], path[PATH_SIZE];
+        bool any = false;
+        int error;
+
+        for (size_t i = 0; i < core->config->group_count; i++)
+                any |= core->config->group[i].check_count > 0;
+        any |= core->config->watch_count > 0 || core->config->node[core->self].check_count > 0;
+        if (!any || core->checker)
+                return 0;
+        error = path_program("haven-checker", program);
+        if (!error)
+                error = checker_new(core->loop, program, on_check_result, core, &core->checker);
+        if (!error)
+                checker_load(core->checker,
+                             checks_path(core, path)); /* without it every check is unknown: fine */
+        if (!error)
+                checker_keep(core->checker, checks_path(core, path));
+        return error;
+}
+
+static void checks_start(struct core *core, int group)
+{
+        const struct config_group *g = &core->config->group[group];
+        struct check_result result;
+        char text[REASON_TEXT];
+
+        core->started[group].served = 0;
+        for (size_t i = 0; core->checker && i < g->check_count; i++) {
+                int error = checker_start(core->checker, g->check[i].id, &g->check[i]);
+                if (error)
+                        log_error("group %s: check %s cannot be started: %s", g->name, g->check[i].name,
+                                  strerror(-error));
+                else if (checker_result(core->checker, g->check[i].id, &result, text) &&
+                         result.state == VERDICT_UP) /* it went on through a reload */
+                        core->started[group].served |= (uint8_t)(1U << i);
+        }
+}
+
+static void checks_stop(struct core *core, int group)
+{
+        const struct config_group *g = &core->config->group[group];
+
+        for (size_t i = 0; core->checker && i < g->check_count; i++)
+                checker_stop(core->checker, g->check[i].id);
+}
+
+/* What is started in the place of what the core before has left is as new as any: its checks said so of the other. */
+static void begin_anew(struct core *core, int group)
+{
+        const struct config_group *g = &core->config->group[group];
+
+        for (size_t i = 0; core->checker && core->started[group].adopted && i < g->check_count; i++)
+                checker_doubt(core->checker, g->check[i].id, true);
+        core->started[group].adopted = false;
+}
+
+void core_checks_reload(struct core *core, const struct config *old)
+{
+        int group;
+
+        core_started_renumber(core, old);
+        for (size_t g = 0; core->checker && g < old->group_count; g++)
+                for (size_t i = 0; i < old->group[g].check_count; i++) {
+                        uint32_t id = old->group[g].check[i].id;
+                        if (!find_check(core->config, id, &group))
+                                checker_stop(core->checker, id);
+                }
+        for (size_t g = 0; g < core->config->group_count; g++)
+                if (ledger_state(&entry(core, (int)g)->state) == LEDGER_HELD ||
+                    (core->config->group[g].everywhere &&
+                     cluster_holds(core->brain, core->config->group[g].id)))
+                        checks_start(core, (int)g);
 }
 
 /* --- what the engine reports --- */
@@ -303,6 +352,29 @@ static const char *kind_of_note(const char *text)
                                                                                           : "address";
 }
 
+/* What a check has found has been told by then, and people who work on it know. */
+static void tell_broken(struct core *core, const struct engine_report *r)
+{
+        bool *missed = &core->started[r->group].missed;
+        bool news = !*missed && !core->started[r->group].down && !cluster_document(core->brain)->maintenance;
+
+        *missed |= news;
+        core_tell(core, "group-broken", core->config->group[r->group].name, news ? ALERT_DOWN : 0, r->text);
+}
+
+static void tell_restarted(struct core *core, const struct engine_report *r)
+{
+        const char *name = core->config->group[r->group].name;
+        bool *missed = &core->started[r->group].missed;
+        char text[NOTE_TEXT];
+
+        core_tell(core, "group-restarted", name, 0, r->text);
+        snprintf(text, sizeof(text), "started again in place, after: %s", r->text);
+        if (*missed)
+                core_watch_raise(core, ALERT_UP, "group-restarted", name, text);
+        *missed = false;
+}
+
 void core_report(void *user, const struct engine_report *r)
 {
         struct core *core = user;
@@ -311,7 +383,11 @@ void core_report(void *user, const struct engine_report *r)
         switch (r->kind) {
         case ENGINE_WARMED: tell_brain(core, r, CLUSTER_EV_WARMED, false); break;
         case ENGINE_STARTED:
+                if (!core->started[r->group].adopted)
+                        core_started(core, r->group);
                 checks_start(core, r->group);
+                core->started[r->group].missed = false;
+                core->started[r->group].down = 0;
                 tell_brain(core, r, CLUSTER_EV_STARTED, false);
                 break;
         case ENGINE_START_FAILED:
@@ -337,12 +413,16 @@ void core_report(void *user, const struct engine_report *r)
         case ENGINE_FAILED: tell_brain(core, r, CLUSTER_EV_FAILED, false); break;
         case ENGINE_ENDED: tell_brain(core, r, CLUSTER_EV_ENDED, false); break;
         case ENGINE_COPY: core_copy_said(core, r->group); break;
-        case ENGINE_BROKEN: core_tell(core, "group-broken", name, 0, r->text); break;
+        case ENGINE_BROKEN:
+                begin_anew(core, r->group);
+                tell_broken(core, r);
+                break;
         case ENGINE_RESTARTED:
                 /* what the checks saw was the broken one: they look anew */
+                core_started(core, r->group);
                 checks_stop(core, r->group);
                 checks_start(core, r->group);
-                core_tell(core, "group-restarted", name, ALERT_DOWN, r->text);
+                tell_restarted(core, r);
                 break;
         case ENGINE_UNFIT: core_health_fit(core, r->group, false, r->text); break;
         case ENGINE_FIT: core_health_fit(core, r->group, true, r->text); break;

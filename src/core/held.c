@@ -1,5 +1,6 @@
 #include "core/held.h"
 
+#include "base/log.h"
 #include "core/core.h"
 
 #include <stdio.h>
@@ -58,6 +59,7 @@ static void on_turn(uv_prepare_t *turn)
                 tell(core, took, work, quarter);
         }
         h->what = NULL;
+        log_go_on();
 }
 
 void core_held_open(struct core *core)

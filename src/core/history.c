@@ -5,15 +5,6 @@
 #include "core/pressure.h"
 
 #include <stdio.h>
-#include <time.h>
-
-static int64_t wall_us(void)
-{
-        struct timespec ts;
-
-        clock_gettime(CLOCK_REALTIME, &ts);
-        return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000;
-}
 
 /* What is worth an alert, and who raises it: of several nodes that see the same, one. */
 static unsigned alert_of(const struct core *core, const struct note *note)
@@ -53,7 +44,7 @@ void core_tell(struct core *core, const char *kind, const char *subject, unsigne
         struct view_event e;
 
         log_info("%s%s%s: %s", kind, subject[0] ? " " : "", subject, text);
-        bool lost = journal_append(core->journal, wall_us(), kind, subject, text, &e) < 0;
+        bool lost = journal_append(core->journal, wall_now_us(), kind, subject, text, &e) < 0;
         if (lost && !core->journal_lost)
                 log_warning("events: the journal in %s cannot be written; they are in this log alone",
                             core->options.state_dir);

@@ -3,7 +3,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "core/beside.h"
+#include "child/beside.h"
 #include "main/paths.h"
 
 #include <errno.h>

@@ -3,14 +3,6 @@
 
 #include <string.h>
 
-static bool has_mirror(const struct config_group *g)
-{
-        for (size_t i = 0; i < g->resource_count; i++)
-                if (g->resource[i].kind == RESOURCE_MIRROR)
-                        return true;
-        return false;
-}
-
 /* During a planned move the one before is followed until it has let go: by then everybody has what it had. */
 static bool is_moving(const struct core *core, int group, const struct assignment *a)
 {
@@ -26,7 +18,7 @@ void core_mirrors_turn(struct core *core)
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
                 const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
-                if (!has_mirror(g) || !memchr(g->node, core->self, g->node_count))
+                if (!config_has_mirror(g, NULL) || !memchr(g->node, core->self, g->node_count))
                         continue;
                 bool moves = a && is_moving(core, (int)i, a);
                 uint8_t owner = !a ? NODE_NONE : moves ? a->from : a->owner;

@@ -2,7 +2,7 @@
 #include "core/watch.h"
 
 #include "base/text.h"
-#include "core/beside.h"
+#include "child/beside.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -22,13 +22,6 @@
 
 /* --- to give --- */
 
-static void derive(struct core *core, const struct keyring *keys)
-{
-        core->pill_keys = (struct disk_keys){.count = keys->count};
-        for (size_t i = 0; i < keys->count; i++)
-                disk_key_derive(keys->key[i].secret, core->config->cluster, core->pill_keys.key[i]);
-}
-
 void core_pill_tell(struct core *core)
 {
         struct fencer_pill pill = {.self = core->self, .keys = core->pill_keys};
@@ -176,14 +169,14 @@ int core_pill_open(struct core *core, const struct keyring *keys)
         if (error)
                 return error;
         core->pill_socket = -1;
-        derive(core, keys);
+        core_disk_keys(core, keys, &core->pill_keys);
         reset_if_taken(core, mark);
         return 0;
 }
 
 void core_pill_keys(struct core *core, const struct keyring *keys)
 {
-        derive(core, keys);
+        core_disk_keys(core, keys, &core->pill_keys);
         core_pill_tell(core);
         send_keys(core);
 }

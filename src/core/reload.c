@@ -66,6 +66,26 @@ static bool keeps_what_runs(struct core *core, const struct config *fresh, FILE 
         return keeps;
 }
 
+/* With a new mirror that has no directory a group that runs would start nowhere. */
+static bool has_directories(const struct core *core, const struct fresh *fresh, FILE *to)
+{
+        bool has = true;
+
+        for (size_t i = 0; i < fresh->gap_count; i++) {
+                const struct config_group *g = &fresh->config->group[fresh->gap[i].group];
+                const char *path = g->resource[fresh->gap[i].resource].name;
+                int same = config_find_group(core->config, g->name);
+                if (!cluster_holds(core->brain, g->id) || same < 0 ||
+                    config_has_mirror(&core->config->group[same], path))
+                        continue;
+                fprintf(to,
+                        "group %s runs here, and %s, its new mirror, is no directory yet: make it on all nodes first\n",
+                        g->name, path);
+                has = false;
+        }
+        return has;
+}
+
 static bool keeps_names(const struct core *core, const struct config *fresh, FILE *to)
 {
         char *names = core_copies_names(core);
@@ -83,8 +103,7 @@ static struct config *refuse(struct cluster_settings *settings, const char *why,
         return NULL;
 }
 
-/* Takes ownership of `fresh`; returns the old generation, or NULL when nothing was changed: `to` (or NULL) gets why. */
-static struct config *put_in_place(struct core *core, struct config *fresh, FILE *to)
+struct config *core_put_in_place(struct core *core, struct config *fresh, const span *confirm, FILE *to)
 {
         struct cluster_settings *settings = malloc(sizeof(*settings));
         struct config *old = core->config;
@@ -102,13 +121,12 @@ static struct config *put_in_place(struct core *core, struct config *fresh, FILE
         free(core->settings);
         core->settings = settings;
         core->config = fresh;
+        if (confirm)
+                core_confirm_note(core, old, *confirm);
         if (core_checks_open(core) < 0)
                 log_error("reload: the checker cannot be started");
         int error = engine_reload(core->engine, fresh);
-        if (error == -EBUSY) {
-                log_error("reload: a group still carries out the reload before this one: type 'haven reload' "
-                          "again");
-        } else if (error) {
+        if (error) {
                 /* half of it follows the new file: the next core reads that from the start and adopts what
                  * runs */
                 log_error("reload: the resources could not all be changed: %s -> starting anew",
@@ -126,29 +144,6 @@ static struct config *put_in_place(struct core *core, struct config *fresh, FILE
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_TIME});
         core_before_keep(core);
         return old;
-}
-
-static void go_back(uv_timer_t *timer)
-{
-        struct core *core = timer->data;
-        struct config *before = core->before;
-        bool fits = core_locks_leave_room(core, before, NULL);
-
-        core->before = NULL;
-        struct config *unconfirmed = put_in_place(core, before, NULL);
-        if (!unconfirmed) {
-                core_tell(
-                        core, "config", "", ALERT_BLOCKED,
-                        fits ? "nobody confirmed the reload, but groups run that only the new configuration "
-                               "has -> it stays"
-                             : "nobody confirmed the reload, but the old configuration has no room beside "
-                               "the locks of programs -> the new one stays");
-                config_free(before);
-                return;
-        }
-        config_free(unconfirmed);
-        core_tell(core, "config", "", 0,
-                  "nobody confirmed the reload in time -> the old configuration is in force again");
 }
 
 static void on_again(uv_timer_t *timer)
@@ -280,8 +275,7 @@ static const char *change_links(struct core *core, const struct config *fresh, s
         return "reloaded; now the other nodes";
 }
 
-/* Numbered as those of the running brain. */
-static int number_alike(const struct core *core, struct config *fresh)
+int core_number_alike(const struct core *core, struct config *fresh)
 {
         uint32_t ids[NODES_MAX];
 
@@ -345,8 +339,9 @@ static bool all_are_heard(const struct core *core, const struct keyring *keys, F
 static const char *replace(struct core *core, struct fresh *fresh, span confirm, struct report *r)
 {
         if (!config_reload_possible(core->config, fresh->config, on_mistake, r) ||
-            !keeps_what_runs(core, fresh->config, r->to) || !keeps_names(core, fresh->config, r->to) ||
-            !core_locks_leave_room(core, fresh->config, r->to) || !all_are_heard(core, &fresh->keys, r->to))
+            !keeps_what_runs(core, fresh->config, r->to) || !has_directories(core, fresh, r->to) ||
+            !keeps_names(core, fresh->config, r->to) || !core_locks_leave_room(core, fresh->config, r->to) ||
+            !all_are_heard(core, &fresh->keys, r->to))
                 return NULL;
         bool same_links = config_links_equal(core->config, fresh->config);
         if (config_nodes_difference(core->config, fresh->config, r->to)) {
@@ -355,13 +350,13 @@ static const char *replace(struct core *core, struct fresh *fresh, span confirm,
                 fprintf(r->to, "nodes come or go, and others change their links: one after the other\n");
                 return NULL;
         }
-        if (number_alike(core, fresh->config) < 0)
+        if (core_number_alike(core, fresh->config) < 0)
                 return NULL;
         if (!same_links)
                 return change_links(core, fresh->config, confirm, r->to);
         bool wrong, differs = config_difference(core->config, fresh->config, r->to) != 0;
         differs |= core_files_difference(core, fresh, r->to, &wrong);
-        struct config *old = differs ? put_in_place(core, fresh->config, r->to) : NULL;
+        struct config *old = differs ? core_put_in_place(core, fresh->config, &confirm, r->to) : NULL;
         if (differs && !old)
                 return NULL;
         bool others = change_keys(core, &fresh->keys, r->to);
@@ -369,13 +364,7 @@ static const char *replace(struct core *core, struct fresh *fresh, span confirm,
                 return others ? "no other difference" : wrong ? NULL : "no difference";
         fresh->config = NULL;
         core_tell(core, "config", "", 0, "reloaded");
-        if (confirm.us && !core->before) {
-                core->before = old;
-                uv_timer_start(&core->confirm, go_back, (uint64_t)span_to_ms(confirm), 0);
-                return "taken back unless 'haven confirm' comes in time";
-        }
-        config_free(old);
-        return "reloaded";
+        return core_confirm_reloaded(core, old);
 }
 
 /* Leaves out what is too much for one answer, and says how much that is. */
@@ -447,6 +436,8 @@ static void on_read(void *user, struct fresh *fresh)
         fputs(fresh->said, r.to);
         if (fresh->config)
                 end = replace(reload->core, fresh, w->confirm, &r);
+        else
+                fputs("until this is mended havend may not start when this machine boots\n", r.to);
         fclose(r.to);
         cut(text);
         if (asprintf(&whole, "%s%s", text, end ? end : "nothing was changed") == -1)
@@ -507,15 +498,4 @@ void core_reload_close(struct core *core)
                 core->reload->first = w->next;
                 answer(w, -EAGAIN, text);
         }
-}
-
-int core_confirm(struct core *core)
-{
-        if (!core->before)
-                return -ENOENT;
-        uv_timer_stop(&core->confirm);
-        config_free(core->before);
-        core->before = NULL;
-        core_tell(core, "config", "", 0, "the reload is confirmed");
-        return 0;
 }

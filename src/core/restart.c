@@ -2,6 +2,7 @@
  * then does the supervisor become it. A bad configuration, a state of a later release, a program that does
  * not even start: all of them show in the rehearsal, while the present one serves on. */
 #include "core/core.h"
+#include "director/director.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -175,6 +176,27 @@ void core_restart(struct core *core, struct api_reply *reply)
         uv_read_start((uv_stream_t *)&r->words, on_room, on_words);
 }
 
+/* The next core knows of ldirectord's files only what they say now: by a wrong one it would empty a table that works. */
+static bool has_plans(const struct config_group *g)
+{
+        struct plan plan;
+        char why[PLAN_WHY];
+
+        for (size_t i = 0; i < g->resource_count; i++) {
+                const struct config_resource *r = &g->resource[i];
+                if (!r->director || !r->director->ldirectord)
+                        continue;
+                int error = plan_take(r->director, &plan, why);
+                plan_free(&plan);
+                if (!error)
+                        continue;
+                fprintf(stderr, "director %s of group %s runs here and could not go on: %s\n", r->name,
+                        g->name, why);
+                return false;
+        }
+        return true;
+}
+
 /* False: `group` runs here, and this core could not go on with it. Says so. */
 static bool goes_on_with(const struct core *core, char *group)
 {
@@ -188,7 +210,7 @@ static bool goes_on_with(const struct core *core, char *group)
                 fprintf(stderr, "group %s runs here and %s %s: 'haven stop %s' first, or put it back\n",
                         group, i < 0 ? "is no longer in" : "has another 'everywhere' in",
                         core->options.config, group);
-        return same;
+        return same && has_plans(&core->config->group[i]);
 }
 
 static bool goes_on_with_all(const struct core *core)

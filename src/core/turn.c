@@ -30,7 +30,7 @@ static void ledger_write(struct core *core)
                 ledger_group_seal(g, t->sealed);
         }
         if (p->lease_end.us != ledger_lease_end(l).us) {
-                ledger_lease_set(l, p->lease_end);
+                inheritance_renew(&core->inherited, p->lease_end);
                 takeover_lease(core->takeover, p->lease_end);
                 engine_lease(core->engine, p->lease_end);
         }
@@ -60,7 +60,7 @@ static bool let_go(struct core *core, size_t i)
         return ledger_group_free(g);
 }
 
-void core_ledger_read(struct core *core, struct cluster_promise *ret_promise)
+static void ledger_read(struct core *core, struct cluster_promise *ret_promise)
 {
         struct ledger *l = core->inherited.ledger;
         struct cluster_promise *p = ret_promise;
@@ -224,6 +224,7 @@ void core_event(struct core *core, const struct cluster_event *event)
                 core_locks_turn(core);
                 core_watch_turn(core);
                 core_since_turn(core);
+                fencer_look(core->fencer, core->config);
                 core_takeovers_turn(core);
                 core_view_turn(core);
                 core_drill_turn(core);
@@ -240,7 +241,7 @@ void core_begin(struct core *core)
         core_load(core, &start);
         core->founds = start.state_valid && start.state.document.version.n == 0;
         start.first_core = l->core == 1;
-        core_ledger_read(core, &start.promise);
+        ledger_read(core, &start.promise);
         /* before anything is adopted: what the core before us left in the kernel must not outlive its lease
          */
         engine_lease(core->engine, start.promise.lease_end);

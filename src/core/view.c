@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 /* A link that has an interface here is called by it. */
 static void name_link(struct core *core, int node, int link, struct view_link *v)
@@ -51,6 +50,19 @@ static void view_power(struct core *core, int node, struct view_node *v)
                          span_format(span_s((watchdog.us + 999999) / 1000000), time));
 }
 
+/* Until it is there nobody hears this node on that link. */
+static void own_address_text(const struct core *core, char *text, size_t size)
+{
+        char device[TAKEOVER_NAME], address[IP_TEXT];
+        bool carrier;
+
+        for (int l = 0; l < (int)core->config->link_count; l++) {
+                const struct ip *own = config_link_ip(core->config, l, core->self);
+                if (own && !takeover_interface_of(core->takeover, own, device, &carrier))
+                        snprintf(text, size, "no interface has %s, its own address", ip_format(own, address));
+        }
+}
+
 static void view_node(struct core *core, int node, instant now, struct view_node *v)
 {
         struct incarnation inc = cluster_incarnation(core->brain, (uint8_t)node);
@@ -61,6 +73,8 @@ static void view_node(struct core *core, int node, instant now, struct view_node
         v->self = node == core->self;
         if (v->self && !v->text[0])
                 core_health_text(core, v->text, sizeof(v->text));
+        if (v->self && !v->text[0])
+                own_address_text(core, v->text, sizeof(v->text));
         view_power(core, node, v);
         v->config_differs = cluster_config_differs(core->brain, (uint8_t)node);
         v->boot = inc.boot;
@@ -82,12 +96,14 @@ static void view_resources(struct core *core, int group, bool here, struct view_
                 text_copy(r->name, sizeof(r->name), g->resource[i].name);
                 text_copy(r->kind, sizeof(r->kind), resource_kind_name(g->resource[i].kind));
                 text_copy(r->state, sizeof(r->state), "unknown");
-                if ((!here && !g->resource[i].promotable && g->resource[i].kind != RESOURCE_MIRROR) ||
-                    (size_t)i >= engine_resource_count(core->engine, group))
+                if ((size_t)i >= engine_resource_count(core->engine, group))
                         continue;
                 struct engine_resource_view e = engine_resource(core->engine, group, (size_t)i);
+                if (!here && !e.stray && !g->resource[i].promotable && g->resource[i].kind != RESOURCE_MIRROR)
+                        continue;
                 text_copy(r->state, sizeof(r->state), e.state);
-                text_copy(r->text, sizeof(r->text), e.text ? e.text : "");
+                snprintf(r->text, sizeof(r->text), "%s%s", !here && e.stray ? "here, too: " : "",
+                         e.text ? e.text : "");
         }
 }
 
@@ -126,13 +142,10 @@ static void name_nodes(const struct core *core, uint64_t failed, char *text, siz
 static void view_since(const struct core *core, int group, int node, struct epoch epoch,
                        int64_t *ret_since_us, int64_t *ret_age_us)
 {
-        struct timespec ts;
+        int64_t since = core_since(core, group, node, epoch), age = wall_now_us() - since;
 
-        clock_gettime(CLOCK_REALTIME, &ts);
-        int64_t age = ts.tv_sec * 1000000LL + ts.tv_nsec / 1000 - core_since(core, group, node, epoch);
-
-        *ret_since_us = core_since(core, group, node, epoch);
-        *ret_age_us = *ret_since_us == 0 ? -1 : age > 0 ? age : 0;
+        *ret_since_us = since;
+        *ret_age_us = since == 0 ? -1 : age > 0 ? age : 0;
 }
 
 static void view_places(struct core *core, int group, const struct assignment *a, instant now,
@@ -219,6 +232,7 @@ static void view_quorum(struct core *core, instant now, struct view *v)
         v->votes = s.votes;
         v->votes_needed = s.needed;
         survival_text(&s, v->survives, sizeof(v->survives));
+        core_foresee_stops(core, s.votes - s.needed, v->stops, sizeof(v->stops));
         text_copy(v->arbiter, sizeof(v->arbiter), arbiter_kind_name(core->config->arbiter.kind));
         text_copy(v->strength, sizeof(v->strength), odd || strong ? "strong" : "weak");
         text_copy(v->arbiter_text, sizeof(v->arbiter_text),
@@ -237,14 +251,6 @@ static void view_quorum(struct core *core, instant now, struct view *v)
                          arbiter_kind_name(core->config->arbiter.kind));
         else
                 text_copy(v->promise, sizeof(v->promise), "a network split can run both");
-}
-
-static int64_t wall_of(instant then)
-{
-        struct timespec ts;
-
-        clock_gettime(CLOCK_REALTIME, &ts);
-        return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000 - span_between(then, instant_now()).us;
 }
 
 static void view_cause(struct core *core, const struct cluster_pace *p, char *text, size_t size)
@@ -286,7 +292,7 @@ static void view_speed(struct core *core, struct view_speed *s)
         s->late_us = p.worst.late.us;
         if (p.worst.late.us == 0)
                 return;
-        s->wall_us = wall_of(p.worst.when);
+        s->wall_us = wall_now_us() - span_between(p.worst.when, instant_now()).us;
         view_cause(core, &p, s->cause, sizeof(s->cause));
 }
 

@@ -53,7 +53,8 @@ static void arm(struct watching *w, int64_t ms)
         uv_timer_start(&w->step, on_step, (uint64_t)ms, 0);
 }
 
-void watching_soon(struct watching *w)
+/* Something changed: decides soon. */
+static void soon(struct watching *w)
 {
         arm(w, SOON_MS);
 }
@@ -217,7 +218,7 @@ int watching_mark(struct watching *w, const struct watch_mark *mark)
                 error = board_put(w->board, mark_key(mark->kind, mark->about), BOARD_MARK, bytes,
                                   watch_mark_record(mark, &time, bytes), wall_s());
         changed(w);
-        watching_soon(w);
+        soon(w);
         return error == -EALREADY ? 0 : error;
 }
 
@@ -226,7 +227,7 @@ void watching_unmark(struct watching *w, enum watch_mark_kind kind, const char *
         board_erase(w->board, mark_key(kind, about), wall_s());
         watches_unmark(w->watches, kind, about);
         changed(w);
-        watching_soon(w);
+        soon(w);
 }
 
 /* `ago`: since it was written. */
@@ -279,7 +280,7 @@ static void on_board(void *user, const struct board_record *r)
         case BOARD_DRILL: break;
         case BOARD_NOTE: return; /* nobody is told of these */
         }
-        watching_soon(w);
+        soon(w);
 }
 
 size_t core_watch_post(void *user, int node, uint8_t *bytes, size_t size)
@@ -409,7 +410,7 @@ void core_watch_result(struct core *core, uint32_t id, const struct check_result
                        result->blind ? WATCHED_BLIND : states[result->state], failures, result->text, &time);
         watching_note_told(w, k, result);
         if (t->state == WATCHED_DOWN && watches_reached(w->watches, k->watched))
-                watching_soon(w);
+                soon(w);
         if (t->state == before)
                 return;
         text_format(text, sizeof(text), "%s@%s: %s", c->service[t->service].name, c->host[t->host], t->text);
@@ -419,7 +420,7 @@ void core_watch_result(struct core *core, uint32_t id, const struct check_result
                 core_tell(core, "watch-unknown", c->name, 0, text);
         else if (before == WATCHED_DOWN || before == WATCHED_BLIND)
                 core_tell(core, "watch-up", c->name, 0, text);
-        watching_soon(w);
+        soon(w);
 }
 
 /* --- where what runs --- */
@@ -503,7 +504,7 @@ void core_watch_turn(struct core *core)
                          here ? "runs here" : "no longer runs here");
                 watches_run(w->watches, i, here, &time);
                 run_checks(w, i, here);
-                watching_soon(w);
+                soon(w);
         }
         count_marks(w, now);
         desk_role(w->desk, role_now(w, now));
@@ -623,7 +624,7 @@ int core_watch_reload(struct core *core)
                 if (watches_runs(w->watches, i))
                         run_checks(w, i, true);
         core_watch_turn(core);
-        watching_soon(w);
+        soon(w);
         return error;
 }
 

@@ -32,11 +32,10 @@ struct watching {
         instant leads_since;       /* NEVER: it does not */
         instant leader_seen;
         instant marks_counted; /* when what is left of silences was written last, here */
+        int64_t wall_at_zero_us; /* what the clock on the wall said when instants began, if it is right now; 0: not asked */
 };
 
 struct watch_time watching_time(void);
-/* Something changed: decides soon. */
-void watching_soon(struct watching *w);
 /* Writes a mark for all, or takes it back. 0 or a negative errno. */
 int watching_mark(struct watching *w, const struct watch_mark *mark);
 void watching_unmark(struct watching *w, enum watch_mark_kind kind, const char *about);

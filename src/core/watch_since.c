@@ -7,6 +7,7 @@
 #include "base/text.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* version u8, group text, node text, epoch u32 u32, wall u64 in microseconds; more may follow one day */
@@ -141,12 +142,35 @@ static int unsaid(const struct core *core, const struct cluster_tenure *t)
         return -1;
 }
 
+#define CLOCK_IS_SET 60000000 /* no less is worth a record */
+
+/* A machine without a clock of its own boots in the year 2000, and is told the time later. */
+static void follow_clock(struct core *core, const struct cluster_promise *promise)
+{
+        struct watching *w = core->watching;
+        struct watch_time t = watching_time();
+        int64_t at_zero = t.wall_us - t.now.us, step = w->wall_at_zero_us ? at_zero - w->wall_at_zero_us : 0;
+        struct place p;
+
+        if (w->wall_at_zero_us && llabs(step) < CLOCK_IS_SET)
+                return;
+        w->wall_at_zero_us = at_zero;
+        for (int g = 0; step && g < (int)core->config->group_count; g++)
+                for (uint8_t i = 0; i < promise->tenure_count; i++)
+                        if (core->config->group[g].id == promise->tenure[i].group &&
+                            find_place(core, g, core->self, promise->tenure[i].epoch, &p)) {
+                                p.wall_us += step;
+                                write_place(w, &p);
+                        }
+}
+
 void core_since_turn(struct core *core)
 {
         const struct cluster_promise *promise = cluster_promise(core->brain);
 
         if (!core->watching)
                 return;
+        follow_clock(core, promise);
         if (!core->looked) /* the first turn: what is held now was held by the core before */
                 core->found = *promise;
         core->looked = true;

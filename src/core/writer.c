@@ -1,6 +1,6 @@
 #include "core/writer.h"
 
-#include "core/beside.h"
+#include "child/beside.h"
 #include "main/inherit.h"
 
 #include <errno.h>

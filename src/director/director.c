@@ -455,7 +455,7 @@ int director_service(const struct director *d, size_t i, instant now, struct vir
 
 const char *director_trouble(const struct director *d)
 {
-        return d->trouble;
+        return d->trouble[0] ? d->trouble : d->shut;
 }
 
 const char *director_backend(const struct director *d)

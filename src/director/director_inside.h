@@ -3,6 +3,7 @@
  * director.c          its orders and plans, and the turns of the loop
  * director_checks.c   the checks of its plan
  * director_manners.c  what only ldirectord's files ask for: fallback commands, files that close a server
+ * forwarding.c        whether this machine lets packets through to the servers
  * backend.h           who has the table: ipvs/backend.c, nft/backend.c
  */
 #pragma once
@@ -90,6 +91,7 @@ struct director {
         struct table wanted; /* what the task leads to */
         struct table actual; /* the kernel's, as far as we know; ours only, while active */
         char trouble[CHANGE_TEXT + IPVS_WHY + 64];
+        char shut[64 + IP_TEXT]; /* the table stands, and the kernel forwards nothing; "" */
         instant look_again;
         instant counted; /* when the counters that are known were read */
 
@@ -104,9 +106,10 @@ struct director {
         uv_timer_t *timer; /* or later */
         bool freed;        /* but for this struct, which goes with the timer */
 
-        instant close_due;   /* when the directories that close servers are looked at; INSTANT_NEVER: none */
-        bool commands;       /* some service has a fallback command */
-        unsigned char *told; /* by service: what its fallback command was run with, enum told */
+        instant close_due; /* when the directories that close servers are looked at; INSTANT_NEVER: none */
+        struct closing *closing;
+        bool commands;         /* some service has a fallback command */
+        unsigned char *told;   /* by service: what its fallback command was run with, enum told */
         struct child *command; /* the one that runs; NULL: none */
 };
 
@@ -126,6 +129,8 @@ void director_turn_soon(struct director *d);
 int director_want(struct director *d);
 /* Whether its table is looked after, active or on standby. */
 bool director_tends(const struct director *d);
+/* The table is as it shall be: says when it is of no use, once. */
+void director_look_at_forwarding(struct director *d);
 /* What has been changed, for the log and whoever listens. */
 void director_tell(const struct director *d, const struct changes *c);
 

@@ -2,10 +2,12 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "child/beside.h"
 #include "child/child.h"
 
 #include <dirent.h>
 #include <errno.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,30 +18,12 @@
 /* What a service's fallback command was last run with. */
 enum told { TOLD_NOTHING, TOLD_START, TOLD_STOP };
 
-void director_take_manners(struct director *d, unsigned char *told)
-{
-        free(d->told);
-        d->told = told;
-        d->close_due = INSTANT_NEVER;
-        d->commands = false;
-        for (size_t i = 0; i < d->plan->service_count; i++) {
-                if (d->plan->service[i].maintenance)
-                        d->close_due = INSTANT_LONG_AGO;
-                d->commands |= d->plan->service[i].fallback_command != NULL;
-        }
-}
-
-/* A command that runs runs on. */
-void director_end_manners(struct director *d)
-{
-        free(d->told);
-        if (d->command)
-                child_release(d->command);
-}
-
 /* --- closed servers --- */
 
+/* What is in one directory. */
 struct closed {
+        char *directory;
+        bool unknown; /* it cannot be read: who was closed stays so */
         size_t count;
         struct {
                 struct ip ip;
@@ -74,17 +58,63 @@ static void add_closed(const char *file, struct closed *to)
         to->server[to->count++].port = (uint16_t)port;
 }
 
-static void read_closed(const char *directory, struct closed *to)
+static void read_closed(struct closed *to)
 {
-        DIR *dir = opendir(directory);
+        DIR *dir = opendir(to->directory);
         const struct dirent *entry;
 
-        to->count = 0;
+        to->unknown = !dir && errno != ENOENT;
         while (dir && (entry = readdir(dir)))
                 if (entry->d_name[0] != '.')
                         add_closed(entry->d_name, to);
         if (dir)
                 closedir(dir);
+}
+
+struct directories {
+        size_t count;
+        struct closed *in;
+};
+
+/* They are read beside the loop, for their disk may hang. */
+struct closing {
+        struct director *d;
+        struct beside *beside;
+        struct directories known; /* as they were read last, for the next plan */
+        struct directories asked; /* the thread's while it is busy */
+};
+
+static void read_all(void *user)
+{
+        struct closing *c = user;
+
+        for (size_t i = 0; i < c->asked.count; i++)
+                read_closed(&c->asked.in[i]);
+}
+
+static struct closed *find_directory(const struct directories *all, const char *directory)
+{
+        for (size_t i = 0; i < all->count; i++)
+                if (strcmp(all->in[i].directory, directory) == 0)
+                        return &all->in[i];
+        return NULL;
+}
+
+static void forget_closed(struct directories *all)
+{
+        for (size_t i = 0; i < all->count; i++)
+                free(all->in[i].directory);
+        free(all->in);
+        *all = (struct directories){0};
+}
+
+static void release_closing(void *user)
+{
+        struct closing *c = user;
+
+        forget_closed(&c->known);
+        forget_closed(&c->asked);
+        free(c);
 }
 
 static bool is_closed(const struct closed *c, const struct plan_server *s)
@@ -108,27 +138,114 @@ static void tell_closed(const struct director *d, const struct plan_server *s, b
         d->setup.on_event(d->setup.user, DIRECTOR_EV_NOTE, text);
 }
 
+/* Whether that changed anything. */
+static bool close_known(struct director *d, bool tell)
+{
+        bool any = false;
+
+        for (size_t i = 0; i < d->plan->service_count; i++) {
+                const struct plan_service *p = &d->plan->service[i];
+                const struct closed *closed =
+                        p->maintenance ? find_directory(&d->closing->known, p->maintenance) : NULL;
+                for (size_t j = 0; closed && !closed->unknown && j < p->server_count; j++) {
+                        bool is = is_closed(closed, &p->server[j]);
+                        if (!farm_close(d->farm, i, j, is))
+                                continue;
+                        if (tell)
+                                tell_closed(d, &p->server[j], is);
+                        any = true;
+                }
+        }
+        return any;
+}
+
+static void on_all_read(void *user)
+{
+        struct closing *c = user;
+
+        for (size_t i = 0; i < c->asked.count; i++) {
+                struct closed *now = &c->asked.in[i], *before = find_directory(&c->known, now->directory);
+                if (!now->unknown || !before)
+                        continue;
+                struct closed swap = *now;
+                *now = *before;
+                *before = swap;
+        }
+        forget_closed(&c->known);
+        c->known = c->asked;
+        c->asked = (struct directories){0};
+        if (close_known(c->d, true))
+                director_look_soon(c->d);
+}
+
+static struct closing *new_closing(struct director *d)
+{
+        struct closing *c = calloc(1, sizeof(*c));
+
+        if (!c)
+                return NULL;
+        c->d = d;
+        if (beside_new(&(struct beside_setup){.loop = d->setup.loop,
+                                              .policy = SCHED_OTHER,
+                                              .work = read_all,
+                                              .on_done = on_all_read,
+                                              .user = c},
+                       &c->beside) == 0)
+                return c;
+        free(c);
+        return NULL;
+}
+
+static void add_directory(struct directories *all, const char *directory)
+{
+        if (find_directory(all, directory))
+                return;
+        struct closed *in = reallocarray(all->in, all->count + 1, sizeof(*in));
+        if (!in)
+                return;
+        all->in = in;
+        in[all->count] = (struct closed){.directory = strdup(directory)};
+        all->count += in[all->count].directory != NULL;
+}
+
 void director_close_servers(struct director *d)
 {
-        struct closed closed = {0};
-        const char *directory = NULL; /* what `closed` is of */
-
         if (!instant_reached(d->now, d->close_due))
                 return;
         d->close_due = instant_add(d->now, CLOSE_EVERY);
+        if (!d->closing)
+                d->closing = new_closing(d);
+        if (!d->closing || beside_busy(d->closing->beside))
+                return;
+        for (size_t i = 0; i < d->plan->service_count; i++)
+                if (d->plan->service[i].maintenance)
+                        add_directory(&d->closing->asked, d->plan->service[i].maintenance);
+        beside_ask(d->closing->beside);
+}
+
+void director_take_manners(struct director *d, unsigned char *told)
+{
+        free(d->told);
+        d->told = told;
+        d->close_due = INSTANT_NEVER;
+        d->commands = false;
         for (size_t i = 0; i < d->plan->service_count; i++) {
-                const struct plan_service *p = &d->plan->service[i];
-                if (!p->maintenance)
-                        continue;
-                if (!directory || strcmp(directory, p->maintenance) != 0)
-                        read_closed(p->maintenance, &closed);
-                directory = p->maintenance;
-                for (size_t j = 0; j < p->server_count; j++) {
-                        bool is = is_closed(&closed, &p->server[j]);
-                        if (farm_close(d->farm, i, j, is))
-                                tell_closed(d, &p->server[j], is);
-                }
+                if (d->plan->service[i].maintenance)
+                        d->close_due = INSTANT_LONG_AGO;
+                d->commands |= d->plan->service[i].fallback_command != NULL;
         }
+        if (d->closing) /* who was closed is so from the start */
+                close_known(d, false);
+}
+
+/* A command that runs runs on. */
+void director_end_manners(struct director *d)
+{
+        free(d->told);
+        if (d->closing)
+                beside_leave(d->closing->beside, release_closing);
+        if (d->command)
+                child_release(d->command);
 }
 
 /* --- fallback commands --- */
@@ -140,7 +257,7 @@ static void on_command_end(void *user, int status)
 
         d->command = NULL;
         if (status != 0)
-                log_warning("director: a fallback command ended with %s", child_status_format(status, text));
+                log_warning("director: a fallback command ended: %s", child_status_format(status, text));
         director_look_soon(d);
 }
 

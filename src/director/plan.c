@@ -19,8 +19,10 @@ void plan_free(struct plan *p)
         }
         for (size_t i = 0; i < p->check_count; i++)
                 check_done(&p->check[i].check);
-        for (size_t i = 0; i < p->file_count; i++)
+        for (size_t i = 0; i < p->file_count; i++) {
                 free(p->file[i].path);
+                free(p->file[i].text);
+        }
         free(p->service);
         free(p->check);
         free(p->file);
@@ -209,6 +211,34 @@ static int find_twins(struct plan *p, char why[static PLAN_WHY])
         return -EEXIST;
 }
 
+/* The checks get other numbers. */
+int plan_append(struct plan *to, struct plan *from)
+{
+        struct plan_service *service =
+                reallocarray(to->service, to->service_count + from->service_count + 1, sizeof(*service));
+        if (service)
+                to->service = service;
+        struct plan_check *check =
+                reallocarray(to->check, to->check_count + from->check_count + 1, sizeof(*check));
+        if (check)
+                to->check = check;
+        if (!service || !check)
+                return -ENOMEM;
+        for (size_t i = 0; i < from->service_count; i++) {
+                struct plan_service *s = &from->service[i];
+                for (size_t j = 0; j < s->server_count; j++)
+                        for (size_t k = 0; k < s->server[j].check_count; k++)
+                                s->server[j].check[k] += to->check_count;
+                service[to->service_count++] = *s;
+        }
+        for (size_t i = 0; i < from->check_count; i++)
+                check[to->check_count++] = from->check[i];
+        free(from->service);
+        free(from->check);
+        *from = (struct plan){0};
+        return 0;
+}
+
 /* Nothing is left but which files there are. */
 static void drop(struct plan *p)
 {
@@ -220,24 +250,38 @@ static void drop(struct plan *p)
         *p = files;
 }
 
+static int put_config(const struct config_director *d, struct plan *to)
+{
+        int error = put_checks(d, to);
+
+        to->service = calloc(d->virtual_count + 1, sizeof(*to->service));
+        if (!to->service)
+                error = -ENOMEM;
+        for (size_t i = 0; i < d->virtual_count && !error; i++)
+                error = put_service(d, &d->virtual[i], to);
+        return error;
+}
+
+int plan_join(const struct config_director *d, struct plan *plan, int error, char why[static PLAN_WHY])
+{
+        struct plan own = {0};
+
+        if (!error && (put_config(d, &own) < 0 || plan_append(plan, &own) < 0)) {
+                snprintf(why, PLAN_WHY, "%s", strerror(ENOMEM));
+                error = -ENOMEM;
+        }
+        plan_free(&own);
+        if (!error)
+                error = find_twins(plan, why);
+        if (error)
+                drop(plan);
+        return error;
+}
+
 int plan_from_config(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY])
 {
         *ret_plan = (struct plan){0};
-        int error = put_checks(d, ret_plan);
-
-        snprintf(why, PLAN_WHY, "%s", strerror(ENOMEM));
-        ret_plan->service = calloc(d->virtual_count + 1, sizeof(*ret_plan->service));
-        if (!ret_plan->service)
-                error = -ENOMEM;
-        for (size_t i = 0; i < d->virtual_count && !error; i++)
-                error = put_service(d, &d->virtual[i], ret_plan);
-        if (!error)
-                error = plan_put_files(ret_plan, d->ldirectord, why);
-        if (!error)
-                error = find_twins(ret_plan, why);
-        if (error)
-                drop(ret_plan);
-        return error;
+        return plan_join(d, ret_plan, plan_put_files(ret_plan, d->ldirectord, why), why);
 }
 
 int plan_take(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY])

@@ -8,6 +8,7 @@
 #include "config/config.h"
 #include "director/table.h"
 
+#include <errno.h>
 #include <sys/stat.h>
 
 /* How a server takes part. */
@@ -68,7 +69,9 @@ struct plan_file {
         bool read;       /* it is right: only then is known whether it asks for */
         bool autoreload; /* being reread when it has changed */
         uint32_t digest; /* of its text; 0: it could not be read */
-        uint32_t seen;   /* when it was last looked at, */
+        char *text;      /* what was read, for who keeps it; NULL: longer than PLAN_TEXT_MAX, or taken */
+        bool changed;    /* when it was last looked at by plan_file_changed(), with */
+        uint32_t seen;   /* this digest, */
         struct plan_file_state state;
 };
 
@@ -100,6 +103,14 @@ const struct plan_service *plan_find(const struct plan *p, const struct virtual_
  * freed too. */
 #define PLAN_WHY 2048
 int plan_from_config(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY]);
+/* The same where plan_put_files() has read the files before, with this `error` and `why`: reads nothing. `plan` is what
+ * it has made of them, and becomes the whole. */
+int plan_join(const struct config_director *d, struct plan *plan, int error, char why[static PLAN_WHY]);
+/* A plan that has nothing but the names of the files: they are to be read later. The answer is always this one. */
+#define PLAN_UNREAD (-EAGAIN)
+int plan_unread(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY]);
+/* Takes the services and checks of `from`, which has no files. 0, or -ENOMEM: it still has them. */
+int plan_append(struct plan *to, struct plan *from);
 
 /* A plan that was made beside the loop, from the same configuration; config_director.made points to it. */
 struct plan_made {
@@ -114,6 +125,7 @@ int plan_take(const struct config_director *d, struct plan *ret_plan, char why[s
 /* --- ldirectord's files --- */
 
 #define PLAN_FILE_MAX (8 << 20) /* bytes */
+#define PLAN_TEXT_MAX (1 << 20) /* of what a plan has along as text */
 
 struct ldirectord_mistake;
 /* The text, which is the caller's to free, and its digest; or a negative errno with the mistake, and a digest
@@ -129,3 +141,5 @@ struct ldirectord_lookup plan_lookup(const char *path);
 /* Its text is another than the one that was read, and was so already when this was last asked: it is not half
  * written. */
 bool plan_file_changed(struct plan_file *f);
+/* A plan of these files alone, without their text. 0 or -ENOMEM; free it in any case. */
+int plan_copy_files(struct plan *ret_plan, const struct plan_file *file, size_t count);

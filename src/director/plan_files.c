@@ -129,9 +129,23 @@ bool plan_file_changed(struct plan_file *f)
                                             .inode = st.st_ino,
                                             .size = st.st_size,
                                             .changed = st.st_ctim};
-        bool changed = now != f->digest && now == f->seen;
+        f->changed = now != f->digest && now == f->seen;
         f->seen = now;
-        return changed;
+        return f->changed;
+}
+
+int plan_copy_files(struct plan *ret_plan, const struct plan_file *file, size_t count)
+{
+        *ret_plan = (struct plan){.file = calloc(count + 1, sizeof(*file))};
+        for (size_t i = 0; ret_plan->file && i < count; i++) {
+                struct plan_file *to = &ret_plan->file[ret_plan->file_count++];
+                *to = file[i];
+                to->text = NULL;
+                to->path = strdup(file[i].path);
+                if (!to->path)
+                        return -ENOMEM;
+        }
+        return ret_plan->file ? 0 : -ENOMEM;
 }
 
 /* --- names --- */
@@ -183,34 +197,6 @@ struct ldirectord_lookup plan_lookup(const char *path)
 
 /* --- plans --- */
 
-/* Takes what is in `from`, whose checks get other numbers. */
-static int append(struct plan *to, struct plan *from)
-{
-        struct plan_service *service =
-                reallocarray(to->service, to->service_count + from->service_count + 1, sizeof(*service));
-        if (service)
-                to->service = service;
-        struct plan_check *check =
-                reallocarray(to->check, to->check_count + from->check_count + 1, sizeof(*check));
-        if (check)
-                to->check = check;
-        if (!service || !check)
-                return -ENOMEM;
-        for (size_t i = 0; i < from->service_count; i++) {
-                struct plan_service *s = &from->service[i];
-                for (size_t j = 0; j < s->server_count; j++)
-                        for (size_t k = 0; k < s->server[j].check_count; k++)
-                                s->server[j].check[k] += to->check_count;
-                service[to->service_count++] = *s;
-        }
-        for (size_t i = 0; i < from->check_count; i++)
-                check[to->check_count++] = from->check[i];
-        free(from->service);
-        free(from->check);
-        *from = (struct plan){0};
-        return 0;
-}
-
 /* What is kept of a file, read or not. */
 static struct plan_file *add_file(struct plan *to, const char *path)
 {
@@ -241,7 +227,7 @@ static int put_text(const char *text, const struct ldirectord_lookup *lookup, st
         for (size_t i = 0; i < plan.service_count; i++)
                 plan.service[i].file = number;
         if (!error)
-                error = append(to, &plan);
+                error = plan_append(to, &plan);
         plan_free(&plan);
         ldirectord_free(&file);
         return error;
@@ -260,7 +246,10 @@ static int put_file(struct plan *to, const char *path, struct ldirectord_mistake
         int error = plan_file_text(path, &text, &file->digest, ret_mistake);
         if (!error)
                 error = put_text(text, &lookup, file, to->file_count - 1, to, ret_mistake);
-        free(text);
+        if (!error && strlen(text) <= PLAN_TEXT_MAX)
+                file->text = text;
+        else
+                free(text);
         return error;
 }
 
@@ -292,4 +281,14 @@ int plan_put_files(struct plan *to, char *const *paths, char why[static PLAN_WHY
                         worst = error ? error : worst;
         }
         return worst;
+}
+
+int plan_unread(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY])
+{
+        *ret_plan = (struct plan){0};
+        snprintf(why, PLAN_WHY, "its files are being read");
+        for (char **path = d->ldirectord; path && *path; path++)
+                if (!add_file(ret_plan, *path))
+                        return -ENOMEM;
+        return PLAN_UNREAD;
 }

@@ -1,6 +1,5 @@
 #include "fence/agent.h"
 
-#include "base/secret.h"
 #include "base/text.h"
 #include "child/child.h"
 #include "fence/fencer.h"
@@ -8,8 +7,6 @@
 #include <assert.h>
 #include <ctype.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <pwd.h>
 #include <sodium.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -20,7 +17,6 @@
 #include <unistd.h>
 
 #define AGENT_DIRECTORY "/usr/sbin"
-#define PASSWORD_MAX    1024
 #define EXIT_IS_OFF     2
 
 struct agent_call {
@@ -66,47 +62,6 @@ static bool add_value(struct agent *a, const char *name, size_t name_length, con
         return add(a, bare ? "%.*s=%s\n" : "%.*s=\"%s\"\n", (int)name_length, name, value);
 }
 
-/* Only root, or whoever we are, may have been able to read it. */
-static int password_read(const char *path, char *password, size_t size, char text[static AGENT_TEXT])
-{
-        int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-        struct stat st;
-
-        if (fd == -1 || fstat(fd, &st) == -1) {
-                int error = errno;
-                snprintf(text, AGENT_TEXT, "password file %.90s: %s", path, strerror(error));
-                if (fd != -1)
-                        close(fd);
-                return -error;
-        }
-        if (!S_ISREG(st.st_mode) || st.st_mode & 077 || (st.st_uid != 0 && st.st_uid != geteuid())) {
-                snprintf(text, AGENT_TEXT,
-                         "password file %.80s belongs to uid %u, mode %03o: chown root and chmod 600 it",
-                         path, st.st_uid, st.st_mode & 07777);
-                close(fd);
-                return -EPERM;
-        }
-        ssize_t n = read(fd, password, size - 1);
-        close(fd);
-        const char *wrong = secret_line(password, n > 0 ? (size_t)n : 0, size);
-        if (!wrong)
-                return 0;
-        snprintf(text, AGENT_TEXT, "password file %.90s %s", path, wrong);
-        return -EINVAL;
-}
-
-static int give_password(struct agent *a, const char *path, char text[static AGENT_TEXT])
-{
-        char password[PASSWORD_MAX] = "";
-
-        if (path[0] == '\0')
-                return 0;
-        int error = password_read(path, password, sizeof(password), text);
-        bool fits = error || add_value(a, "password", strlen("password"), password);
-        explicit_bzero(password, sizeof(password));
-        return error ? error : fits ? 0 : -E2BIG;
-}
-
 /* haven's own agent: which area, whose slots in it, and the keys that seal what it writes. */
 static bool tell_pill(struct agent *a, const struct config *c, int node, const struct fencer_pill *pill)
 {
@@ -120,10 +75,23 @@ static bool tell_pill(struct agent *a, const struct config *c, int node, const s
         for (size_t i = 0; i < pill->keys.count; i++)
                 fits &= add(a, "seal=%s\n", sodium_bin2hex(hex, sizeof(hex), pill->keys.key[i], DISK_KEY));
         sodium_memzero(hex, sizeof(hex));
-        text_copy(a->program, sizeof(a->program), pill->program);
         a->confirm = a->on_again = false;
         a->proves = true;
         return fits;
+}
+
+void agent_needs(const struct config_fence *f, const struct fencer_pill *pill, struct known_needs *ret_needs)
+{
+        struct known_needs *n = ret_needs;
+
+        memset(n, 0, sizeof(*n)); /* they are compared byte by byte */
+        if (config_fence_is_pill(f) && pill)
+                text_copy(n->program, sizeof(n->program), pill->program);
+        else
+                snprintf(n->program, sizeof(n->program), "%s%s%s", f->agent[0] == '/' ? "" : AGENT_DIRECTORY,
+                         f->agent[0] == '/' ? "" : "/", f->agent);
+        text_copy(n->password_file, sizeof(n->password_file), f->password_file);
+        text_copy(n->user, sizeof(n->user), f->user);
 }
 
 int agent_prepare(const struct config *c, const struct config_fence *f, int node,
@@ -136,8 +104,7 @@ int agent_prepare(const struct config *c, const struct config_fence *f, int node
 
         memset(a, 0, sizeof(*a));
         text_copy(a->name, sizeof(a->name), f->name);
-        snprintf(a->program, sizeof(a->program), "%s%s%s", f->agent[0] == '/' ? "" : AGENT_DIRECTORY,
-                 f->agent[0] == '/' ? "" : "/", f->agent);
+        agent_needs(f, pill, &a->needs);
         a->timeout = f->timeout;
         a->confirm = f->confirm;
         a->on_again = f->action == FENCE_ACTION_REBOOT;
@@ -155,27 +122,35 @@ int agent_prepare(const struct config *c, const struct config_fence *f, int node
                 if (strncmp(*p, name, n) == 0 && (*p)[n] == '=')
                         fits &= add(a, "plug=%s\n", *p + n + 1);
         fits &= add(a, "nodename=%s\n", name);
-        int error = give_password(a, f->password_file, text);
-        if (error)
-                return error;
-        if (!fits) {
+        if (fits)
+                return 0;
+        snprintf(text, AGENT_TEXT, "its options are longer than %d bytes", AGENT_INPUT);
+        return -E2BIG;
+}
+
+int agent_complete(struct agent *a, const struct known_one *known, char text[static AGENT_TEXT])
+{
+        const struct known_needs *n = &a->needs;
+
+        if (!known && !n->password_file[0] && !n->user[0])
+                return 0;
+        if (!known) {
+                snprintf(text, AGENT_TEXT, "%s %.90s cannot be read: no answer yet",
+                         n->password_file[0] ? "password file" : "user",
+                         n->password_file[0] ? n->password_file : n->user);
+                return -ETIMEDOUT;
+        }
+        if (known->error) {
+                text_copy(text, AGENT_TEXT, known->text);
+                return known->error;
+        }
+        if (n->password_file[0] && !add_value(a, "password", strlen("password"), known->password)) {
                 snprintf(text, AGENT_TEXT, "its options are longer than %d bytes", AGENT_INPUT);
                 return -E2BIG;
         }
-        struct passwd *user = f->user[0] ? getpwnam(f->user) : NULL;
-        if (f->user[0] && !user) {
-                snprintf(text, AGENT_TEXT, "there is no user %s", f->user);
-                return -ENOENT;
-        }
-        a->as_user = user != NULL;
-        a->uid = user ? user->pw_uid : 0;
-        a->gid = user ? user->pw_gid : 0;
-        if (access(a->program, X_OK) == -1) {
-                error = errno;
-                snprintf(text, AGENT_TEXT, "%.100s: %s (Debian: apt install fence-agents)", a->program,
-                         strerror(error));
-                return -error;
-        }
+        a->as_user = n->user[0] != '\0';
+        a->uid = known->uid;
+        a->gid = known->gid;
         return 0;
 }
 
@@ -270,9 +245,9 @@ static int run(struct agent_call *call, uv_loop_t *loop, int input)
         const struct agent *a = call->agent;
         char uid[32], gid[32];
         char *as_user[] = {
-                "/usr/bin/setpriv", uid, gid, "--clear-groups", "--no-new-privs", "--inh-caps=-all",
-                (char *)a->program, NULL};
-        char *as_root[] = {(char *)a->program, NULL};
+                "/usr/bin/setpriv",       uid, gid, "--clear-groups", "--no-new-privs", "--inh-caps=-all",
+                (char *)a->needs.program, NULL};
+        char *as_root[] = {(char *)a->needs.program, NULL};
         const struct child_setup setup = {.loop = loop,
                                           .argv = a->as_user ? as_user : as_root,
                                           .environment = environment,

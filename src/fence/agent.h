@@ -5,7 +5,7 @@
  * off (status only), anything else, and a call that took too long, is no answer at all. */
 #pragma once
 
-#include "config/config.h"
+#include "fence/known.h"
 
 #include <uv.h>
 
@@ -14,13 +14,13 @@ const char *agent_action_name(enum agent_action action);
 
 enum agent_result { AGENT_DONE, AGENT_IS_OFF, AGENT_FAILED };
 
-#define AGENT_TEXT  160
+#define AGENT_TEXT  KNOWN_TEXT
 #define AGENT_INPUT 16384
 
 /* What a call needs, copied from the configuration, which may change meanwhile. Wiped by agent_forget(). */
 struct agent {
         char name[NAME_SIZE]; /* of the device */
-        char program[256 + 16];
+        struct known_needs needs;
         bool as_user;
         unsigned uid, gid; /* of as_user */
         span timeout;
@@ -31,10 +31,13 @@ struct agent {
 };
 
 struct fencer_pill;
-/* `pill`: NULL where none can be given. 0, or a negative errno with what is wrong, and what would be right,
- * in `text`. */
+void agent_needs(const struct config_fence *f, const struct fencer_pill *pill, struct known_needs *ret_needs);
+/* All but what it needs from elsewhere. `pill`: NULL where none can be given. 0, or a negative errno with what is
+ * wrong, and what would be right, in `text`. */
 int agent_prepare(const struct config *c, const struct config_fence *f, int node,
                   const struct fencer_pill *pill, struct agent *ret_agent, char text[static AGENT_TEXT]);
+/* The rest. `known`: what is known of its needs; NULL: nothing. Likewise. */
+int agent_complete(struct agent *a, const struct known_one *known, char text[static AGENT_TEXT]);
 void agent_forget(struct agent *a);
 
 /* `text` is the last line that the agent said, or what became of it. */

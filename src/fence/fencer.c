@@ -13,13 +13,15 @@
 #define LEVELS       9
 #define STATUS_TRIES 5 /* a power supply takes a moment to fall */
 #define STATUS_PAUSE span_s(1)
+#define LOOK_EVERY   span_s(60)
+#define READ_MS      300 /* for a disk to say what it says now; then counts what it said before */
 
 enum phase { PHASE_OFF, PHASE_STATUS, PHASE_ON };
 
 struct device {
         struct job *job;
         struct agent agent;
-        bool good; /* prepared */
+        bool good; /* prepared, and then complete */
         char text[AGENT_TEXT];
         struct agent_call *call;
         enum agent_result result;
@@ -30,6 +32,7 @@ struct job {
         struct fencer *fencer;
         int node;
         char name[NAME_SIZE];
+        bool reading;     /* what its devices need */
         uv_timer_t timer; /* the next step: at once, or another status query after a pause */
         size_t count;
         struct device *device;
@@ -48,6 +51,9 @@ struct fencer {
         struct job *job[NODES_MAX];
         struct fencer_pill pill;
         bool has_pill;
+        struct known *known;
+        const struct config *looked; /* compared only */
+        instant look_due;
 };
 
 static void step(uv_timer_t *timer);
@@ -251,6 +257,69 @@ static void step(uv_timer_t *timer)
                 after(j);
 }
 
+/* --- what its devices need --- */
+
+/* Whether a device that has time left still waits for what was never read. */
+static bool must_wait(const struct job *j)
+{
+        span waited = span_between(j->asked, instant_now());
+
+        for (size_t i = 0; i < j->count; i++) {
+                const struct agent *a = &j->device[i].agent;
+                if (j->device[i].good && (a->needs.password_file[0] || a->needs.user[0]) &&
+                    waited.us < a->timeout.us && !known_find(j->fencer->known, &a->needs))
+                        return true;
+        }
+        return false;
+}
+
+static void go(struct job *j)
+{
+        j->reading = false;
+        for (size_t i = 0; i < j->count; i++) {
+                struct device *d = &j->device[i];
+                d->good = d->good && agent_complete(&d->agent, known_find(j->fencer->known, &d->agent.needs),
+                                                    d->text) == 0;
+        }
+        step_later(j, SPAN_ZERO);
+}
+
+static void on_read_late(uv_timer_t *timer)
+{
+        if (!must_wait(timer->data))
+                go(timer->data);
+}
+
+static void on_known(void *user)
+{
+        struct fencer *f = user;
+
+        for (size_t i = 0; i < NODES_MAX; i++)
+                if (f->job[i] && f->job[i]->reading)
+                        go(f->job[i]);
+}
+
+/* Without memory or a thread for it, what was known before stays. */
+static void look(struct fencer *f, const struct config *c)
+{
+        const struct fencer_pill *pill = f->has_pill ? &f->pill : NULL;
+        struct known_needs *needs = calloc(c->fence_count + 1, sizeof(*needs));
+
+        f->looked = c;
+        f->look_due = instant_add(instant_now(), LOOK_EVERY);
+        for (size_t i = 0; needs && i < c->fence_count; i++)
+                agent_needs(&c->fence[i], pill, &needs[i]);
+        if (needs)
+                known_want(f->known, needs, c->fence_count);
+        free(needs);
+}
+
+void fencer_look(struct fencer *f, const struct config *c)
+{
+        if (f->looked != c || (c->fence_count && instant_reached(instant_now(), f->look_due)))
+                look(f, c);
+}
+
 int fencer_new(uv_loop_t *loop, fencer_end_fn *on_end, void *user, struct fencer **ret_fencer)
 {
         struct fencer *f = calloc(1, sizeof(*f));
@@ -260,8 +329,12 @@ int fencer_new(uv_loop_t *loop, fencer_end_fn *on_end, void *user, struct fencer
         f->loop = loop;
         f->on_end = on_end;
         f->user = user;
-        *ret_fencer = f;
-        return 0;
+        int error = known_new(loop, on_known, f, &f->known);
+        if (error)
+                free(f);
+        else
+                *ret_fencer = f;
+        return error;
 }
 
 void fencer_set_pill(struct fencer *f, const struct fencer_pill *pill)
@@ -277,6 +350,7 @@ void fencer_free(struct fencer *f)
         for (size_t i = 0; i < NODES_MAX; i++)
                 if (f->job[i])
                         job_end(f->job[i]);
+        known_free(f->known);
         explicit_bzero(&f->pill, sizeof(f->pill));
         free(f);
 }
@@ -298,6 +372,7 @@ int fencer_off(struct fencer *f, const struct config *c, int node)
                 count += switches(&c->fence[i], node);
         if (count == 0)
                 return -ENODEV;
+        look(f, c);
         j = calloc(1, sizeof(*j));
         if (j)
                 j->device = calloc(count, sizeof(*j->device));
@@ -321,6 +396,8 @@ int fencer_off(struct fencer *f, const struct config *c, int node)
         uv_timer_init(f->loop, &j->timer);
         j->timer.data = j;
         f->job[node] = j;
-        step_later(j, SPAN_ZERO);
+        j->asked = instant_now();
+        j->reading = true;
+        uv_timer_start(&j->timer, on_read_late, READ_MS, READ_MS);
         return 0;
 }

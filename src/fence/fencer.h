@@ -32,6 +32,8 @@ int fencer_new(uv_loop_t *loop, fencer_end_fn *on_end, void *user, struct fencer
 /* Agents under way are killed; no callbacks. The loop must turn once more. */
 void fencer_free(struct fencer *f);
 
+/* Whenever the configuration may have changed, and now and then: reads beforehand what its devices need from disks. */
+void fencer_look(struct fencer *f, const struct config *c);
 /* Begins; the end is told by the callback, never during the call. 0, or a negative errno: -EALREADY it is
  * under way, -ENODEV no device. */
 int fencer_off(struct fencer *f, const struct config *c, int node);

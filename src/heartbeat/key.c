@@ -59,7 +59,9 @@ static int read_private(const char *path, char *text, size_t size, char reason[s
         if (fd == -1) {
                 int error = errno;
                 snprintf(reason, KEY_REASON, "key file %s: %s%s", path, strerror(error),
-                         error == ENOENT ? "; make one with `haven keygen` and copy it to every node" : "");
+                         error == ENOENT ? "; `haven keygen` makes it, once in a cluster: all others, "
+                                           "a witness too, have a copy"
+                                         : "");
                 return -error;
         }
         /* what is checked and what is read must be one file: by descriptor, not by name */

@@ -10,7 +10,6 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/time.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #define PATIENCE_S 15
@@ -23,27 +22,20 @@ static const char *havend_socket(void)
 }
 
 /* False: none runs. One that does not listen in time does, and one that has too many clients. */
-static bool find_havend(int fd, const struct sockaddr_un *to)
+static bool find_havend(int fd)
 {
-        instant end = instant_add(instant_now(), span_s(PATIENCE_S));
-        int error;
+        int error = havend_connect(fd, havend_socket(), span_s(PATIENCE_S));
 
-        do
-                error = connect(fd, (const struct sockaddr *)to, sizeof(*to)) == -1 ? errno : 0;
-        while (error && havend_comes(to->sun_path, error, end));
-        return !error || error == EAGAIN || havend_lives(to->sun_path);
+        return !error || error == EAGAIN || havend_lives(havend_socket());
 }
 
 /* havend's answer to one question, a line of JSON each; NULL: none, and `ret_runs` says whether it runs. */
 static json_t *ask_havend(const char *question, bool *ret_runs)
 {
-        struct sockaddr_un to = {.sun_family = AF_UNIX};
         struct timeval patience = {.tv_sec = PATIENCE_S};
         json_t *answer = NULL;
 
         *ret_runs = false;
-        if (!text_copy(to.sun_path, sizeof(to.sun_path), havend_socket()))
-                return NULL;
         int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
         if (fd == -1)
                 return NULL;
@@ -54,7 +46,7 @@ static json_t *ask_havend(const char *question, bool *ret_runs)
                 close(fd);
                 return NULL;
         }
-        *ret_runs = find_havend(fd, &to);
+        *ret_runs = find_havend(fd);
         if (*ret_runs && send(fd, question, strlen(question), MSG_NOSIGNAL) == (ssize_t)strlen(question))
                 answer = json_loadf(stream, JSON_DISABLE_EOF_CHECK, NULL);
         fclose(stream);

@@ -50,7 +50,9 @@ static void on_told(void *user, int status)
 {
         post.child = NULL;
         uv_timer_stop(&post.limit);
-        if (status != 0)
+        if (child_status_error(status))
+                say("a mail cannot be sent: %s", strerror(child_status_error(status)));
+        else if (status != 0)
                 say("a mail was not taken");
         if (status != 0 && post.ending && post.count > 0) {
                 say("%zu more are not sent", post.count);

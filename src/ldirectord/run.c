@@ -202,7 +202,9 @@ static void on_callback_end(void *user, int status)
 {
         char text[CHILD_STATUS_TEXT];
 
-        if (status != 0)
+        if (child_status_error(status))
+                say("the callback cannot be run: %s", strerror(child_status_error(status)));
+        else if (status != 0)
                 say("the callback ended with %s", child_status_format(status, text));
 }
 

@@ -7,6 +7,8 @@
 #include <libgen.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #define TRY_EACH_US 20000
@@ -34,11 +36,19 @@ bool havend_lives(const char *socket_path)
         return read && strcmp(name, "havend") == 0;
 }
 
-bool havend_comes(const char *socket_path, int error, instant until)
+int havend_connect(int fd, const char *socket_path, span patience)
 {
-        if ((error != ENOENT && error != ECONNREFUSED) || instant_reached(instant_now(), until) ||
-            !havend_lives(socket_path))
-                return false;
-        usleep(TRY_EACH_US);
-        return true;
+        instant until = instant_add(instant_now(), patience);
+        struct sockaddr_un to = {.sun_family = AF_UNIX};
+
+        if (!text_copy(to.sun_path, sizeof(to.sun_path), socket_path))
+                return ENAMETOOLONG;
+        while (connect(fd, (const struct sockaddr *)&to, sizeof(to)) == -1) {
+                int error = errno;
+                if ((error != ENOENT && error != ECONNREFUSED) || instant_reached(instant_now(), until) ||
+                    !havend_lives(socket_path))
+                        return error;
+                usleep(TRY_EACH_US);
+        }
+        return 0;
 }

@@ -8,6 +8,6 @@
 /* Of the run directory that `socket_path` is in. Only root can find out; for others there is none. */
 bool havend_lives(const char *socket_path);
 
-/* After connect(2) to `socket_path` has failed with `error`, an errno: true, a moment later, if it is worth another try,
- * for a havend lives and does not listen yet. It starts, or one core follows another. False also once `until` has come. */
-bool havend_comes(const char *socket_path, int error, instant until);
+/* connect(2) to `socket_path`. Waits up to `patience` where a havend lives and does not listen yet: it starts, or one core
+ * follows another. 0, or an errno. */
+int havend_connect(int fd, const char *socket_path, span patience);

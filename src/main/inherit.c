@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 static int take_fd(const char *name)
@@ -39,12 +40,21 @@ int inheritance_take(struct inheritance *ret_inheritance)
         if (in.ledger->watch_fd != -1 && fcntl(in.ledger->watch_fd, F_SETFD, FD_CLOEXEC) == -1)
                 return -errno;
         in.ledger_fd = ledger_fd;
+        int lease_fd = take_fd(INHERIT_LEASE);
+        in.lease_fd = lease_fd < 0 ? -1 : lease_fd;
         const char *program = getenv(INHERIT_PROGRAM);
         if (program)
                 text_copy(in.program, sizeof(in.program), program);
         unsetenv(INHERIT_PROGRAM);
         *ret_inheritance = in;
         return 0;
+}
+
+void inheritance_renew(const struct inheritance *in, instant lease_end)
+{
+        ledger_lease_set(in->ledger, lease_end); /* first: who wakes reads it */
+        if (in->lease_fd != -1)
+                timer_set(in->lease_fd, instant_add(lease_end, LEASE_OVERDUE));
 }
 
 int inheritance_say(const struct inheritance *in, const char *line)
@@ -54,6 +64,17 @@ int inheritance_say(const struct inheritance *in, const char *line)
 
         /* a handful of bytes: they fit the socket's buffer whole */
         return send(in->control_fd, text, (size_t)n, MSG_NOSIGNAL | MSG_DONTWAIT) == -1 ? -errno : 0;
+}
+
+void timer_set(int fd, instant due)
+{
+        struct itimerspec spec = {0};
+
+        if (due.us != INSTANT_NEVER.us) {
+                spec.it_value.tv_sec = due.us / 1000000;
+                spec.it_value.tv_nsec = due.us % 1000000 * 1000 + 1; /* never zero, which would disarm it */
+        }
+        timerfd_settime(fd, TFD_TIMER_ABSTIME, &spec, NULL);
 }
 
 void stdio_detach(void)

@@ -1,10 +1,12 @@
 /* inherit.h - what the core is given by the supervisor that started it, and how the two speak.
  *
- * Three descriptors, their numbers in the environment:
+ * Descriptors, their numbers in the environment:
  *   HAVEN_LEDGER_FD   the ledger (ledger.h)
  *   HAVEN_LIFE_FD     read end of a pipe whose only writer is the supervisor: end of file when that is dead
  *   HAVEN_CONTROL_FD  socket pair; the core writes the lines below, the supervisor writes nothing. End of
  *                     file: the supervisor is dead. Then the core releases everything at once and exits.
+ *   HAVEN_LEASE_FD    timerfd that wakes the supervisor to see whether the lease is over. Who renews the lease
+ *                     moves it on, so that nobody wakes while all is well. Earlier supervisors have none.
  *
  * The supervisor speaks by signals: SIGTERM, leave in good order and exit with 0; SIGHUP, read the
  * configuration again; SIGUSR2, end with 0 and leave everything running, for another core follows at once.
@@ -17,6 +19,7 @@
 #define INHERIT_LEDGER  "HAVEN_LEDGER_FD"
 #define INHERIT_LIFE    "HAVEN_LIFE_FD"
 #define INHERIT_CONTROL "HAVEN_CONTROL_FD"
+#define INHERIT_LEASE   "HAVEN_LEASE_FD"
 #define INHERIT_PROGRAM "HAVEN_PROGRAM" /* not a descriptor: the path of havend itself */
 /* For a core that is only tried (haven restart): what runs here, so that its file must name it. Groups, with
  * a space between two; one that runs everywhere ends in a '*'. */
@@ -33,6 +36,10 @@
 #define SAY_STOPPED "STOPPED"
 /* Somebody asked for a restart, and the program in havend's place has been found able to go on from here. */
 #define SAY_RESTART "RESTART"
+
+/* The core releases at the lease's end; this much later it has not. Part of M in docs/safety.md, "Durations":
+ * what the supervisor then needs to kill and remove must fit in what M has left. */
+#define LEASE_OVERDUE span_ms(20)
 
 /* Exit status of havend and its core. */
 enum havend_exit {
@@ -52,6 +59,7 @@ struct inheritance {
         int ledger_fd; /* for haven-pill, which must do without the core */
         int life_fd;
         int control_fd;
+        int lease_fd;            /* -1: there is none */
         char program[PATH_SIZE]; /* havend's path; "" if it is not known */
 };
 
@@ -60,8 +68,14 @@ struct inheritance {
  * another negative errno. */
 int inheritance_take(struct inheritance *ret_inheritance);
 
+/* Writes into the ledger that the lease now ends then, and lets the supervisor sleep until it may be overdue. */
+void inheritance_renew(const struct inheritance *in, instant lease_end);
+
 /* Sends one of the lines above. 0 or a negative errno. */
 int inheritance_say(const struct inheritance *in, const char *line);
+
+/* A timerfd of CLOCK_BOOTTIME: due then, or never. */
+void timer_set(int fd, instant due);
 
 /* Standard input, output and error to /dev/null: a daemon that has started keeps no terminal. */
 void stdio_detach(void);

@@ -10,13 +10,15 @@
 #define PATH_STATE_DEFAULT  "/var/lib/haven"
 
 /* in the run directory */
-#define PATH_LOCK    "havend.lock"
-#define PATH_SOCKET  "haven.sock"
-#define PATH_VIEW    "view.sock"
-#define PATH_LOCKS   "locks.sock"
-#define PATH_RUNNING "running.conf"
-#define PATH_LOGINS  "web.logins"
-#define PATH_WITNESS "witness.sock"
+#define PATH_LOCK        "havend.lock"
+#define PATH_SOCKET      "haven.sock"
+#define PATH_VIEW        "view.sock"
+#define PATH_LOCKS       "locks.sock"
+#define PATH_RUNNING     "running.conf"
+#define PATH_UNCONFIRMED "unconfirmed.conf"
+#define PATH_STARTED     "started"
+#define PATH_LOGINS      "web.logins"
+#define PATH_WITNESS     "witness.sock"
 /* in the state directory */
 #define PATH_BOOT    "boot"
 #define PATH_CLUSTER "cluster"

@@ -159,6 +159,14 @@ static void process_lost(struct checker *c, const char *why, int error)
         all_unknown(c, error);
 }
 
+static void not_run(struct checker *c, int error)
+{
+        char why[700];
+
+        snprintf(why, sizeof(why), "cannot run %s: %s", c->program, strerror(error));
+        process_lost(c, why, error);
+}
+
 static void on_child_exit(void *user, int status)
 {
         struct checker *c = user;
@@ -166,6 +174,10 @@ static void on_child_exit(void *user, int status)
 
         c->child = NULL;
         link_close(c);
+        if (child_status_error(status)) {
+                not_run(c, child_status_error(status));
+                return;
+        }
         snprintf(why, sizeof(why), "the process died (%s)", child_status_format(status, how));
         process_lost(c, why, 0);
 }
@@ -216,7 +228,6 @@ static void process_start(struct checker *c)
                                     .stdin_fd = -1,
                                     .on_exit = on_child_exit,
                                     .user = c};
-        char why[700];
         int r = link_open(c, &setup.extra_fd);
 
         c->born = instant_now();
@@ -226,8 +237,7 @@ static void process_start(struct checker *c)
         }
         if (r != 0) {
                 link_close(c);
-                snprintf(why, sizeof(why), "cannot run %s: %s", c->program, strerror(-r));
-                process_lost(c, why, -r);
+                not_run(c, -r);
                 return;
         }
         c->untold = 0;

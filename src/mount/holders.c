@@ -1,8 +1,8 @@
 #include "mount/holders.h"
 
 #include "base/file.h"
+#include "base/mounts.h"
 #include "base/text.h"
-#include "mount/table.h"
 
 #include <dirent.h>
 #include <errno.h>

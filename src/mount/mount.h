@@ -3,7 +3,7 @@
 #pragma once
 
 #include "agent/called.h"
-#include "mount/table.h"
+#include "base/mounts.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -208,6 +208,11 @@ int action_run(uv_loop_t *loop, const struct action_want *want, action_done_fn *
         return 0;
 }
 
+bool action_succeeded(const struct action_result *result)
+{
+        return result->status == 0 && !result->timed_out && !result->cut_short;
+}
+
 void action_end(struct action *a)
 {
         if (a->ending != RUNNING)

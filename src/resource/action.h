@@ -27,6 +27,8 @@ struct action_result {
         const char *text;   /* one line for people: how it ended and the end of what it said */
 };
 
+bool action_succeeded(const struct action_result *result);
+
 /* The action has freed itself after the call. */
 typedef void action_done_fn(void *user, const struct action_result *result);
 

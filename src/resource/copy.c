@@ -134,11 +134,6 @@ static void make_settings(const struct database *c, struct data_settings *s)
         set_disk(c, s);
 }
 
-static bool is_to_lead(const struct resource *r)
-{
-        return r->state == RESOURCE_STARTING || r->state == RESOURCE_STARTED || r->state == RESOURCE_LOOKING;
-}
-
 static enum data_begin begin_with(enum copies_begin begin)
 {
         switch (begin) {
@@ -154,7 +149,7 @@ static bool is_lost(const struct database *c)
 {
         instant now = instant_now();
 
-        return c->closes && is_to_lead(&c->r) &&
+        return c->closes && resource_is_to_lead(&c->r) &&
                (instant_reached(now, c->r.world->lease_end) ||
                 epoch_compare(c->copies.epoch, epoch_of(&c->r)) > 0 ||
                 instant_reached(now, instant_add(c->closing, GIVES_UP)));
@@ -176,7 +171,7 @@ static struct data_want wanted(const struct database *c)
 
         snprintf(w.document, sizeof(w.document), "%08x%02x%08x", k->version.term, k->version.author,
                  k->version.n);
-        if (!is_to_lead(&c->r))
+        if (!resource_is_to_lead(&c->r))
                 return w;
         w.goal = DATA_LEAD;
         w.epoch = epoch_of(&c->r);
@@ -244,13 +239,23 @@ static bool has_left(const struct database *c)
         return c->view.heard && !epoch_none(left) && epoch_compare(left, epoch_of(&c->r)) >= 0;
 }
 
+/* One from before haven serves on until the group has an owner, and leads nothing of the cluster's (take_step() of
+ * src/data/turn.c). One that has led, or is to follow another, is being ended. */
+static bool serves_on(const struct database *c)
+{
+        const struct data_is *is = &c->view.is;
+
+        return c->want.goal == DATA_FOLLOW && c->want.owner == DATA_NOBODY && epoch_none(is->left) &&
+               (is->data == DATA_COPY_FOUND || is->data == DATA_COPY_NONE);
+}
+
 /* It leads nothing, and has heard that it is not to. */
 static bool has_stopped(const struct database *c)
 {
         const struct data_is *is = &c->view.is;
 
-        return c->view.heard && number_of(is->order) >= number_of(c->since) && is->role != DATA_ROLE_LEADER &&
-               epoch_none(is->epoch);
+        return c->view.heard && number_of(is->order) >= number_of(c->since) && epoch_none(is->epoch) &&
+               (is->role != DATA_ROLE_LEADER || serves_on(c));
 }
 
 static void judge(struct database *c)
@@ -261,7 +266,7 @@ static void judge(struct database *c)
 
         if (r->state == RESOURCE_STOPPING && has_stopped(c))
                 resource_say(r, RESOURCE_EV_STOPPED, "%s", is->text);
-        else if (is_to_lead(r) && has_left(c))
+        else if (resource_is_to_lead(r) && has_left(c))
                 resource_say(r, RESOURCE_EV_ENDED, "%s", is->text[0] ? is->text : "has ended");
         else if (r->state == RESOURCE_STARTING && leads)
                 resource_say(r, RESOURCE_EV_STARTED, "%s", is->text);
@@ -363,7 +368,7 @@ static bool expired(struct resource *r)
 {
         struct database *c = of(r);
 
-        if (is_to_lead(r)) {
+        if (resource_is_to_lead(r)) {
                 resource_say(r, RESOURCE_EV_ENDED, "cannot be written in time%s%s",
                              c->view.is.text[0] ? ": " : "", c->view.is.text);
                 return true;

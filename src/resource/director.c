@@ -1,11 +1,14 @@
 /* director.c - the kind `director`: load balancing, done by src/director.
  *
  * Of ldirectord's files each is followed by itself. One that is wrong stops nobody: what was read before goes
- * on, and a director that never had anything else does not start, and says why. */
+ * on, also in the next core, and a director that never had anything else does not start, and says why. Once the loop
+ * turns, they are read beside it (director_look.h, and plan_made). */
 #include "director/director.h"
 
 #include "base/log.h"
 #include "base/text.h"
+#include "resource/director_kept.h"
+#include "resource/director_look.h"
 #include "resource/kind.h"
 
 #include <errno.h>
@@ -15,15 +18,14 @@
 
 /* How often the files are looked at. */
 #define WATCH_EVERY span_s(2)
-/* Bytes that may be read while heartbeats wait; a reload reads what is larger beside the loop. */
-#define REREAD_MAX (1 << 20)
 
 struct director_resource {
         struct resource r;
         struct director *director;
         char why[PLAN_WHY]; /* what is wrong with the only plan it was given; "": it has had a good one */
-        size_t file_count;
-        struct plan_file *file; /* as they were last read, good or wrong */
+        struct plan files;  /* they alone, as they were last read, good or wrong */
+        bool unread;        /* the configuration has come without them */
+        struct director_look *look; /* NULL: there have never been any */
         struct loop_timer *watch;
 };
 
@@ -65,59 +67,43 @@ static int keep_settings(struct resource *r)
 
 /* --- files --- */
 
-static void forget_files(struct director_resource *d)
-{
-        for (size_t i = 0; i < d->file_count; i++)
-                free(d->file[i].path);
-        free(d->file);
-        d->file = NULL;
-        d->file_count = 0;
-}
-
 /* One that is wrong now, and was right, is reread as it asked for then. */
 static bool was_reread(const struct director_resource *d, const struct plan_file *now)
 {
-        for (size_t i = 0; i < d->file_count && !now->read; i++)
-                if (strcmp(d->file[i].path, now->path) == 0)
-                        return d->file[i].autoreload;
+        for (size_t i = 0; i < d->files.file_count && !now->read; i++)
+                if (strcmp(d->files.file[i].path, now->path) == 0)
+                        return d->files.file[i].autoreload;
         return now->autoreload;
 }
 
-static int keep_files(struct director_resource *d, const struct plan *p)
+static int remember_files(struct director_resource *d, const struct plan *p)
 {
-        struct plan_file *file = calloc(p->file_count + 1, sizeof(*file));
+        struct plan files;
+        int error = plan_copy_files(&files, p->file, p->file_count);
 
-        if (!file)
-                return -ENOMEM;
-        for (size_t i = 0; i < p->file_count; i++) {
-                file[i] = p->file[i];
-                file[i].autoreload = was_reread(d, &p->file[i]);
-        }
-        forget_files(d);
-        d->file = file;
-        for (; d->file_count < p->file_count; d->file_count++) {
-                file[d->file_count].path = strdup(p->file[d->file_count].path);
-                if (!file[d->file_count].path)
-                        return -ENOMEM;
-        }
-        return 0;
+        for (size_t i = 0; i < files.file_count && !error; i++)
+                files.file[i].autoreload = was_reread(d, &files.file[i]);
+        plan_free(&d->files);
+        d->files = files;
+        return error;
 }
 
-/* Another plan. If it is wrong, that is said, and the old one stands. */
-static int take_plan(struct resource *r, const struct config_director *config)
+/* Another plan, and whether it is right. If it is wrong, that is said, and the old one stands. */
+static int take_plan(struct resource *r, struct plan *plan, int error, const char *why)
 {
         struct director_resource *d = of(r);
-        struct plan plan;
-        char why[PLAN_WHY];
-        int error = plan_take(config, &plan, why);
 
-        if (keep_files(d, &plan) < 0)
+        if (remember_files(d, plan) < 0)
                 error = error ? error : -ENOMEM;
+        d->unread = error == PLAN_UNREAD;
         if (!error) {
                 d->why[0] = '\0';
-                return director_set_plan(d->director, &plan);
+                director_keep(r, plan);
+                return director_set_plan(d->director, plan);
         }
-        plan_free(&plan);
+        plan_free(plan);
+        if (d->unread)
+                return 0;
         log_error("director %s: %s", r->config.name, why);
         if (d->why[0])
                 text_copy(d->why, sizeof(d->why), why);
@@ -141,35 +127,97 @@ static const struct config_director *find_config(const struct resource *r)
         return NULL;
 }
 
-static void on_watch(void *user)
-{
-        struct resource *r = user;
-        struct director_resource *d = of(r);
-        const struct config_director *config = find_config(r);
-        bool read = false;
-
-        for (size_t i = 0; i < d->file_count && config; i++) {
-                struct plan_file *file = &d->file[i];
-                if (!plan_file_changed(file))
-                        continue;
-                file->digest = file->seen;
-                bool now = d->why[0] || (file->autoreload && file->state.size <= REREAD_MAX);
-                read |= now;
-                if (!now)
-                        resource_say(r, RESOURCE_EV_NOTE, "%s has changed, and counts with the next reload",
-                                     file->path);
-        }
-        if (read && take_plan(r, config) == 0)
-                resource_say(r, RESOURCE_EV_NOTE, "what has changed in ldirectord's files is in force");
-        loop_timer_set(d->watch, WATCH_EVERY);
-}
-
 static bool is_of(const struct config_group *g, int node)
 {
         for (size_t i = 0; i < g->node_count; i++)
                 if (g->node[i] == node)
                         return true;
         return false;
+}
+
+/* A node on which it could not start is no place for the group: that is known before the other node is lost. */
+static void judge(struct resource *r)
+{
+        const struct config *c = r->world->setup.config;
+        int g = config_find_group(c, r->group);
+
+        if (g < 0 || !is_of(&c->group[g], r->world->setup.self))
+                return;
+        if (of(r)->why[0] && of(r)->unread)
+                return;
+        if (of(r)->why[0])
+                resource_say(r, RESOURCE_EV_UNFIT, "cannot start here: %s", of(r)->why);
+        else
+                resource_say(r, RESOURCE_EV_FIT, "can start here");
+}
+
+static void on_watch(void *user)
+{
+        struct resource *r = user;
+        struct director_resource *d = of(r);
+
+        judge(r);
+        director_look_at(d->look, d->files.file, d->files.file_count, d->unread);
+        loop_timer_set(d->watch, WATCH_EVERY);
+}
+
+/* Else a reload has come meanwhile, with others. */
+static bool are_ours(const struct director_resource *d, const struct plan *files)
+{
+        bool same = files->file_count == d->files.file_count;
+
+        for (size_t i = 0; same && i < files->file_count; i++)
+                same = files->file[i].digest == d->files.file[i].digest &&
+                       strcmp(files->file[i].path, d->files.file[i].path) == 0;
+        return same;
+}
+
+static void on_looked(void *user, struct looked *l)
+{
+        struct resource *r = user;
+        struct director_resource *d = of(r);
+        const struct config_director *config = find_config(r);
+        bool counts = d->unread, changed = false;
+
+        if (!config || !are_ours(d, &l->files))
+                return;
+        struct plan before = d->files;
+        d->files = l->files;
+        l->files = before;
+        for (size_t i = 0; i < d->files.file_count; i++) {
+                struct plan_file *file = &d->files.file[i];
+                if (!file->changed)
+                        continue;
+                file->digest = file->seen;
+                changed = true;
+                counts |= d->why[0] || file->autoreload;
+                if (!d->why[0] && !file->autoreload)
+                        resource_say(r, RESOURCE_EV_NOTE, "%s has changed, and counts with the next reload",
+                                     file->path);
+        }
+        if (!counts || !l->read)
+                return;
+        int error = plan_join(config, &l->plan, l->error, l->why);
+        if (take_plan(r, &l->plan, error, l->why) == 0 && changed)
+                resource_say(r, RESOURCE_EV_NOTE, "what has changed in ldirectord's files is in force");
+        judge(r);
+}
+
+/* The first look comes in the loop's next turn: who hears of it is not there yet. */
+static int watch_files(struct resource *r)
+{
+        struct director_resource *d = of(r);
+
+        if (d->files.file_count == 0)
+                return 0;
+        if (!d->watch)
+                d->watch = loop_timer_new(r->world->setup.loop, on_watch, r);
+        int error = d->watch ? 0 : -ENOMEM;
+        if (!error && !d->look)
+                error = director_look_new(r->world->setup.loop, on_looked, r, &d->look);
+        if (!error)
+                loop_timer_set(d->watch, SPAN_ZERO);
+        return error;
 }
 
 /* A group of this node has it as a real server's. */
@@ -196,6 +244,40 @@ static bool is_director(const struct resource_world *world, const struct config_
         return false;
 }
 
+/* As the configuration wants it: made beside the loop, or known from before and read again soon; nobody waits for us when
+ * a node starts that has had none, so that one's files are read now. What comes back in a reload or comes late has neither,
+ * and starts when they are read. */
+static int make_plan(const struct resource *r, const struct config_director *config, struct plan *ret_plan,
+                     char why[static PLAN_WHY])
+{
+        if (!config->ldirectord || (config->made && !config->made->taken))
+                return plan_take(config, ret_plan, why);
+        int error = plan_unread(config, ret_plan, why);
+        if (error == PLAN_UNREAD && director_take_kept(r, config, ret_plan))
+                why[0] = '\0';
+        else if (error == PLAN_UNREAD && !r->world->begun) {
+                plan_free(ret_plan);
+                error = plan_take(config, ret_plan, why);
+        }
+        return error;
+}
+
+/* A wrong file is no error: somebody has to write another, and the rest of the group need not wait for that. */
+static int take_first_plan(struct resource *r, const struct config_director *config, struct plan *ret_plan)
+{
+        struct director_resource *d = of(r);
+        int error = make_plan(r, config, ret_plan, d->why);
+
+        d->unread = error == PLAN_UNREAD;
+        if (!error) {
+                d->why[0] = '\0';
+                director_keep(r, ret_plan);
+        } else if (!d->unread) {
+                log_error("director %s: %s", r->config.name, d->why);
+        }
+        return error == -ENOMEM ? error : 0;
+}
+
 static int init(struct resource *r)
 {
         struct config_director *config = r->config.director;
@@ -215,17 +297,12 @@ static int init(struct resource *r)
         struct director_resource *d = of(r);
         char keep[256];
         struct plan plan;
-        int error = plan_take(config, &plan, d->why);
+        int error = take_first_plan(r, config, &plan);
 
-        if (error)
-                log_error("director %s: %s", r->config.name, d->why);
-        else
-                d->why[0] = '\0';
-        if (error == -EINVAL || error == -EEXIST || error == -ENOENT || error == -EACCES || error == -EFBIG)
-                error = 0; /* somebody has to write another file: the rest of the group need not wait for that
-                            */
         if (!error)
-                error = keep_files(d, &plan);
+                error = remember_files(d, &plan);
+        if (!error)
+                error = watch_files(r);
         if (!error && keep_settings(r) < 0)
                 error = -ENOMEM;
         if (error) {
@@ -233,9 +310,6 @@ static int init(struct resource *r)
                 r->config.director = NULL;
                 return error;
         }
-        d->watch = d->file_count ? loop_timer_new(r->world->setup.loop, on_watch, r) : NULL;
-        if (d->watch)
-                loop_timer_set(d->watch, WATCH_EVERY);
         snprintf(keep, sizeof(keep), "%s/director.%s.%s", r->world->setup.run_dir, r->group, r->config.name);
         setup.keep = keep;
         text_copy(setup.sync.interface, sizeof(setup.sync.interface), config->sync_interface);
@@ -246,14 +320,16 @@ static void done(struct resource *r)
 {
         director_free(of(r)->director);
         loop_timer_free(of(r)->watch);
-        forget_files(of(r));
+        director_look_free(of(r)->look);
+        plan_free(&of(r)->files);
         free(r->config.director);
 }
 
 static void start(struct resource *r)
 {
         if (of(r)->why[0])
-                resource_say(r, RESOURCE_EV_START_REFUSED, "%s", of(r)->why);
+                resource_say(r, of(r)->unread ? RESOURCE_EV_START_FAILED : RESOURCE_EV_START_REFUSED, "%s",
+                             of(r)->why);
         else
                 director_start(of(r)->director);
 }
@@ -280,14 +356,14 @@ static void withdraw(struct resource *r)
 
 static int renew(struct resource *r, const struct config_resource *config)
 {
-        struct director_resource *d = of(r);
-        int error = take_plan(r, config->director);
+        char why[PLAN_WHY];
+        struct plan plan;
+        int error = make_plan(r, config->director, &plan, why);
 
-        if (!d->watch && d->file_count) {
-                d->watch = loop_timer_new(r->world->setup.loop, on_watch, r);
-                if (d->watch)
-                        loop_timer_set(d->watch, WATCH_EVERY);
-        }
+        error = take_plan(r, &plan, error, why);
+        if (watch_files(r) < 0)
+                error = -ENOMEM;
+        judge(r);
         return error;
 }
 

@@ -1,6 +1,7 @@
 #include "resource/engine.h"
 
 #include "base/log.h"
+#include "director/director.h"
 #include "resource/bus.h"
 #include "resource/copy.h"
 #include "resource/copy_process.h"
@@ -10,6 +11,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <ifaddrs.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -75,6 +77,7 @@ int engine_new(const struct engine_setup *setup, struct engine **ret_engine)
                 return error;
         }
         e->making = false;
+        e->world.begun = true;
         loop_timer_set(e->made, SPAN_ZERO);
         *ret_engine = e;
         return 0;
@@ -94,6 +97,8 @@ void engine_free(struct engine *e)
                 copy_process_free(p);
         }
         bus_free(e->world.bus);
+        if (e->world.addresses)
+                freeifaddrs(e->world.addresses);
         loop_timer_free(e->made);
         free(e);
 }
@@ -244,9 +249,8 @@ int engine_reload(struct engine *e, const struct config *config)
                         continue;
                 error = group_run_reload(e->group[i], &config->group[i]);
                 if (error) {
-                        log_error("group %s: its new configuration cannot be used yet: %s; it goes on with "
-                                  "the old",
-                                  config->group[i].name, strerror(-error));
+                        log_error("group %s: its new configuration cannot be used: %s", config->group[i].name,
+                                  strerror(-error));
                         result = error;
                 }
         }
@@ -259,11 +263,25 @@ size_t engine_resource_count(const struct engine *e, int group)
         return group_run_count(group_at(e, group));
 }
 
+/* Some know more than their last event: by whom an address is verified, who else has it, what keeps clients from a
+ * director's servers. */
+static const char *story(const struct resource *r)
+{
+        struct address *a = resource_address(r);
+        struct director *d = resource_director(r);
+        const struct copy_view *copy = resource_copy(r);
+
+        if (d && director_active(d) && director_trouble(d)[0])
+                return director_trouble(d);
+        return a                     ? address_text(a)
+               : mirror_text(r)      ? mirror_text(r)
+               : copy && copy->heard ? copy->is.text
+                                     : r->text;
+}
+
 struct engine_resource_view engine_resource(const struct engine *e, int group, size_t i)
 {
         const struct resource *r = group_run_resource(group_at(e, group), i);
-        struct address *a = resource_address(r);
-        const struct copy_view *copy = resource_copy(r);
         const char *shown = r->kind->shown ? r->kind->shown(r) : NULL;
 
         return (struct engine_resource_view){
@@ -273,12 +291,7 @@ struct engine_resource_view engine_resource(const struct engine *e, int group, s
                          : shown  ? shown
                                   : resource_state_name(r->state),
                 .stray = r->stray,
-                /* an address knows its story better than its last event: by whom it is verified, who else has
-                   it */
-                .text = a                     ? address_text(a)
-                        : mirror_text(r)      ? mirror_text(r)
-                        : copy && copy->heard ? copy->is.text
-                                              : r->text,
+                .text = story(r),
         };
 }
 
@@ -300,7 +313,7 @@ bool engine_lacks_files(const struct engine *e, int group)
 
         for (size_t i = 0; i < group_run_count(g); i++) {
                 const struct resource *r = group_run_resource(g, i);
-                if (r->unfit && r->config.kind == RESOURCE_MIRROR)
+                if (r->unfit && (r->config.kind == RESOURCE_MIRROR || r->config.kind == RESOURCE_DIRECTOR))
                         return true;
         }
         return false;

@@ -140,10 +140,11 @@ const struct copy_view *engine_copy(const struct engine *e, int group);
 bool engine_withdraw(struct engine *e, void (*on_ended)(void *user), void *user);
 /* Announces the group's addresses again. */
 void engine_announce(struct engine *e, int group);
-/* Whether a tree of files is what keeps this node from serving the group. */
+/* Whether a tree of files, or one of ldirectord's, is what keeps this node from serving the group. */
 bool engine_lacks_files(const struct engine *e, int group);
 /* A new generation of the configuration (reload). Groups absent from it must have been stopped; groups that
- * are equal go on untouched; resources that differ are stopped and started where the group runs. */
+ * are equal go on untouched; resources that differ are stopped and started where the group runs, after those of the
+ * reload before. 0, or a negative errno: only some have it, and only another engine helps. */
 int engine_reload(struct engine *e, const struct config *config);
 
 /* What runs, for status and for the ledger. */

@@ -83,9 +83,24 @@ static bool is_lesser(const struct group_run *g)
 
 /* Each returns true if it did something after which there may be more to do now. */
 
-static bool stop_one(struct resource *r)
+/* Where many groups come or go at once, their addresses would hold the loop for longer than a lease. */
+static bool waits_for_others(struct group_run *g, const struct resource *r)
 {
-        if (r->state == RESOURCE_STOPPING)
+        if (r->kind != &kind_address || !takeover_rests(g->world->setup.takeover))
+                return false;
+        loop_timer_set_next(g->turn);
+        return true;
+}
+
+static void on_turn(void *user)
+{
+        group_reload_done(user);
+        group_step(user);
+}
+
+static bool stop_one(struct group_run *g, struct resource *r)
+{
+        if (r->state == RESOURCE_STOPPING || waits_for_others(g, r))
                 return false;
         resource_stop(r);
         return true;
@@ -94,14 +109,17 @@ static bool stop_one(struct resource *r)
 /* Stops what a reload left over, the last first. True: there is one, `ret_more` as above. */
 static bool leaving_step(struct group_run *g, bool *ret_more)
 {
+        *ret_more = false;
         if (g->leaving_count == 0)
-                return false;
+                return g->later;
         struct resource *r = g->leaving[g->leaving_count - 1];
         if (group_must_stop(r, false)) {
-                *ret_more = stop_one(r);
+                *ret_more = stop_one(g, r);
         } else {
                 g->leaving_count--;
                 resource_drop(r);
+                if (g->later) /* not now: it drops others, and one of them may have called us */
+                        loop_timer_set_next(g->turn);
                 *ret_more = true;
         }
         return true;
@@ -159,7 +177,7 @@ static bool step_starting(struct group_run *g)
                 struct resource *r = g->resource[i];
                 if (!wanted(g, r) || r->state == RESOURCE_STARTED)
                         continue;
-                if (r->state == RESOURCE_STARTING)
+                if (r->state == RESOURCE_STARTING || waits_for_others(g, r))
                         return false;
                 resource_start(r, g->epoch, g->probe);
                 return true;
@@ -199,7 +217,7 @@ static bool step_mending(struct group_run *g)
         struct resource *r = last_to_mend(g);
 
         if (r)
-                return stop_one(r);
+                return stop_one(g, r);
         g->mend_from = g->count;
         if (g->restart_count <= 1) {
                 group_set_state(g, GROUP_STARTING);
@@ -225,7 +243,7 @@ static bool step_undoing(struct group_run *g)
                 return more;
         r = last_to_stop(g, 0, false, false);
         if (r)
-                return stop_one(r);
+                return stop_one(g, r);
         group_set_state(g, GROUP_IDLE);
         report(g, g->foreign ? ENGINE_REFUSED : ENGINE_START_FAILED, g->why);
         if (g->state == GROUP_IDLE && g->again)
@@ -242,7 +260,7 @@ static bool step_stopping(struct group_run *g)
                 return more;
         r = last_to_stop(g, 0, true, true);
         if (r)
-                return stop_one(r);
+                return stop_one(g, r);
         if (!g->released) {
                 g->released = true;
                 report(g, ENGINE_RELEASED, "");
@@ -250,7 +268,7 @@ static bool step_stopping(struct group_run *g)
         }
         r = last_to_stop(g, 0, true, false);
         if (r)
-                return stop_one(r);
+                return stop_one(g, r);
         group_set_state(g, GROUP_IDLE);
         report(g, ENGINE_STOPPED, "");
         if (g->state == GROUP_IDLE && g->again)
@@ -633,7 +651,8 @@ int group_run_new(struct resource_world *world, const struct config_group *confi
         g->user = user;
         text_copy(g->name, sizeof(g->name), config->name);
         g->pause = loop_timer_new(world->setup.loop, on_pause, g);
-        error = g->pause ? group_take_budget(g, config) : -ENOMEM;
+        g->turn = loop_timer_new(world->setup.loop, on_turn, g);
+        error = g->pause && g->turn ? group_take_budget(g, config) : -ENOMEM;
         for (size_t i = 0; i < config->resource_count && !error; i++) {
                 error = resource_new(world, g->name, &config->resource[i], group_on_resource, g,
                                      &g->resource[i]);
@@ -659,6 +678,7 @@ void group_run_free(struct group_run *g)
         for (size_t i = 0; i < g->leaving_count; i++)
                 resource_free(g->leaving[i]);
         loop_timer_free(g->pause);
+        loop_timer_free(g->turn);
         free(g->restarts);
         free(g);
 }

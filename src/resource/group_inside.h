@@ -29,6 +29,7 @@ struct group_run {
         /* replaced by a reload, to be stopped, in reverse, before anything else is started */
         size_t leaving_count;
         struct resource *leaving[RESOURCES_MAX];
+        bool later; /* another reload has come meanwhile: it is carried out after this one */
 
         enum group_state state;
         struct engine_epoch epoch;
@@ -51,6 +52,7 @@ struct group_run {
         size_t restart_count;
         instant *restarts; /* the last restart_max of them, oldest first */
         struct loop_timer *pause;
+        struct loop_timer *turn; /* it goes on in another turn of the loop */
 
         bool stepping, step_again;
         group_report_fn *on_report;
@@ -66,5 +68,7 @@ bool group_must_stop(const struct resource *r, bool unknown);
 /* Takes over how often it may be restarted, keeps what of that is used up, and whether it is exclusive in its
  * data. 0, or -ENOMEM: nothing changed. */
 int group_take_budget(struct group_run *g, const struct config_group *config);
+/* Nothing of a reload is left to be stopped: the next one is carried out, if it has come. */
+void group_reload_done(struct group_run *g);
 /* For resource_new(): `user` is the group. */
 void group_on_resource(void *user, struct resource *r, enum resource_event event, const char *text);

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 static struct resource *take_equal(struct resource **old, size_t count, const struct config_resource *config)
@@ -86,8 +87,9 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
         size_t count = config->resource_count;
         int error;
 
-        if (g->leaving_count > 0)
-                return -EBUSY; /* the reload before this one is still at work */
+        g->later = g->leaving_count > 0;
+        if (g->later)
+                return 0;
         memcpy(old, g->resource, sizeof(old));
         error = plan(g, config, old, list, fresh);
         if (error)
@@ -109,4 +111,18 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
         }
         group_step(g);
         return 0;
+}
+
+void group_reload_done(struct group_run *g)
+{
+        const struct config *c = g->world->setup.config;
+
+        if (!g->later || g->leaving_count > 0)
+                return;
+        int error = group_run_reload(g, &c->group[config_find_group(c, g->name)]);
+        if (error) {
+                log_error("group %s: its new configuration cannot be used: %s -> starting anew", g->name,
+                          strerror(-error));
+                abort(); /* as the core does when a reload goes half way */
+        }
 }

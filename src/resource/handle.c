@@ -40,6 +40,11 @@ void loop_timer_set(struct loop_timer *t, span in)
         uv_timer_start(&t->uv, on_timer, (uint64_t)span_to_ms(in), 0);
 }
 
+void loop_timer_set_next(struct loop_timer *t)
+{
+        uv_timer_start(&t->uv, on_timer, 1, 0);
+}
+
 void loop_timer_clear(struct loop_timer *t)
 {
         uv_timer_stop(&t->uv);

@@ -15,6 +15,9 @@ typedef void loop_timer_fn(void *user);
 struct loop_timer *loop_timer_new(uv_loop_t *loop, loop_timer_fn *on_time, void *user);
 /* One shot; replaces what was set before. */
 void loop_timer_set(struct loop_timer *t, span in);
+/* In another turn of the loop, a millisecond later at most. The loop's clock is left as it is: libuv ends a turn only when
+ * no timer is due by it, which would never be where many put themselves off for longer than that millisecond. */
+void loop_timer_set_next(struct loop_timer *t);
 void loop_timer_clear(struct loop_timer *t);
 void loop_timer_free(struct loop_timer *t);
 

@@ -54,6 +54,7 @@ struct bus;
 struct resource_world {
         struct engine_setup setup; /* its config is the present generation */
         instant lease_end;
+        bool begun;                   /* the loop turns by now: nothing of ours may wait any more */
         bool maintenance;             /* people are at work: what breaks is left alone */
         struct bus *bus;              /* to systemd; NULL until the first service needs it (bus.h) */
         struct copy_process *ending;  /* databases that stop in good order, whose resources are gone */
@@ -61,6 +62,8 @@ struct resource_world {
         void *ended_user;
         struct tools *tools;        /* what agents ask and say; NULL until one is promotable (tools.h) */
         struct last_stop *stopping; /* promotable agents whose resources are gone (last_stop.h) */
+        struct ifaddrs *addresses;  /* the machine's, read at that time (address.c); NULL: not yet */
+        instant addresses_at;
 };
 
 typedef void resource_event_fn(void *user, struct resource *r, enum resource_event event, const char *text);
@@ -166,6 +169,8 @@ void resource_look(struct resource *r);
 void resource_say(struct resource *r, enum resource_event event, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 void resource_timer(struct resource *r, span in);
+/* Of what each node has a copy: whether the one here is to be the owner's. */
+bool resource_is_to_lead(const struct resource *r);
 const char *resource_state_name(enum resource_state state);
 /* The environment of what is run: the resource's own, PATH, HAVEN_GROUP, HAVEN_RESOURCE, HAVEN_NODE,
  * HAVEN_CLUSTER, HAVEN_EPOCH; for actions, whose output is read, LC_ALL=C. NULL: no memory. */

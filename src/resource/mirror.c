@@ -18,7 +18,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -52,11 +51,6 @@ struct mirrored {
 static struct mirrored *of(struct resource *r)
 {
         return (struct mirrored *)r;
-}
-
-static bool is_to_lead(const struct resource *r)
-{
-        return r->state == RESOURCE_STARTING || r->state == RESOURCE_STARTED || r->state == RESOURCE_LOOKING;
 }
 
 /* --- whether this node could take over --- */
@@ -169,7 +163,7 @@ static void compare(struct mirrored *m)
         int g = config_find_group(setup->config, m->r.group), further = -1;
         const struct config_group *group = g < 0 ? NULL : &setup->config->group[g];
         bool late = group && group->node_count > 2 && setup->notes && setup->is_late && m->heard &&
-                    m->said.mark == MIRROR_COPY && !is_to_lead(&m->r) && m->owner >= 0 &&
+                    m->said.mark == MIRROR_COPY && !resource_is_to_lead(&m->r) && m->owner >= 0 &&
                     m->owner != setup->self && setup->is_late(setup->user, m->owner);
 
         if (late && !m->compares)
@@ -183,7 +177,7 @@ static void compare(struct mirrored *m)
         if (m->r.lesser == (further >= 0))
                 return;
         /* once another one has it, this copy is not fit for the way back before it has come level */
-        if (further < 0 && m->lesser_since.us && !is_to_lead(&m->r) &&
+        if (further < 0 && m->lesser_since.us && !resource_is_to_lead(&m->r) &&
             !instant_before(m->lesser_since, m->level))
                 return;
         m->lesser_since = further >= 0 ? instant_now() : INSTANT_LONG_AGO;
@@ -211,7 +205,7 @@ static bool is_fit(const struct mirrored *m, char *why, size_t size)
 {
         char loss[SPAN_TEXT], most[SPAN_TEXT];
 
-        if (is_to_lead(&m->r))
+        if (resource_is_to_lead(&m->r))
                 return true;
         if (!m->heard && m->owner == m->r.world->setup.self)
                 return true; /* a former core of ours had it, and it has not been adopted yet */
@@ -231,13 +225,18 @@ static bool is_fit(const struct mirrored *m, char *why, size_t size)
         span young = is_owner_silent(m) ? SPAN_ZERO : TALKS_EVERY;
         if (is_own(m) || span_sub(loss_of(m), young).us <= m->r.config.loss.us)
                 return true;
-        /* short, for not much of it is shown where the group is said to wait */
+        /* what comes first may be all that is shown where the group is said to wait */
         if (m->level.us == INSTANT_LONG_AGO.us)
-                text_format(why, size, "files may be old: haven files --accept-loss %s", m->r.config.name);
-        else
-                text_format(why, size, "files are %s behind, loss = %s: haven files --accept-loss %s",
-                            span_format(loss_of(m), loss), span_format(m->r.config.loss, most),
+                text_format(why, size,
+                            "files may be old: start the other nodes; if lost, haven files --accept-loss %s",
                             m->r.config.name);
+        else
+                text_format(
+                        why, size,
+                        "files are %s behind, loss = %s: start the other nodes; if lost, haven files --accept-loss %s",
+                        span_format(loss_of(m), loss), span_format(m->r.config.loss, most), m->r.config.name);
+        if (m->said.lacks[0])
+                text_format(why + strlen(why), size - strlen(why), "; cannot have %s", m->said.lacks);
         return false;
 }
 
@@ -263,10 +262,24 @@ static void judge(struct mirrored *m)
 
 /* --- what it is told --- */
 
+static void name_others(const struct mirrored *m, char others[static MIRROR_COPIES])
+{
+        const struct engine_setup *setup = &m->r.world->setup;
+        int g = config_find_group(setup->config, m->r.group);
+        size_t used = 0;
+
+        for (size_t i = 0; g >= 0 && i < setup->config->group[g].node_count; i++) {
+                int node = setup->config->group[g].node[i];
+                if (node != setup->self)
+                        used += text_format(others + used, MIRROR_COPIES - used, "%s ",
+                                            setup->config->node[node].name);
+        }
+}
+
 static struct mirror_want wanted(const struct mirrored *m)
 {
         const struct engine_setup *setup = &m->r.world->setup;
-        struct engine_epoch epoch = is_to_lead(&m->r) ? m->r.epoch : m->owner_epoch;
+        struct engine_epoch epoch = resource_is_to_lead(&m->r) ? m->r.epoch : m->owner_epoch;
         /* the rest of the time is for the last look, and for a machine that is slow */
         struct mirror_want w = {.goal = MIRROR_FOLLOW,
                                 .settle_ms = (uint32_t)(m->r.config.stop_timeout.us / 3000),
@@ -274,8 +287,9 @@ static struct mirror_want wanted(const struct mirrored *m)
         char why[RESOURCE_TEXT];
 
         text_format(w.epoch, sizeof(w.epoch), "%u.%u", epoch.term, epoch.n);
-        if (is_to_lead(&m->r)) {
+        if (resource_is_to_lead(&m->r)) {
                 w.goal = MIRROR_LEAD;
+                name_others(m, w.others);
                 w.begin = m->heard && m->said.mark != MIRROR_COPY &&
                           (m->said.chosen || may_begin(m, why, sizeof(why)));
                 return w;
@@ -302,7 +316,8 @@ static void pass_on(struct mirrored *m)
         if (m->talk.socket == -1 ||
             (m->want.order && w.goal == m->want.goal && w.begin == m->want.begin &&
              w.settle_ms == m->want.settle_ms && w.rate == m->want.rate &&
-             strcmp(w.epoch, m->want.epoch) == 0 && strcmp(w.owner, m->want.owner) == 0))
+             strcmp(w.epoch, m->want.epoch) == 0 && strcmp(w.owner, m->want.owner) == 0 &&
+             strcmp(w.others, m->want.others) == 0))
                 return;
         w.order = m->want.order + 1;
         m->want = w;
@@ -330,23 +345,36 @@ static bool is_there(const struct mirror_said *s, const char *receiver)
         return false;
 }
 
+/* How far a copy is behind. */
+static size_t put_lag(char *text, size_t size, uint64_t unfinished, int64_t behind_ms)
+{
+        char age[SPAN_TEXT];
+        size_t n = 0;
+
+        if (unfinished > 0)
+                n = text_format(text, size, "lacks %llu file%s%s", (unsigned long long)unfinished,
+                                unfinished > 1 ? "s" : "", behind_ms < 0 ? "" : ", and ");
+        else if (behind_ms < 0)
+                n = text_format(text, size, "is being filled");
+        if (behind_ms >= 0)
+                n += text_format(text + n, size - n, "had everything %s ago",
+                                 span_format(span_ms(behind_ms), age));
+        return n;
+}
+
 static void describe(struct mirrored *m)
 {
         const struct mirror_said *s = &m->said;
         size_t n = text_format(m->text, sizeof(m->text), "%s", s->text);
-        char age[SPAN_TEXT];
 
+        if (s->role == MIRROR_FOLLOWS && s->unfinished > 0) {
+                n += text_format(m->text + n, sizeof(m->text) - n, "%s", n ? "; " : "");
+                n += put_lag(m->text + n, sizeof(m->text) - n, s->unfinished, s->behind_ms);
+        }
         for (size_t i = 0; i < s->count; i++) {
                 const struct mirror_receiver *r = &s->receiver[i];
                 n += text_format(m->text + n, sizeof(m->text) - n, "%s%s ", n ? "; " : "", r->node);
-                if (r->unfinished > 0)
-                        n += text_format(m->text + n, sizeof(m->text) - n, "lacks %llu files",
-                                         (unsigned long long)r->unfinished);
-                else if (r->behind_ms < 0)
-                        n += text_format(m->text + n, sizeof(m->text) - n, "is being filled");
-                else
-                        n += text_format(m->text + n, sizeof(m->text) - n, "had everything %s ago",
-                                         span_format(span_ms(r->behind_ms), age));
+                n += put_lag(m->text + n, sizeof(m->text) - n, r->unfinished, r->behind_ms);
         }
         for (char **name = m->r.config.argv; name && *name && s->role == MIRROR_LEADS; name++)
                 if (!is_there(s, *name))
@@ -495,7 +523,6 @@ static int begin(struct mirrored *m)
 
         if (!program_find_helper(&m->r.world->setup, "haven-mirror", path))
                 return -ENOENT;
-        (void)mkdir(m->r.world->setup.data_dir, 0711);
         int error = child_talk_open(&m->talk, m->r.world->setup.loop, on_socket, m, &its_end);
         if (error)
                 return error;

@@ -2,8 +2,8 @@
  * the next takeover fails there. The kernel says when its list of mounts changes, and that list names no disk that could hang. */
 #include "resource/mounted.h"
 
+#include "base/mounts.h"
 #include "base/text.h"
-#include "mount/table.h"
 #include "resource/handle.h"
 
 #include <fcntl.h>

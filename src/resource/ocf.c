@@ -10,6 +10,7 @@
 #include "agent/agent.h"
 #include "base/text.h"
 #include "resource/filesystem.h"
+#include "resource/find.h"
 #include "resource/gluster.h"
 #include "resource/mounted.h"
 #include "resource/nfs.h"
@@ -18,13 +19,13 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
 #define CHECK_LOOK span_s(2) /* how often is looked how far the check of a file system is */
 #define WRITE_LOOK span_s(5) /* a disk that takes nothing for so long while it is unmounted is stuck */
 
 struct ocf {
         struct program p;
+        struct find *find; /* what is to be done next looks for the agent */
         struct ocf_advice *advice;
         struct mounted *mounted; /* of a file system; may be NULL */
         bool seen;               /* it was started, or found: only the agent can say that it is gone */
@@ -61,8 +62,24 @@ static char **environment(const struct program *p, const struct agent_call *call
                                               : agent_environment(call);
 }
 
+static void seek_no_more(struct ocf *o)
+{
+        find_free(o->find);
+        o->find = NULL;
+}
+
+/* Agents lie on a disk that may hang. */
+static void seek(struct ocf *o, find_done_fn *on_found)
+{
+        seek_no_more(o);
+        int error = find_program(o->p.r.world->setup.loop, o->path, on_found, o, &o->find);
+        if (error) /* then it is seen when it is run */
+                on_found(o, 0);
+}
+
 static void done(struct resource *r)
 {
+        seek_no_more(of(r));
         program_done(r);
         ocf_advice_free(of(r)->advice);
         mounted_free(of(r)->mounted);
@@ -146,6 +163,22 @@ static int call(struct program *p, enum program_action action, struct action_wan
 
 /* ---- starting ---- */
 
+static void on_found_to_start(void *user, int error)
+{
+        struct ocf *o = user;
+        struct resource *r = &o->p.r;
+
+        o->find = NULL;
+        if (error && ours[r->config.kind].program)
+                resource_say(r, RESOURCE_EV_START_REFUSED, "%s is not installed",
+                             ours[r->config.kind].program);
+        else if (error)
+                resource_say(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s%s", o->path, strerror(-error),
+                             error == -ENOENT ? "; is the package resource-agents installed here?" : "");
+        else if (!o->broken || program_run(&o->p, PROGRAM_PREPARING, PROGRAM_STOP) != 0)
+                program_run_start(&o->p); /* after a stop of what is left of it */
+}
+
 static void start(struct resource *r)
 {
         struct ocf *o = of(r);
@@ -155,14 +188,7 @@ static void start(struct resource *r)
         o->began = instant_now();
         resource_timer(r, is_filesystem(&o->p) ? span_min(limit(&o->p, PROGRAM_START), CHECK_LOOK)
                                                : limit(&o->p, PROGRAM_START));
-        if (access(o->path, X_OK) == -1 && ours[r->config.kind].program)
-                resource_say(r, RESOURCE_EV_START_REFUSED, "%s is not installed",
-                             ours[r->config.kind].program);
-        else if (access(o->path, X_OK) == -1)
-                resource_say(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s%s", o->path, strerror(errno),
-                             errno == ENOENT ? "; is the package resource-agents installed here?" : "");
-        else if (!o->broken || program_run(&o->p, PROGRAM_PREPARING, PROGRAM_STOP) != 0)
-                program_run_start(&o->p); /* after a stop of what is left of it */
+        seek(o, on_found_to_start);
 }
 
 static void on_start_done(struct ocf *o, const struct action_result *result)
@@ -204,15 +230,24 @@ static void found_broken(struct ocf *o, const char *text)
         resource_say(&o->p.r, RESOURCE_EV_FAILED, "%s", text);
 }
 
+static void on_found_to_look(void *user, int error)
+{
+        struct ocf *o = user;
+
+        o->find = NULL;
+        if (!error)
+                error = program_run(&o->p, PROGRAM_LOOKING, PROGRAM_LOOK);
+        if (error)
+                found_broken(o, strerror(-error));
+}
+
 static void look(struct resource *r)
 {
         struct ocf *o = of(r);
-        int error = access(o->path, X_OK) == -1 ? -errno : program_run(&o->p, PROGRAM_LOOKING, PROGRAM_LOOK);
 
         ocf_advice_ask(o->advice);
         resource_timer(r, limit(&o->p, PROGRAM_LOOK));
-        if (error)
-                found_broken(o, strerror(-error));
+        seek(o, on_found_to_look);
 }
 
 static void on_looked(struct ocf *o, const struct action_result *result)
@@ -243,13 +278,15 @@ static void stopped(struct program *p)
         o->seen = o->broken = o->degraded = false;
 }
 
-static void begin_stop(struct program *p)
+static void on_found_to_stop(void *user, int error)
 {
-        const struct ocf *o = (struct ocf *)p;
+        struct ocf *o = user;
+        struct program *p = &o->p;
 
-        if (access(o->path, X_OK) == -1 && !o->seen)
+        o->find = NULL;
+        if (error && !o->seen)
                 program_stopped(p, "the agent is not installed");
-        else if (access(o->path, X_OK) == -1)
+        else if (error)
                 program_stop_failed(p,
                                     "its agent is gone: install it again, nothing else knows how to stop it");
         else if (o->seen || is_filesystem(p)) /* one is busy also where nothing is mounted that we see */
@@ -258,10 +295,16 @@ static void begin_stop(struct program *p)
                 program_stop_look(p);
 }
 
+static void begin_stop(struct program *p)
+{
+        seek((struct ocf *)p, on_found_to_stop);
+}
+
 static void stop(struct resource *r)
 {
         struct ocf *o = of(r);
 
+        seek_no_more(o);
         if (o->p.action)
                 o->seen = o->seen || o->p.step == PROGRAM_STARTING || o->p.step == PROGRAM_PREPARING;
         if (is_filesystem(&o->p))
@@ -274,7 +317,7 @@ static void on_stop_done(struct ocf *o, const struct action_result *result)
 {
         char text[PROGRAM_TEXT];
 
-        if (program_succeeded(result)) {
+        if (action_succeeded(result)) {
                 program_stop_worked(&o->p);
                 return;
         }
@@ -306,6 +349,10 @@ static bool expired(struct resource *r)
 {
         struct program *p = &of(r)->p;
 
+        if (r->state == RESOURCE_STOPPING && !p->killed && of(r)->find) { /* it is not known how to stop it */
+                seek_no_more(of(r));
+                return program_expired(r);
+        }
         if (r->state == RESOURCE_STOPPING && is_filesystem(p) && !p->killed &&
             filesystem_is_written(p, &of(r)->written)) {
                 resource_timer(r, WRITE_LOOK);

@@ -7,7 +7,9 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "child/ordinary.h"
 #include "resource/cgroup.h"
+#include "resource/find.h"
 #include "resource/kind.h"
 #include "resource/spawn.h"
 
@@ -40,6 +42,8 @@ struct process {
         enum phase phase;
         pid_t pid; /* the guard's */
         int pidfd;
+        struct find *find; /* a start, or what goes before it, looks for its program */
+        instant found_at;  /* it was there; INSTANT_LONG_AGO: nobody knows */
         struct loop_watch *ended;
         struct resource_cgroup_await *emptied;
         struct loop_timer *remind; /* to ask it again to end, */
@@ -63,6 +67,7 @@ static int init(struct resource *r)
         const struct engine_setup *setup = &r->world->setup;
 
         p->pidfd = -1;
+        p->found_at = INSTANT_LONG_AGO;
         p->remind = loop_timer_new(setup->loop, ask_to_end, p);
         resource_cgroup_path(setup->cgroup_root, r->group, r->config.name, p->cgroup);
         text_format(p->log_name, sizeof(p->log_name), "%s/%s", r->group, r->config.name);
@@ -76,6 +81,8 @@ static int init(struct resource *r)
 
 static void forget(struct process *p)
 {
+        find_free(p->find);
+        p->find = NULL;
         loop_watch_free(p->ended);
         resource_cgroup_await_free(p->emptied);
         p->ended = NULL;
@@ -300,18 +307,11 @@ static void on_cleared(void *user)
                 launch(p);
 }
 
-static void start(struct resource *r)
+static void start_found(struct process *p)
 {
-        struct process *p = of(r);
-        int error = 0;
+        struct resource *r = &p->r;
+        int error = p->cgroup[0] ? resource_cgroup_make(p->cgroup) : 0;
 
-        if (access(r->config.argv[0], X_OK) == -1) {
-                resource_say(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s", r->config.argv[0],
-                             strerror(errno));
-                return;
-        }
-        if (p->cgroup[0])
-                error = resource_cgroup_make(p->cgroup);
         if (error) {
                 resource_say(r, RESOURCE_EV_NOTE, "no cgroup %s: %s", p->cgroup, strerror(-error));
                 p->cgroup[0] = '\0';
@@ -325,6 +325,48 @@ static void start(struct resource *r)
         p->emptied = resource_cgroup_await_new(r->world->setup.loop, p->cgroup, on_cleared, p);
         if (!p->emptied)
                 resource_say(r, RESOURCE_EV_START_FAILED, "cannot watch its cgroup %s", p->cgroup);
+}
+
+static void on_found(void *user, int error)
+{
+        struct process *p = user;
+        struct resource *r = &p->r;
+
+        p->find = NULL;
+        p->found_at = error ? INSTANT_LONG_AGO : instant_now();
+        if (r->state != RESOURCE_STARTING)
+                return;
+        if (error)
+                resource_say(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s", r->config.argv[0],
+                             strerror(-error));
+        else
+                start_found(p);
+}
+
+static int seek(struct process *p)
+{
+        if (p->find)
+                return 0;
+        return find_program(p->r.world->setup.loop, p->r.config.argv[0], on_found, p, &p->find);
+}
+
+static void prepare(struct resource *r)
+{
+        if (of(r)->phase == ABSENT && r->state != RESOURCE_STARTING)
+                (void)seek(of(r)); /* start() tries again */
+}
+
+static void start(struct resource *r)
+{
+        struct process *p = of(r);
+
+        if (instant_before(instant_now(), instant_add(p->found_at, FIND_FRESH))) {
+                start_found(p);
+                return;
+        }
+        int error = seek(p);
+        if (error)
+                resource_say(r, RESOURCE_EV_START_FAILED, "cannot start: %s", strerror(-error));
 }
 
 /* ---- end ---- */
@@ -379,7 +421,7 @@ static void on_ended(void *user, int events)
         forget(p);
         p->phase = ABSENT;
         if (p->r.state == RESOURCE_STARTING) {
-                bool unfound = !error && WIFEXITED(status) && WEXITSTATUS(status) == SPAWN_NOT_EXECUTED;
+                bool unfound = !error && WIFEXITED(status) && WEXITSTATUS(status) == ORDINARY_NOT_RUN;
                 resource_say(&p->r, unfound ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED, "%s",
                              unfound ? "cannot be run (see the log)" : how);
         } else {
@@ -448,6 +490,8 @@ static bool expired(struct resource *r)
                 resource_say(r, RESOURCE_EV_STARTED, "pid %d", p->pid);
                 return true;
         }
+        find_free(p->find);
+        p->find = NULL;
         if (r->state != RESOURCE_STOPPING)
                 return false;
         if (p->killed) {
@@ -467,6 +511,7 @@ const struct kind kind_process = {
         .init = init,
         .done = done,
         .start = start,
+        .prepare = prepare,
         .stop = stop,
         .look = look,
         .expired = expired,

@@ -66,11 +66,6 @@ void program_done(struct resource *r)
 
 /* ---- running ---- */
 
-bool program_succeeded(const struct action_result *result)
-{
-        return result->status == 0 && !result->timed_out && !result->cut_short;
-}
-
 int program_exit(const struct action_result *result)
 {
         return result->status != -1 && WIFEXITED(result->status) ? WEXITSTATUS(result->status) : -1;
@@ -177,7 +172,7 @@ void program_started(struct program *p, const struct action_result *result)
         p->step = PROGRAM_IDLE;
         if (p->late) {
                 resource_say(&p->r, RESOURCE_EV_START_FAILED, "start did not end in time: %s", result->text);
-        } else if (program_succeeded(result)) {
+        } else if (action_succeeded(result)) {
                 program_watch(p);
                 resource_say(&p->r, RESOURCE_EV_STARTED, "%s", "");
         } else {

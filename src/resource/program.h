@@ -86,7 +86,6 @@ bool program_expired(struct resource *r);
 /* Begins an action as that step: 0 or a negative errno, then nothing is under way. */
 int program_run(struct program *p, enum program_step step, enum program_action action);
 int program_call(struct program *p, const struct action_want *want);
-bool program_succeeded(const struct action_result *result);
 /* The exit status; -1: it did not come to one. */
 int program_exit(const struct action_result *result);
 

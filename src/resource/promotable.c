@@ -205,11 +205,6 @@ static enum role judge(const struct action_result *result)
         }
 }
 
-static bool has_worked(const struct action_result *result)
-{
-        return result->status == 0 && !result->timed_out && !result->cut_short;
-}
-
 static void keep_reason(struct promotable *p, const struct action_result *result)
 {
         char text[AGENT_TEXT];
@@ -237,7 +232,7 @@ static void on_started(struct promotable *p, const struct action_result *result)
 {
         bool waited_for = p->r.state == RESOURCE_STARTING;
 
-        if (has_worked(result)) {
+        if (action_succeeded(result)) {
                 p->failures = 0;
                 set_role(p, ROLE_FOLLOWS);
                 return;
@@ -258,7 +253,7 @@ static void on_started(struct promotable *p, const struct action_result *result)
 
 static void on_promoted(struct promotable *p, const struct action_result *result)
 {
-        set_role(p, has_worked(result) ? ROLE_LEADS : ROLE_BROKEN);
+        set_role(p, action_succeeded(result) ? ROLE_LEADS : ROLE_BROKEN);
         if (p->role == ROLE_LEADS)
                 return;
         keep_reason(p, result);
@@ -268,7 +263,7 @@ static void on_promoted(struct promotable *p, const struct action_result *result
 
 static void on_stopped(struct promotable *p, const struct action_result *result)
 {
-        if (has_worked(result)) {
+        if (action_succeeded(result)) {
                 p->stops = 0;
                 set_role(p, ROLE_STOPPED);
                 return;
@@ -445,9 +440,9 @@ static void on_done(void *user, const struct action_result *result)
         case VERB_START: on_started(p, result); break;
         case VERB_PROMOTE: on_promoted(p, result); break;
         case VERB_DEMOTE: /* a copy that is stopped is demoted as well */
-                if (!has_worked(result))
+                if (!action_succeeded(result))
                         keep_reason(p, result);
-                set_role(p, has_worked(result) ? ROLE_FOLLOWS : ROLE_BROKEN);
+                set_role(p, action_succeeded(result) ? ROLE_FOLLOWS : ROLE_BROKEN);
                 break;
         case VERB_STOP: on_stopped(p, result); break;
         case VERB_LOOK: on_looked(p, result); break;

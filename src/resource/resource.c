@@ -229,6 +229,11 @@ static bool is_timely(const struct resource *r, enum resource_event event)
                 (r->state == RESOURCE_STARTING || r->state == RESOURCE_LOOKING));
 }
 
+bool resource_is_to_lead(const struct resource *r)
+{
+        return r->state == RESOURCE_STARTING || r->state == RESOURCE_STARTED || r->state == RESOURCE_LOOKING;
+}
+
 void resource_say(struct resource *r, enum resource_event event, const char *format, ...)
 {
         char text[RESOURCE_TEXT];

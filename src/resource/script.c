@@ -4,6 +4,7 @@
  * status. heartbeat's resource.d: SCRIPT ARG... ACTION, and status is judged by what it prints, not by its
  * exit status. */
 #include "base/text.h"
+#include "resource/find.h"
 #include "resource/program.h"
 
 #include <errno.h>
@@ -11,13 +12,32 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
 #define STATUS_TIMEOUT span_s(10) /* where the configuration gives none */
+
+struct script {
+        struct program p;
+        struct find *find; /* a start or a stop looks for its program */
+};
 
 static struct program *of(struct resource *r)
 {
         return (struct program *)r;
+}
+
+static void seek_no_more(struct resource *r)
+{
+        struct script *s = (struct script *)r;
+
+        find_free(s->find);
+        s->find = NULL;
+}
+
+static int seek(struct program *p, find_done_fn *on_found)
+{
+        seek_no_more(&p->r);
+        return find_program(p->r.world->setup.loop, p->r.config.argv[0], on_found, p,
+                            &((struct script *)p)->find);
 }
 
 /* ---- judging ---- */
@@ -110,21 +130,29 @@ static int call(struct program *p, enum program_action action, struct action_wan
         return error;
 }
 
-static void start(struct resource *r)
+static void on_found(void *user, int error)
 {
-        struct program *p = of(r);
+        struct program *p = user;
 
-        p->late = false;
-        if (access(r->config.argv[0], X_OK) == -1) {
-                resource_say(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s", r->config.argv[0],
-                             strerror(errno));
+        ((struct script *)p)->find = NULL;
+        if (error) {
+                resource_say(&p->r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s", p->r.config.argv[0],
+                             strerror(-error));
                 return;
         }
-        if (r->config.style != SCRIPT_HEARTBEAT) {
+        if (p->r.config.style != SCRIPT_HEARTBEAT) {
                 program_run_start(p);
                 return;
         }
-        int error = program_run(p, PROGRAM_PREPARING, PROGRAM_LOOK); /* is it there already? */
+        error = program_run(p, PROGRAM_PREPARING, PROGRAM_LOOK); /* is it there already? */
+        if (error)
+                resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot run: %s", strerror(-error));
+}
+
+static void start(struct resource *r)
+{
+        of(r)->late = false;
+        int error = seek(of(r), on_found);
         if (error)
                 resource_say(r, RESOURCE_EV_START_FAILED, "cannot run: %s", strerror(-error));
 }
@@ -137,11 +165,20 @@ static void look(struct resource *r)
                 resource_say(r, RESOURCE_EV_ABSENT, "cannot run: %s", strerror(-error));
 }
 
-static void begin_stop(struct program *p)
+static void on_found_to_stop(void *user, int error)
 {
-        if (access(p->r.config.argv[0], X_OK) == -1 && errno == ENOENT && !cgroup_populated(p->cgroup))
+        struct program *p = user;
+
+        ((struct script *)p)->find = NULL;
+        if (error == -ENOENT && !cgroup_populated(p->cgroup))
                 program_stopped(p, "is not installed");
         else
+                program_run_stop(p);
+}
+
+static void begin_stop(struct program *p)
+{
+        if (seek(p, on_found_to_stop) != 0)
                 program_run_stop(p);
 }
 
@@ -173,7 +210,7 @@ static void on_looked(struct program *p, const struct action_result *result)
 static void on_stop_done(struct program *p, const struct action_result *result)
 {
         /* LSB 7: it was not running */
-        if (program_succeeded(result) || (p->r.config.style == SCRIPT_LSB && program_exit(result) == 7)) {
+        if (action_succeeded(result) || (p->r.config.style == SCRIPT_LSB && program_exit(result) == 7)) {
                 program_stop_worked(p);
                 return;
         }
@@ -210,13 +247,32 @@ static int init(struct resource *r)
         return program_init(of(r), &how);
 }
 
+static void done(struct resource *r)
+{
+        seek_no_more(r);
+        program_done(r);
+}
+
+static void stop(struct resource *r)
+{
+        seek_no_more(r);
+        program_stop(r);
+}
+
+/* On a disk that hangs it is as an action that does not end. */
+static bool expired(struct resource *r)
+{
+        seek_no_more(r);
+        return program_expired(r);
+}
+
 const struct kind kind_script = {
         .name = "script",
-        .size = sizeof(struct program),
+        .size = sizeof(struct script),
         .init = init,
-        .done = program_done,
+        .done = done,
         .start = start,
-        .stop = program_stop,
+        .stop = stop,
         .look = look,
-        .expired = program_expired,
+        .expired = expired,
 };

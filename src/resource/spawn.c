@@ -1,15 +1,14 @@
 #include "resource/spawn.h"
 
+#include "child/ordinary.h"
+
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/close_range.h>
 #include <linux/sched.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -19,8 +18,6 @@
 #define P_PIDFD 3 /* waitid(2), Linux 5.4 */
 #endif
 
-#define FDS_MAX 8
-
 /* In the child, where only async-signal-safe calls are right: another thread of the core may hold any lock.
  */
 static void say_and_exit(const char *what, const char *path)
@@ -28,38 +25,7 @@ static void say_and_exit(const char *what, const char *path)
         const char *why = strerrordesc_np(errno);
 
         dprintf(STDERR_FILENO, "cannot %s %s: %s\n", what, path, why ? why : "unknown error");
-        _exit(SPAWN_NOT_EXECUTED);
-}
-
-static void become_ordinary(bool signals_blocked)
-{
-        struct sched_param ordinary = {0};
-        sigset_t none;
-
-        setsid();
-        sched_setscheduler(0, SCHED_OTHER, &ordinary);
-        setpriority(PRIO_PROCESS, 0, 0);
-        for (int s = 1; s < NSIG; s++)
-                signal(s, SIG_DFL);
-        sigemptyset(&none);
-        if (!signals_blocked)
-                sigprocmask(SIG_SETMASK, &none, NULL);
-        umask(022);
-}
-
-static void arrange_descriptors(const struct spawn_want *want)
-{
-        int high[FDS_MAX];
-
-        /* first out of the way of each other, then to their numbers */
-        for (size_t i = 0; i < want->fd_count; i++)
-                high[i] = fcntl(want->fd[i], F_DUPFD, 64);
-        for (size_t i = 0; i < want->fd_count; i++)
-                if (high[i] == -1 || dup2(high[i], (int)i) == -1)
-                        _exit(SPAWN_NOT_EXECUTED);
-        if (syscall(SYS_close_range, (unsigned)want->fd_count, ~0U, 0) == -1)
-                for (int fd = (int)want->fd_count; fd < 4096; fd++)
-                        close(fd);
+        _exit(ORDINARY_NOT_RUN);
 }
 
 static void __attribute__((noreturn)) child(const struct spawn_want *want, int cgroup_fd, bool inside)
@@ -69,11 +35,13 @@ static void __attribute__((noreturn)) child(const struct spawn_want *want, int c
                 if (procs == -1 || write(procs, "0", 1) == -1)
                         say_and_exit("enter the cgroup", want->cgroup);
         }
-        become_ordinary(want->signals_blocked);
-        arrange_descriptors(want);
+        ordinary_become(want->signals_blocked);
+        umask(022);
+        if (!ordinary_descriptors(want->fd, want->fd_count))
+                _exit(ORDINARY_NOT_RUN);
         execve(want->argv[0], want->argv, want->env);
         say_and_exit("run", want->argv[0]);
-        _exit(SPAWN_NOT_EXECUTED);
+        _exit(ORDINARY_NOT_RUN);
 }
 
 static pid_t try_clone3(const struct spawn_want *want, int cgroup_fd, int *ret_pidfd)
@@ -112,7 +80,7 @@ int spawn_program(const struct spawn_want *want, pid_t *ret_pid, int *ret_pidfd)
         bool inside = true;
         sigset_t all, before;
 
-        if (want->fd_count > FDS_MAX)
+        if (want->fd_count > ORDINARY_DESCRIPTORS)
                 return -E2BIG;
         if (want->cgroup[0]) {
                 cgroup_fd = open(want->cgroup, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

@@ -9,8 +9,6 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-#define SPAWN_NOT_EXECUTED 127 /* exit status, the shells' own */
-
 struct spawn_want {
         char *const *argv; /* argv[0] is the path */
         char *const *env;

@@ -60,6 +60,7 @@ static _Noreturn void core_become(const struct supervisor *s, int control, pid_t
         fd_inherit(s->ledger_fd, INHERIT_LEDGER);
         fd_inherit(s->life_read, INHERIT_LIFE);
         fd_inherit(control, INHERIT_CONTROL);
+        fd_inherit(s->lease, INHERIT_LEASE);
         fd_inherit(s->watch, NULL); /* its number is in the ledger */
         setenv(INHERIT_PROGRAM, s->program, 1);
         unsetenv("NOTIFY_SOCKET"); /* NotifyAccess=main */

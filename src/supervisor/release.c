@@ -11,9 +11,6 @@
 #include <string.h>
 #include <unistd.h>
 
-/* The core releases at the lease's end; this much later it has not. Part of M in docs/safety.md, "Durations":
- * what the supervisor then needs to kill and remove must fit in what M has left. */
-#define RELEASE_MARGIN span_ms(20)
 /* An address that the kernel would not remove is tried again; a release that the core goes on with is
  * watched.
  */
@@ -143,7 +140,7 @@ void release_watch(struct supervisor *s, instant now)
         s->lease_due = INSTANT_NEVER;
         if (!release_wanted(s))
                 return;
-        instant lease_end = ledger_lease_end(l), due = instant_add(lease_end, RELEASE_MARGIN);
+        instant lease_end = ledger_lease_end(l), due = instant_add(lease_end, LEASE_OVERDUE);
         if (!instant_reached(now, due)) {
                 s->lease_due = due;
                 return;

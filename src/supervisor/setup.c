@@ -52,7 +52,9 @@ void privileges_take(struct supervisor *s)
 
         if (sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &priority) == -1)
                 not_permitted(missing, sizeof(missing), "real-time priority", errno);
-        /* pages are locked as they are touched: libc is large and mostly unused */
+        /* What releases a node at a lease's end has never run before, and the disk that it is on may hang then: all code
+         * is read now. Other memory is locked as it is touched. */
+        (void)mlockall(MCL_CURRENT);
         if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) == -1)
                 not_permitted(missing, sizeof(missing), "locked memory", errno);
         if (!oom_protect(s))
@@ -107,7 +109,8 @@ int signals_open(struct supervisor *s)
         sigprocmask(SIG_BLOCK, &ours, NULL);
         s->signals = signalfd(-1, &ours, SFD_CLOEXEC | SFD_NONBLOCK);
         s->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
-        return s->signals == -1 || s->timer == -1 ? -errno : 0;
+        s->lease = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
+        return s->signals == -1 || s->timer == -1 || s->lease == -1 ? -errno : 0;
 }
 
 static int descriptors(struct supervisor *s)

@@ -9,17 +9,15 @@
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/signalfd.h>
-#include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 /* While killed descendants are awaited, their deaths wake us; this is for those that were not ours yet. */
 #define CLEAR_LOOK span_ms(10)
 
-static void timer_set(const struct supervisor *s, instant now)
+static void timers_set(const struct supervisor *s, instant now)
 {
-        struct itimerspec spec = {0};
-        instant due = instant_min(s->lease_due, watchdog_due(s));
+        instant due = watchdog_due(s);
 
         if (!s->core && !s->clearing && !s->done)
                 due = instant_min(due, s->restart_at);
@@ -29,12 +27,9 @@ static void timer_set(const struct supervisor *s, instant now)
                 due = instant_min(due, s->handover_until);
         if (s->clearing)
                 due = instant_min(due, instant_add(now, CLEAR_LOOK));
-        if (due.us != INSTANT_NEVER.us) {
-                spec.it_value.tv_sec = due.us / 1000000;
-                /* never zero, which would disarm it */
-                spec.it_value.tv_nsec = due.us % 1000000 * 1000 + 1;
-        }
-        timerfd_settime(s->timer, TFD_TIMER_ABSTIME, &spec, NULL);
+        timer_set(s->timer, due);
+        /* over one that the core has moved on meanwhile: then we wake, and see that there was no need */
+        timer_set(s->lease, s->lease_due);
 }
 
 static void children_reap(struct supervisor *s)
@@ -68,21 +63,24 @@ static void on_signal(struct supervisor *s)
 static void turn(struct supervisor *s)
 {
         uint64_t count;
-        enum { SIGNALS, TIMER, WATCH, CONTROL, FDS };
+        enum { SIGNALS, TIMER, LEASE, WATCH, CONTROL, FDS };
         struct pollfd fds[FDS] = {
                 [SIGNALS] = {.fd = s->signals, .events = POLLIN},
                 [TIMER] = {.fd = s->timer, .events = POLLIN},
+                [LEASE] = {.fd = s->lease, .events = POLLIN},
                 [WATCH] = {.fd = s->watch, .events = POLLIN},
                 [CONTROL] = {.fd = s->control, .events = POLLIN}, /* -1: poll(2) passes over it */
         };
 
-        timer_set(s, instant_now());
+        timers_set(s, instant_now());
         if (poll(fds, FDS, -1) == -1 && errno != EINTR) {
                 log_error("supervisor: poll: %s", strerror(errno));
                 return;
         }
         if (fds[TIMER].revents && read(s->timer, &count, sizeof(count)) == -1)
                 count = 0; /* set anew by then */
+        if (fds[LEASE].revents && read(s->lease, &count, sizeof(count)) == -1)
+                count = 0;
         if (fds[WATCH].revents && read(s->watch, &count, sizeof(count)) == -1)
                 count = 0;
         if (fds[CONTROL].revents)

@@ -23,8 +23,9 @@ struct supervisor {
         int lock;
         int state_lock; /* of the state directory; -1: there is none */
         int signals;    /* signalfd */
-        int timer;      /* timerfd, CLOCK_BOOTTIME: the earliest of all that is due */
-        int watch;      /* eventfd: the core began to hold something */
+        int timer;      /* timerfd, CLOCK_BOOTTIME: the earliest of all that is due but the lease */
+        int lease; /* likewise: when the lease is to be looked at again; a core that renews it moves it on */
+        int watch; /* eventfd: the core began to hold something */
         int life_read, life_write;
         int ledger_fd;
         struct ledger *ledger;

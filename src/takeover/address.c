@@ -57,6 +57,7 @@ void address_refuse(struct address *a, enum address_state state, const char *for
 
         become_quiet(a);
         a->taking = false;
+        a->foreign |= state == ADDRESS_FOREIGN;
         a->state = state;
         va_start(args, format);
         vsnprintf(a->text, sizeof(a->text), format, args);
@@ -108,6 +109,7 @@ void address_due(struct address *a, enum due due, instant at)
 static void on_due(struct address *a, enum due due, instant now)
 {
         switch (due) {
+        case DUE_SYNC: address_sync(a); break;
         case DUE_TAKE: take_go_on(a); break;
         case DUE_PROBE: probe_step(a, now); break;
         case DUE_ANNOUNCE: announce_step(a, now); break;
@@ -121,30 +123,31 @@ static void on_due(struct address *a, enum due due, instant now)
         }
 }
 
-/* The timers of thousands of addresses may be due at once, and the loop has other things to do. So long they
- * work, then come the others. */
-#define WORK_MS 5
-#define REST_MS 1
+/* In one turn of the loop: taking and giving back, and all else, which waits for these. */
+#define WORK_MS  10
+#define OTHER_MS 3
+#define REST_MS  1
 
-static bool must_rest(struct takeover *t, instant now)
+static bool has_worked(struct takeover *t, instant now, int64_t ms)
 {
-        if (instant_before(now, t->rest_until))
-                return true;
-        if (instant_before(instant_add(t->worked_until, span_ms(REST_MS)), now)) {
-                t->worked_since = now;
-        } else if (instant_reached(now, instant_add(t->worked_since, span_ms(WORK_MS)))) {
-                t->rest_until = instant_add(now, span_ms(REST_MS));
-                return true;
-        }
-        return false;
+        if (t->works_since.us == INSTANT_LONG_AGO.us)
+                t->works_since = now;
+        return instant_reached(now, instant_add(t->works_since, span_ms(ms)));
+}
+
+bool takeover_rests(struct takeover *t)
+{
+        return has_worked(t, instant_now(), WORK_MS);
 }
 
 static void on_timer(uv_timer_t *timer)
 {
         struct address *a = timer->data;
         instant now = instant_now();
+        bool takes = instant_reached(now, a->due[DUE_SYNC]) || instant_reached(now, a->due[DUE_TAKE]) ||
+                     instant_reached(now, a->due[DUE_PROBE]);
 
-        if (must_rest(a->takeover, now)) {
+        if (has_worked(a->takeover, now, takes ? WORK_MS : OTHER_MS)) {
                 uv_timer_start(timer, on_timer, REST_MS, 0);
                 return;
         }
@@ -154,7 +157,6 @@ static void on_timer(uv_timer_t *timer)
                 a->due[due] = INSTANT_NEVER;
                 on_due(a, due, now);
         }
-        a->takeover->worked_until = instant_now();
         arm(a);
 }
 
@@ -263,7 +265,7 @@ void address_announce(struct address *a)
         if (!address_is_held(a) || lease_over(a, now))
                 return;
         address_set_state(a, ADDRESS_HELD, "held on %s, announced again, not yet proven", a->device);
-        announce_begin(a, now, false);
+        announce_again(a, now);
 }
 
 /* Whoever may not remove it is told so also where there is nothing to remove. */

@@ -27,6 +27,7 @@
 #define ADDRESS_TEXT 240
 
 enum due {
+        DUE_SYNC,     /* what others did to it is looked at, after what they did to the rest */
         DUE_TAKE,     /* what a taking waits for is looked at again */
         DUE_PROBE,    /* the next question before taking, or the verdict */
         DUE_ANNOUNCE, /* the next announcement and question of the schedule */
@@ -77,6 +78,7 @@ struct address {
 
         bool taking;    /* ordered, and not held yet: goes on when what is missing comes */
         bool take_asks; /* not before the network has been asked */
+        bool foreign; /* the last taking was refused for somebody else has it: the next one asks in any case */
 
         unsigned probes_sent;
         bool probe_early;    /* asked before it is to be taken: the answer is kept, not told */
@@ -114,15 +116,17 @@ struct takeover {
         struct interfaces interfaces;
         struct watch *watch;
         int sender;
+        struct ears *ears; /* of its interfaces, for IPv4 */
         struct address *first;
         struct gate *gate;        /* NULL: off, or not possible */
         struct gate_ahead *ahead; /* NULL: nobody looks */
         bool gated;               /* it hangs on every interface */
         bool gate_required;
-        struct neighbours neighbours[2];                /* IPv4, IPv6 */
-        instant write_at;                               /* lease.c: when the next lifetime may be written */
-        instant worked_since, worked_until, rest_until; /* address.c: of the addresses' timers */
-        struct local_address *own;                      /* own.c: the machine's own addresses, */
+        struct neighbours neighbours[2]; /* IPv4, IPv6 */
+        instant write_at;                /* lease.c: when the next lifetime may be written */
+        uv_prepare_t *turn;              /* before the loop waits */
+        instant works_since;             /* on addresses, in this turn; LONG_AGO: not yet */
+        struct local_address *own;       /* own.c: the machine's own addresses, */
         size_t own_count;
         uint64_t own_seen;     /* as of this state of the tables; 0: none */
         instant telling_since; /* clients of addresses that leave */
@@ -186,6 +190,8 @@ void own_first(struct address *a);
 
 /* announce.c */
 void announce_begin(struct address *a, instant now, bool silent);
+/* For who has it already. There may be thousands of them: the timer does it. */
+void announce_again(struct address *a, instant now);
 void announce_step(struct address *a, instant now);
 void announce_stop(struct address *a);
 /* Another station claims the held address. */
@@ -199,6 +205,8 @@ void verify_proven(struct address *a, const struct ip *by, instant now);
 
 /* probe.c */
 void probe_begin(struct address *a, instant now);
+/* Before it is to be taken; by the timer, for many are asked for at once. */
+void probe_begin_early(struct address *a, instant now);
 void probe_step(struct address *a, instant now);
 /* Whether an early question has an answer that still counts: the state says which. */
 bool probe_is_answered(const struct address *a, instant now);

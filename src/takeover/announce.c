@@ -23,6 +23,20 @@ void announce_begin(struct address *a, instant now, bool silent)
         verify_begin(a, now);
 }
 
+void announce_again(struct address *a, instant now)
+{
+        a->announce_start = now;
+        a->announce_step = 0;
+        a->silent = false;
+        if (!a->wire || !a->carrier) {
+                announce_stop(a);
+                return;
+        }
+        wire_listen(a->wire, WIRE_ALL);
+        verify_begin(a, now);
+        address_due(a, DUE_ANNOUNCE, now);
+}
+
 void announce_stop(struct address *a)
 {
         address_due(a, DUE_ANNOUNCE, INSTANT_NEVER);
@@ -40,8 +54,10 @@ void announce_step(struct address *a, instant now)
                 wire_refresh(a->wire);
                 wire_announce(a->wire);
         }
-        if (a->state != ADDRESS_VERIFIED)
+        if (a->state != ADDRESS_VERIFIED) {
+                address_due(a, DUE_ASK, INSTANT_NEVER);
                 verify_ask(a);
+        }
         a->announce_step++;
         bool proven = a->state == ADDRESS_VERIFIED;
         if (proven && (a->silent || a->announce_step >= SCHEDULE_STEPS)) {

@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "takeover/ndp.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <linux/filter.h>
 #include <string.h>
@@ -39,13 +40,34 @@ static int set_deaf(int fd)
         return attach(fd, code, COUNT(code));
 }
 
-static int set_arp(int fd, const struct ip *ip, bool all)
+int filter_set_arp(int fd, const uint32_t *sender, size_t senders, const uint32_t *target, size_t targets)
+{
+        struct sock_filter code[2 * FILTER_ARP_MOST + 4];
+        size_t n = 0, accept = senders + targets + 3;
+
+        assert(senders <= FILTER_ARP_MOST && targets <= FILTER_ARP_MOST);
+        code[n++] = (struct sock_filter)BPF_STMT(BPF_LD | BPF_W | BPF_ABS, ARP_SENDER_IP);
+        for (size_t i = 0; i < senders; i++, n++)
+                code[n] = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, sender[i],
+                                                       (unsigned char)(accept - n - 1), 0);
+        code[n++] = (struct sock_filter)BPF_STMT(BPF_LD | BPF_W | BPF_ABS, ARP_TARGET_IP);
+        for (size_t i = 0; i < targets; i++, n++)
+                code[n] = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, target[i],
+                                                       (unsigned char)(accept - n - 1), 0);
+        code[n++] = (struct sock_filter)REFUSE;
+        code[n++] = (struct sock_filter)ACCEPT;
+        return attach(fd, code, n);
+}
+
+int filter_set_arp_range(int fd, uint32_t lowest, uint32_t highest, bool senders, bool targets)
 {
         struct sock_filter code[] = {
                 BPF_STMT(BPF_LD | BPF_W | BPF_ABS, ARP_SENDER_IP),
-                BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, word(ip, 0), 3, 0),
+                BPF_JUMP(BPF_JMP | BPF_JGE | BPF_K, lowest, 0, 1),
+                BPF_JUMP(BPF_JMP | BPF_JGT | BPF_K, highest, 0, (unsigned char)(senders ? 4 : 0)),
                 BPF_STMT(BPF_LD | BPF_W | BPF_ABS, ARP_TARGET_IP),
-                BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, word(ip, 0), (unsigned char)(all ? 1 : 0), 0),
+                BPF_JUMP(BPF_JMP | BPF_JGE | BPF_K, lowest, 0, 1),
+                BPF_JUMP(BPF_JMP | BPF_JGT | BPF_K, highest, 0, (unsigned char)(targets ? 1 : 0)),
                 REFUSE,
                 ACCEPT,
         };
@@ -94,11 +116,9 @@ static int set_all_ipv6(int fd, const struct ip *ip)
         return attach(fd, code, COUNT(code));
 }
 
-int filter_set(int fd, const struct ip *ip, enum wire_attention attention)
+int filter_set_ndp(int fd, const struct ip *ip, enum wire_attention attention)
 {
         if (attention == WIRE_DEAF)
                 return set_deaf(fd);
-        if (ip->family == AF_INET)
-                return set_arp(fd, ip, attention == WIRE_ALL);
         return attention == WIRE_ALL ? set_all_ipv6(fd, ip) : set_claims_ipv6(fd, ip);
 }

@@ -68,8 +68,8 @@ static void enter(struct address *a, const struct link *link)
         if (a->ip.family == AF_INET)
                 a->promotes = promote_secondaries(link);
         if (link->speaks_arp)
-                r = wire_new(a->takeover->loop, a->takeover->sender, &place, &a->ip, address_on_heard, a,
-                             &a->wire);
+                r = wire_new(a->takeover->loop, a->takeover->sender, &a->takeover->ears, &place, &a->ip,
+                             address_on_heard, a, &a->wire);
         if (r < 0) {
                 a->wire = NULL;
                 log_warning("%s: cannot listen: %s; tried again at the next change of interfaces", link->name,
@@ -133,7 +133,11 @@ static void settle(struct address *a)
         else if (a->state == ADDRESS_WAITING && (link->carrier || !a->taking))
                 address_set_state(a, ADDRESS_ABSENT, "not here");
         set_carrier(a, link);
-        if (!a->freed)
+        if (a->freed)
+                return;
+        if (a->taking && takeover_rests(a->takeover))
+                address_due(a, DUE_TAKE, instant_now());
+        else
                 take_go_on(a);
 }
 
@@ -172,6 +176,8 @@ void address_sync(struct address *a)
                 return;
         if (interfaces_has(all, a->ifindex, &a->ip))
                 own_first(a);
+        else if (takeover_rests(a->takeover))
+                address_due(a, DUE_SYNC, instant_now());
         else
                 restore_removed(a);
 }

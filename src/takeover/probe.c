@@ -20,14 +20,26 @@
 #define PROBE_PATIENCE span_ms(2500)
 #define PROBE_AGAIN    span_ms(100)
 
-void probe_begin(struct address *a, instant now)
+static void begin(struct address *a, instant now)
 {
         a->probes_sent = 0;
         a->probe_error = 0;
         a->probe_until = instant_add(now, PROBE_PATIENCE);
         address_set_state(a, ADDRESS_PROBING, "asking on %s whether somebody holds it", a->device);
         wire_listen(a->wire, WIRE_ALL);
+}
+
+void probe_begin(struct address *a, instant now)
+{
+        begin(a, now);
         probe_step(a, now);
+}
+
+void probe_begin_early(struct address *a, instant now)
+{
+        begin(a, now);
+        a->probe_early = true;
+        address_due(a, DUE_PROBE, now);
 }
 
 void probe_step(struct address *a, instant now)

@@ -64,7 +64,7 @@ void take_now(struct address *a, instant now)
                                error_text(a, r));
                 return;
         }
-        a->taking = a->told = false;
+        a->taking = a->told = a->foreign = false;
         a->removals = 0;
         address_set_state(a, ADDRESS_HELD, "held on %s, not yet proven", a->device);
         announce_begin(a, now, false);
@@ -86,6 +86,7 @@ void take_go_on(struct address *a)
                 a->probed_at = INSTANT_LONG_AGO;
                 if (a->state == ADDRESS_FOREIGN) {
                         a->taking = false;
+                        a->foreign = true;
                         address_emit(a, ADDRESS_EV_REFUSED, "%s", a->text);
                 } else {
                         take_now(a, now);
@@ -101,7 +102,7 @@ void address_take(struct address *a, bool probe, instant lease_end)
 {
         a->lease_end = lease_end;
         a->taking = true;
-        a->take_asks = probe;
+        a->take_asks = probe || a->foreign;
         take_go_on(a);
 }
 
@@ -112,8 +113,7 @@ void address_ask(struct address *a)
         if (!a->ifindex || !a->wire || !a->carrier || address_is_held(a) || a->state == ADDRESS_PROBING ||
             probe_is_answered(a, now))
                 return;
-        a->probe_early = true;
-        probe_begin(a, now);
+        probe_begin_early(a, now);
 }
 
 void address_adopt(struct address *a, instant lease_end)

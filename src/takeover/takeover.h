@@ -75,6 +75,10 @@ int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover);
 /* Closes sockets and timers; addresses must have been freed. Addresses in the kernel stay there. */
 void takeover_free(struct takeover *t);
 
+/* Thousands of addresses may come or go at once, and the loop has other things to do. True: whoever takes or releases one
+ * comes back in a millisecond. */
+bool takeover_rests(struct takeover *t);
+
 /* Copies `want`. Reports carrier at once if the interface is without. */
 int address_new(struct takeover *t, const struct address_want *want, address_event_fn *on_event, void *user,
                 struct address **ret_address);

@@ -2,6 +2,7 @@
 
 #include "base/poll.h"
 #include "base/text.h"
+#include "takeover/ears.h"
 #include "takeover/filter.h"
 
 #include <arpa/inet.h>
@@ -24,8 +25,10 @@
 #define PACKETS_PER_TURN 16
 
 struct wire {
-        uv_poll_t poll;
-        int sender, ears;
+        struct ear ear; /* IPv4 */
+        uv_poll_t poll; /* IPv6, both */
+        int ears;
+        int sender;
         unsigned ifindex;
         char device[IFNAMSIZ];
         struct mac own;
@@ -50,24 +53,6 @@ int wire_sender_open(void)
         return fd;
 }
 
-static int open_arp(const struct wire *w)
-{
-        struct sockaddr_ll here = {
-                .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ARP), .sll_ifindex = (int)w->ifindex};
-        int fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-
-        if (fd == -1)
-                return -errno;
-        int error = filter_set(fd, &w->ip, WIRE_DEAF);
-        if (error == 0 && bind(fd, (struct sockaddr *)&here, sizeof(here)) == -1)
-                error = -errno;
-        if (error < 0) {
-                close(fd);
-                return error;
-        }
-        return fd;
-}
-
 /* A raw socket and not a packet socket: it sees ICMPv6 alone, where the latter would run its filter on all
  * IPv6 traffic of the machine. */
 static int open_icmpv6(const struct wire *w)
@@ -81,7 +66,7 @@ static int open_icmpv6(const struct wire *w)
         ICMP6_FILTER_SETBLOCKALL(&types);
         ICMP6_FILTER_SETPASS(NDP_SOLICITATION, &types);
         ICMP6_FILTER_SETPASS(NDP_ADVERTISEMENT, &types);
-        int error = filter_set(fd, &w->ip, WIRE_DEAF);
+        int error = filter_set_ndp(fd, &w->ip, WIRE_DEAF);
         if (error == 0 &&
             (setsockopt(fd, IPPROTO_ICMPV6, ICMP6_FILTER, &types, sizeof(types)) == -1 ||
              setsockopt(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, &on, sizeof(on)) == -1 ||
@@ -95,23 +80,16 @@ static int open_icmpv6(const struct wire *w)
         return fd;
 }
 
-/* 1 and what it means, 0 when it means nothing, or a negative errno when nothing is there. */
-static int receive_arp(struct wire *w, struct heard *ret_heard)
+static void on_arp(void *user, const struct arp *arp, bool to_us)
 {
-        uint8_t packet[PACKET_ROOM];
-        struct sockaddr_ll from = {0};
-        socklen_t from_size = sizeof(from);
-        struct arp arp;
-        ssize_t n = recvfrom(w->ears, packet, sizeof(packet), 0, (struct sockaddr *)&from, &from_size);
+        struct wire *w = user;
+        struct heard heard = heard_arp(arp, to_us, &w->ip, w->own);
 
-        if (n == -1)
-                return -errno;
-        if (from.sll_pkttype == PACKET_OUTGOING || arp_decode(packet, (size_t)n, &arp) < 0)
-                return 0;
-        *ret_heard = heard_arp(&arp, from.sll_pkttype == PACKET_HOST, &w->ip, w->own);
-        return ret_heard->kind != HEARD_NOTHING;
+        if (heard.kind != HEARD_NOTHING)
+                w->on_heard(w->user, &heard); /* may free the wire */
 }
 
+/* 1 and what it means, 0 when it means nothing, or a negative errno when nothing is there. */
 static int receive_icmpv6(struct wire *w, struct heard *ret_heard)
 {
         uint8_t packet[PACKET_ROOM];
@@ -159,8 +137,12 @@ void wire_hear(struct wire *w)
 {
         struct heard heard;
 
+        if (w->ip.family == AF_INET) {
+                ears_hear(w->ear.ears);
+                return;
+        }
         for (int i = 0; i < PACKETS_PER_TURN && w->ears != -1; i++) {
-                int r = w->ip.family == AF_INET ? receive_arp(w, &heard) : receive_icmpv6(w, &heard);
+                int r = receive_icmpv6(w, &heard);
                 if (r == 1)
                         w->on_heard(w->user, &heard); /* may free the wire: then `ears` is -1 */
                 else if (r == -EAGAIN)
@@ -168,8 +150,25 @@ void wire_hear(struct wire *w)
         }
 }
 
-int wire_new(uv_loop_t *loop, int sender, const struct wire_place *place, const struct ip *ip,
-             wire_heard_fn *on_heard, void *user, struct wire **ret_wire)
+static int open_ears(uv_loop_t *loop, struct wire *w)
+{
+        w->ears = open_icmpv6(w);
+        int r = w->ears < 0 ? w->ears : uv_poll_init(loop, &w->poll, w->ears);
+        if (r < 0) {
+                if (w->ears >= 0)
+                        close(w->ears);
+                free(w);
+                return r;
+        }
+        w->poll.data = w;
+        r = uv_poll_start(&w->poll, UV_READABLE, on_readable);
+        if (r < 0)
+                wire_free(w);
+        return r;
+}
+
+int wire_new(uv_loop_t *loop, int sender, struct ears **all, const struct wire_place *place,
+             const struct ip *ip, wire_heard_fn *on_heard, void *user, struct wire **ret_wire)
 {
         struct wire *w = calloc(1, sizeof(*w));
 
@@ -183,20 +182,17 @@ int wire_new(uv_loop_t *loop, int sender, const struct wire_place *place, const 
                            .user = user};
         text_copy(w->device, sizeof(w->device), place->device);
         wire_refresh(w);
-        w->ears = ip->family == AF_INET ? open_arp(w) : open_icmpv6(w);
-        int r = w->ears < 0 ? w->ears : uv_poll_init(loop, &w->poll, w->ears);
-        if (r < 0) {
-                if (w->ears >= 0)
-                        close(w->ears);
-                free(w);
-                return r;
+        int r;
+        if (ip->family == AF_INET) {
+                w->ear = (struct ear){.ip = *ip, .on_arp = on_arp, .user = w};
+                r = ears_join(loop, all, w->ifindex, &w->ear);
+                if (r < 0)
+                        free(w);
+        } else {
+                r = open_ears(loop, w);
         }
-        w->poll.data = w;
-        r = uv_poll_start(&w->poll, UV_READABLE, on_readable);
-        if (r < 0) {
-                wire_free(w);
+        if (r < 0)
                 return r;
-        }
         *ret_wire = w;
         return 0;
 }
@@ -210,6 +206,11 @@ void wire_free(struct wire *w)
 {
         if (!w)
                 return;
+        if (w->ip.family == AF_INET) {
+                ears_leave(&w->ear);
+                free(w);
+                return;
+        }
         uv_poll_stop(&w->poll);
         close(w->ears);
         w->ears = -1;
@@ -238,12 +239,16 @@ static void join_askers(struct wire *w, bool join)
 
 void wire_listen(struct wire *w, enum wire_attention attention)
 {
+        if (w->ip.family == AF_INET) {
+                ears_listen(&w->ear, attention);
+                return;
+        }
         if (w->attention == attention)
                 return;
         if (attention != WIRE_ALL)
                 join_askers(w, false);
         /* A filter too narrow costs a proof, one too wide some wake-ups: neither is worth failing for. */
-        if (filter_set(w->ears, &w->ip, attention) == 0)
+        if (filter_set_ndp(w->ears, &w->ip, attention) == 0)
                 w->attention = attention;
 }
 

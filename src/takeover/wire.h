@@ -1,7 +1,7 @@
 /* wire.h - what is said and heard on one interface about one floating address, ARP and IPv6 alike.
  *
  * Sends through one packet socket that all wires share and that receives nothing; listens on a socket of its
- * own, behind a filter in the kernel, so that the network's ordinary traffic never wakes the process. The
+ * own (IPv6), or of its interface (IPv4, ears.h), behind a filter in the kernel, so that the network's ordinary traffic never wakes the process. The
  * sockets are open before the address is taken: taking it only sends. */
 #pragma once
 
@@ -28,10 +28,12 @@ struct wire_place {
 /* A socket to send from: close(2) it when no wire is left. A descriptor, or a negative errno. */
 int wire_sender_open(void);
 
-/* Opens deaf. `sender` must stay open as long as the wire. */
-int wire_new(uv_loop_t *loop, int sender, const struct wire_place *place, const struct ip *ip,
-             wire_heard_fn *on_heard, void *user, struct wire **ret_wire);
-/* Nothing is called afterwards; the memory goes in a later turn of the loop. NULL is fine. */
+struct ears;
+
+/* Opens deaf. `sender` must stay open as long as the wire, and so must `all`, which begins as NULL. */
+int wire_new(uv_loop_t *loop, int sender, struct ears **all, const struct wire_place *place,
+             const struct ip *ip, wire_heard_fn *on_heard, void *user, struct wire **ret_wire);
+/* Nothing is called afterwards. NULL is fine. */
 void wire_free(struct wire *w);
 
 void wire_set_own_mac(struct wire *w, struct mac own);

@@ -10,13 +10,24 @@
 
 #define SECOND_US 1000000LL
 
+static const char *advice(enum packet_refusal why)
+{
+        return why == PACKET_OTHER_CLUSTER ? "; is a cluster here called as in its nodes' haven.conf?"
+               : why == PACKET_UNKNOWN_KEY ? "; is the key here a copy of its nodes' key?"
+                                           : "";
+}
+
+/* The first of each kind is logged: a name or a key that differs is found on this machine alone. */
 static void refuse(struct witness_process *p, enum packet_refusal why, const struct sockaddr *from)
 {
+        struct witness_refused *r = &p->refused[why];
         struct ip ip;
 
-        p->refused[why].count++;
         if (ip_from_sockaddr(from, &ip))
-                ip_format(&ip, p->refused[why].from);
+                ip_format(&ip, r->from);
+        if (r->count++ == 0)
+                log_warning("packets from %s are refused: %s%s", r->from, packet_refusal_name(why),
+                            advice(why));
 }
 
 /* The clear header names the cluster: magic u32, version u8, cluster u32. */

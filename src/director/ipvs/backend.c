@@ -140,6 +140,7 @@ static void made(struct director *d)
         settle(d);
         if (d->task != TASK_STOP)
                 director_sync(d, d->active ? SYNC_MASTER : SYNC_BACKUP, true);
+        director_look_at_forwarding(d);
         switch (d->task) {
         case TASK_START:
                 d->more = true;
@@ -232,7 +233,9 @@ static void read_services(struct director *d)
                 if (d->task == TASK_STOP) /* nothing of ours is in a table that is not there */
                         director_end(d, DIRECTOR_EV_STOPPED, "");
                 else
-                        director_failed(d, "this kernel has no IPVS: its module ip_vs is missing");
+                        director_failed(
+                                d,
+                                "this kernel has no IPVS: its module ip_vs is missing; backend = nft does without");
                 return;
         }
         if (!error)

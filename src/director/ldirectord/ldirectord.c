@@ -176,10 +176,12 @@ static int file_line(struct reading *r, const char *line)
         const struct word *w = find_word(line, FILE_WIDE, &value);
         if (w)
                 return ldirectord_take(r, w, value);
-        return ldirectord_wrong(r, "Unknown command %.100s%s", line,
-                                line[0] == ' ' || line[0] == '\t'
-                                        ? " (it stands in no section: an empty line ends one)"
-                                        : "");
+        bool indented = line[0] == ' ' || line[0] == '\t';
+        const char *why = !indented ? ""
+                          : strspn(line, " ") < 4 && line[0] != '\t'
+                                  ? " (a line of a section begins with a tab or four blanks)"
+                                  : " (it stands in no section: an empty line ends one)";
+        return ldirectord_wrong(r, "Unknown command %.100s%s", line, why);
 }
 
 /* What is at a line's end and cannot be seen. Whether there was any, behind something. */

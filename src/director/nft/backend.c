@@ -206,12 +206,13 @@ static void made(struct director *d)
         }
         now_it_is(d);
         keep(d);
-        if (d->task == TASK_START) {
+        if (d->task == TASK_START)
                 d->active = d->more = true;
+        director_look_at_forwarding(d);
+        if (d->task == TASK_START)
                 director_end(d, DIRECTOR_EV_STARTED, "");
-        } else {
+        else
                 director_begin(d, TASK_NONE);
-        }
 }
 
 static void make_changes(struct director *d)

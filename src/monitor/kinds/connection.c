@@ -26,6 +26,27 @@ bool connection_ask(struct connection *c, const void *question, size_t n)
         return true;
 }
 
+void connection_hear(struct connection *c, connection_take_fn *take)
+{
+        struct ending e = {0};
+        char bytes[512];
+
+        for (;;) {
+                ssize_t n = recv(c->polled.fd, bytes, sizeof(bytes), MSG_DONTWAIT);
+
+                if (n == -1 && errno == EAGAIN)
+                        return;
+                if (n == -1) {
+                        connection_failed(c, errno);
+                        return;
+                }
+                if (take((struct probe *)c, bytes, (size_t)n, &e)) {
+                        connection_over(c, &e);
+                        return;
+                }
+        }
+}
+
 static void probe_free(struct connection *c)
 {
         poller_close(c->poller, &c->polled);

@@ -19,6 +19,11 @@ int connection_open(struct connection *c, const struct ip *ip, uint16_t port, co
  * at its first use: that has ended the probe. */
 bool connection_ask(struct connection *c, const void *question, size_t n);
 
+/* Takes what has come, of a short answer; `n` 0: the server has closed it. True: `ending` tells how the probe ends. */
+typedef bool connection_take_fn(struct probe *p, const char *bytes, size_t n, struct ending *ending);
+/* Reads until there is no more for now, or it is over. */
+void connection_hear(struct connection *c, connection_take_fn *take);
+
 /* Each frees the probe. */
 void connection_over(struct connection *c, const struct ending *e);
 void connection_failed(struct connection *c, int error); /* an errno */

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/socket.h>
 
 struct probe {
         struct connection connection;
@@ -59,34 +58,23 @@ static void judge(const struct check_mirror *c, const char *line, struct ending 
         }
 }
 
-static void hear(struct probe *p)
+static bool take(struct probe *p, const char *bytes, size_t n, struct ending *e)
 {
-        struct ending e = {0};
+        size_t room = sizeof(p->line) - 1 - p->n, more = n < room ? n : room;
 
-        for (;;) {
-                ssize_t n = recv(p->connection.polled.fd, p->line + p->n, sizeof(p->line) - 1 - p->n,
-                                 MSG_DONTWAIT);
-
-                if (n == -1 && errno == EAGAIN)
-                        return;
-                if (n == -1) {
-                        connection_failed(&p->connection, errno);
-                        return;
-                }
-                p->n += (size_t)n;
-                if (n == 0 && p->n == 0) { /* who listens there gives such a question to nobody */
-                        e.reason = REASON_MISSING;
-                        ending_say(&e, "it has no mirror %s", p->check->path);
-                } else if (n == 0) {
-                        e.reason = REASON_CLOSED;
-                } else if (memchr(p->line, '\n', p->n) || p->n == sizeof(p->line) - 1) {
-                        judge(p->check, p->line, &e);
-                } else {
-                        continue;
-                }
-                connection_over(&p->connection, &e);
-                return;
+        memcpy(p->line + p->n, bytes, more);
+        p->n += more;
+        if (n == 0 && p->n == 0) { /* who listens there gives such a question to nobody */
+                e->reason = REASON_MISSING;
+                ending_say(e, "it has no mirror %s", p->check->path);
+        } else if (n == 0) {
+                e->reason = REASON_CLOSED;
+        } else if (memchr(p->line, '\n', p->n) || p->n == sizeof(p->line) - 1) {
+                judge(p->check, p->line, e);
+        } else {
+                return false;
         }
+        return true;
 }
 
 static bool ask(struct probe *p)
@@ -102,7 +90,7 @@ static void on_ready(struct polled *polled, uint32_t events)
         struct probe *p = (struct probe *)polled; /* its first member */
 
         if ((p->connection.connected || ask(p)) && (events & ~(uint32_t)EPOLLOUT) != 0)
-                hear(p);
+                connection_hear(&p->connection, take);
 }
 
 static int begin(void *shared, const struct probe_house *house, const struct config_check *check,

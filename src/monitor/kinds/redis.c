@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/socket.h>
 
 struct probe {
         struct connection connection;
@@ -16,27 +15,11 @@ struct probe {
         struct redis_answer answer;
 };
 
-static void hear(struct probe *p)
+static bool take(struct probe *p, const char *bytes, size_t n, struct ending *e)
 {
-        struct ending e = {0};
-        char bytes[REDIS_LINE_MAX];
-
-        for (;;) {
-                ssize_t n = recv(p->connection.polled.fd, bytes, sizeof(bytes), MSG_DONTWAIT);
-
-                if (n == -1 && errno == EAGAIN)
-                        return;
-                if (n == -1) {
-                        connection_failed(&p->connection, errno);
-                        return;
-                }
-                if (n == 0)
-                        e.reason = REASON_CLOSED;
-                if (n == 0 || redis_answer_read(&p->answer, bytes, (size_t)n, &e)) {
-                        connection_over(&p->connection, &e);
-                        return;
-                }
-        }
+        if (n == 0)
+                e->reason = REASON_CLOSED;
+        return n == 0 || redis_answer_read(&p->answer, bytes, n, e);
 }
 
 static bool ask(struct probe *p)
@@ -51,7 +34,7 @@ static void on_ready(struct polled *polled, uint32_t events)
         struct probe *p = (struct probe *)polled; /* its first member */
 
         if ((p->connection.connected || ask(p)) && (events & ~(uint32_t)EPOLLOUT) != 0)
-                hear(p);
+                connection_hear(&p->connection, take);
 }
 
 static int begin(void *shared, const struct probe_house *house, const struct config_check *check,

@@ -2,7 +2,7 @@
  * sent to somebody. */
 
 import { h, sentence, show } from "/page/dom.js";
-import { clock, list, many } from "/page/words.js";
+import { clock, many } from "/page/words.js";
 import { judge } from "/page/judge.js";
 import { drawCluster } from "/page/cluster.js";
 import { drawTimeline, merge } from "/page/timeline.js";
@@ -27,14 +27,6 @@ function headline(view, found) {
     return moving.length ? `${moving.map((g) => g.name).join(", ")} on the way` : "All is well";
 }
 
-/* The votes bear the loss of a node; its groups may have nowhere to go. */
-function survives(view, cases) {
-    const needed = (cases ?? []).filter((c) => c.what === "loss" && c.moves.some((m) => !m.to) &&
-                                               view.nodes.some((n) => n.name === c.node && n.state !== "offline"));
-    return view.quorum.survives + (view.quorum.survives.endsWith("may fail") && needed.length
-        ? `, but not ${list(needed.map((c) => c.node))}` : "");
-}
-
 function drawHead(view, found) {
     const online = view.nodes.filter((n) => n.state === "online").length;
     const running = view.groups.filter((g) => g.state === "started").length;
@@ -46,7 +38,7 @@ function drawHead(view, found) {
     return [h("p", { class: "name" }, h("b", {}, view.cluster), h("small", {}, ` as seen by ${view.self} `), drawWho()),
             h("h1", { role: "status", class: bad ? "broken" : "" }, title),
             h("p", { class: "sum" }, known.live
-                ? `${online} of ${many(view.nodes.length, "node")} online, ${running} of ${many(view.groups.length, "group")} started; ${survives(view, known.foresee?.cases)}; ${view.promise}`
+                ? `${online} of ${many(view.nodes.length, "node")} online, ${running} of ${many(view.groups.length, "group")} started; ${view.quorum.survives}${view.quorum.stops && `; but ${view.quorum.stops}`}; ${view.promise}`
                 : `${known.trouble}; what is shown is of ${clock(known.wall)}`)];
 }
 

@@ -174,6 +174,20 @@ static void one_after_the_other_in_order(void **state)
         end();
 }
 
+static bool is_troubled(size_t n)
+{
+        return trouble[0] != '\0';
+}
+
+static void a_program_that_is_missing_is_named(void **state)
+{
+        begin("alert exec { command = /nowhere/page-me }");
+        desk_raise(desk, ALERT_DOWN, "node-down", "a", "text", NULL);
+        run_until(is_troubled, 0);
+        assert_non_null(strstr(trouble, "exec: /nowhere/page-me: No such file or directory; not told"));
+        end();
+}
+
 static void what_cannot_be_told_is_kept_and_tried_again(void **state)
 {
         struct desk_view v;
@@ -628,6 +642,7 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(the_command_is_told_by_environment_and_by_input),
                 cmocka_unit_test(one_after_the_other_in_order),
+                cmocka_unit_test(a_program_that_is_missing_is_named),
                 cmocka_unit_test(what_cannot_be_told_is_kept_and_tried_again),
                 cmocka_unit_test(one_that_fails_does_not_keep_the_others),
                 cmocka_unit_test(what_hangs_is_killed),

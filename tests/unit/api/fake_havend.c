@@ -103,7 +103,7 @@ static void give_all_events(void *user, int count, struct api_reply *reply)
                                    "number", 3, "wall_us", (json_int_t)1700000000250000, "kind",
                                    "group-started", "subject", "web", "text", "started on gamma");
 
-        assert(events && count == 20);
+        assert(events && (count == 20 || count == 200)); /* the latter to pick from */
         api_reply_events(reply, events, json_pack("[s]", "beta"));
 }
 

@@ -1,9 +1,11 @@
 """haven(8) on an ordinary day: typed wrongly, on the wrong machine, into a pipe that closes, while havend is replaced."""
+import fcntl
 import json
 import os
 import pty
 import signal
 import socket
+import struct
 import subprocess
 import termios
 import time
@@ -12,6 +14,7 @@ import haven_test
 from haven_test import HAVEN, haven, read_until
 
 daemon = haven_test.daemon
+good = haven_test.good
 
 
 def test_who_follows_ends_with_its_reader(daemon):
@@ -33,6 +36,53 @@ def test_letters_of_another_encoding_are_told(daemon):
                   (b"ack", b"farm", b"f\xfcr heute"), (b"drain", b"caf\xe9")):
         done = subprocess.run([HAVEN.encode(), b"-s", str(daemon).encode(), *words], capture_output=True, timeout=60)
         assert done.returncode == 1 and b"no UTF-8" in done.stderr and done.stderr.count(b"\n") == 1, done
+
+
+def test_check_says_what_a_takeover_costs_of_files(good, tmp_path):
+    files = tmp_path / "files.conf"
+    files.write_text(good.read_text() + "group site { nodes = {alpha, beta}  mirror /srv/www { loss = 2s } }\n"
+                     "group tools { nodes = {alpha, beta}  everywhere = yes  process tool { command = /bin/true } }\n")
+    said = haven("check", str(files)).stdout
+    assert "mirror /srv/www: a planned move has every change with it; after a failure the last 2s may be missing" in said
+    assert "group tools: alpha, beta; on each of them at once\n" in said
+
+
+def test_check_says_what_this_machine_lacks(good, tmp_path, monkeypatch):
+    """An address of its own, units: one that is not there, one that only pulls others, and one that is well."""
+    systemctl = tmp_path / "systemctl"
+    systemctl.write_text("""#!/bin/sh
+case $4 in apache2.service) echo LoadState=not-found; echo Type=; echo Wants= ;;
+postgresql.service) echo Wants=network.target postgresql@15-main.service; echo LoadState=loaded; echo Type=oneshot ;;
+*) echo LoadState=loaded; echo Type=forking; echo Wants= ;; esac\n""")
+    systemctl.chmod(0o755)
+    monkeypatch.setenv("PATH", "%s:%s" % (tmp_path, os.environ["PATH"]))
+    host = socket.gethostname()
+    good.write_text("cluster lab { key = %s }\nnode %s { address = {192.0.2.1} }\ngroup web { nodes = {%s}\n"
+                    "mirror %s/www { }\nservice apache2 { }\nservice postgresql { }\nservice nginx { } }\n" % (
+                        tmp_path / "key", host, host, tmp_path))
+    done = haven("check", str(good))
+    assert done.returncode == 0 and done.stderr.splitlines() == [
+        "on this machine: mirror {0}/www: there is no such directory: mkdir -p {0}/www".format(tmp_path),
+        "on this machine: node %s: no interface has 192.0.2.1 now" % host,
+        "on this machine: group web: service apache2: systemd knows no apache2.service: is its package installed?",
+        "on this machine: group web: service postgresql: postgresql.service runs nothing itself, and would seem well when its "
+        "server is dead: name the unit that does, postgresql@15-main.service"], done
+
+
+def test_check_names_what_a_mirror_leaves_alone(good, tmp_path):
+    """A database, and a disk that is locked as QEMU does it."""
+    host = socket.gethostname()
+    (tmp_path / "www/pg").mkdir(parents=True)
+    (tmp_path / "www/pg/PG_VERSION").write_text("15\n")
+    for name in ("disk", "template"):
+        with open(tmp_path / "www" / name, "wb") as file:
+            file.truncate(1 << 20)
+    good.write_text("cluster lab { key = %s }\nnode %s { address = {192.0.2.1} }\ngroup web { nodes = {%s}  mirror %s/www { } }\n" % (
+        tmp_path / "key", host, host, tmp_path))
+    with open(tmp_path / "www/disk", "r+b") as disk:
+        fcntl.fcntl(disk, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", fcntl.F_RDLCK, os.SEEK_SET, 100, 2, 0))
+        said = sorted(line for line in haven("check", str(good)).stderr.splitlines() if ": mirror " in line)
+    assert len(said) == 2 and "/www/disk is the disk of a virtual machine" in said[0] and "/www/pg is a database" in said[1], said
 
 
 def test_on_a_witness_its_socket_is_named(tmp_path):

@@ -252,6 +252,23 @@ def test_followed_events_come_as_they_happen(daemon):
     follower.stdout.close()
 
 
+def test_events_about_one_group_or_node(daemon):
+    for words in (["stop", "web"], ["clear", "mail"], ["start", "web"], ["clear", "mail"]):
+        haven(*words, path=daemon)
+    said = haven("events", "web", path=daemon)
+    assert [line.split()[4] for line in said.stdout.splitlines()] == ["stop", "start"] and not said.stderr, said
+    assert [json.loads(line)["number"] for line in haven("events", "-n1", "--json", "mail", path=daemon).stdout.splitlines()] == [4]
+    assert haven("events", "--all", "web", path=daemon).stdout.count("\n") == 2
+    wrong = haven("events", "wbe", path=daemon)
+    assert wrong.returncode == 0 and not wrong.stdout and "about 'wbe'" in wrong.stderr, wrong
+    with subprocess.Popen([HAVEN, "-s", daemon, "events", "-f", "-n1", "web"], stdout=subprocess.PIPE, text=True) as follower:
+        assert "start" in follower.stdout.readline()
+        haven("clear", "mail", path=daemon)
+        haven("move", "--no-wait", "web", path=daemon)
+        assert "web: move" in follower.stdout.readline()
+        follower.terminate()
+
+
 def test_events_of_all_nodes_say_whose_they_are_and_who_is_silent(daemon):
     done = haven("events", "--all", path=daemon)
     assert done.returncode == 0 and done.stdout == (
@@ -476,6 +493,7 @@ def test_check_looks_at_the_files_that_havend_needs(good, tmp_path):
     key.chmod(0o644)
     open_to_all = haven("check", str(good))
     assert open_to_all.returncode == 1 and "unsafe permissions" in open_to_all.stderr and open_to_all.stdout == ""
+    assert "%s itself has no mistake" % good in open_to_all.stderr, open_to_all
     key.unlink()
     elsewhere = haven("check", str(good))  # a file that is checked where no node is
     assert elsewhere.returncode == 0 and elsewhere.stderr.startswith("on this machine: key file"), elsewhere
@@ -489,6 +507,12 @@ def test_check_looks_at_the_files_that_havend_needs(good, tmp_path):
         password.chmod(mode)
         checked = haven("check", str(good))
         assert checked.returncode == status and said in checked.stderr and bool(said) == bool(checked.stderr), checked
+
+
+def test_check_misses_the_program_of_an_alert(good):
+    good.write_text(good.read_text() + "alert exec { command = '/nowhere/page-me now' }\n")
+    checked = haven("check", str(good))
+    assert checked.returncode == 0 and "alert exec: /nowhere/page-me is missing" in checked.stderr, checked
 
 
 def test_check_misses_an_interface_on_a_machine_that_is_a_node(good):

@@ -235,7 +235,7 @@ static void test_what_the_original_refuses_is_refused(void **state)
                 {V V, 2, "duplicate"},
                 {" checktimeout=5\n", 1, "Unknown command"},
                 {"checktimeout=0\n", 1, "greater than 0"},
-                {V "   real=192.0.2.2:80 gate\n", 2, "Unknown command"},
+                {V "   real=192.0.2.2:80 gate\n", 2, "a tab or four blanks"},
                 {V R "\n    real=192.0.2.2:80 gate\n", 4, "an empty line ends one"},
                 {V R "      \n", 3, "a line of blanks alone"},
                 {V R "    request=\"a#b\"\n", 3, "Unknown command"},

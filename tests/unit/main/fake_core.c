@@ -128,7 +128,7 @@ static void serve(void)
                 if (number == SIGHUP)
                         report("reload\n");
                 if (renewal.us)
-                        ledger_lease_set(in.ledger, instant_add(instant_now(), renewal));
+                        inheritance_renew(&in, instant_add(instant_now(), renewal));
                 turn();
         }
         if (dies)

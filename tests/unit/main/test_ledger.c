@@ -1,4 +1,4 @@
-#include "main/ledger.h"
+#include "main/inherit.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 static struct ledger *fresh(int *ret_fd)
@@ -231,6 +232,33 @@ static void one_of_an_earlier_layout_goes_on(void **state)
         }
 }
 
+/* Whoever renews the lease moves the supervisor's timer, which must never be due later than 20 ms after its end. */
+static void a_renewal_moves_the_supervisors_timer(void **state)
+{
+        int fd;
+        struct ledger *l = fresh(&fd);
+        struct inheritance in = {.ledger = l, .lease_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC)};
+        instant now = instant_now();
+        struct itimerspec left;
+
+        assert_int_not_equal(in.lease_fd, -1);
+        for (int s = 100; s <= 300; s += 100) {
+                inheritance_renew(&in, instant_add(now, span_s(s)));
+                assert_int_equal(ledger_lease_end(l).us, now.us + s * 1000000LL);
+                assert_int_equal(timerfd_gettime(in.lease_fd, &left), 0);
+                instant due = instant_add(instant_now(), span_us(left.it_value.tv_sec * 1000000 +
+                                                                 left.it_value.tv_nsec / 1000));
+                assert_true(left.it_value.tv_sec > 0);
+                assert_true(due.us >= now.us + s * 1000000LL);
+        }
+        close(in.lease_fd);
+        in.lease_fd = -1; /* an earlier supervisor wakes by itself */
+        inheritance_renew(&in, instant_add(now, span_s(400)));
+        assert_int_equal(ledger_lease_end(l).us, now.us + 400000000LL);
+        ledger_unmap(l);
+        close(fd);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -243,6 +271,7 @@ int main(void)
                 cmocka_unit_test(locks_make_room_before_groups_do),
                 cmocka_unit_test(two_processes_see_one_ledger),
                 cmocka_unit_test(one_of_an_earlier_layout_goes_on),
+                cmocka_unit_test(a_renewal_moves_the_supervisors_timer),
         };
 
         return cmocka_run_group_tests_name("ledger", tests, NULL, NULL);

@@ -418,6 +418,24 @@ static void nothing_is_released_while_the_lease_is_extended(void **state)
         assert_int_equal(ended(havend), 0);
 }
 
+/* The core moves the supervisor's timer on: it must still go off when nobody does any more. */
+static void a_core_that_renewed_and_stands_still_is_released(void **state)
+{
+        script("1 lease 2000\n1 group web 1\n1 renew 2000\n1 serve\n2 serve\n");
+        havend = start(true, "log");
+        pid_t core = atoi(expect("core 1 pid "));
+        expect("hold yes");
+        expect("serving");
+        struct pollfd early = {.fd = reports, .events = POLLIN};
+        assert_int_equal(poll(&early, 1, 500), 0); /* renewed some times */
+        assert_int_equal(kill(core, SIGSTOP), 0);
+        assert_non_null(strstr(expect("core 2 pid "), " released 1"));
+        expect("serving");
+        kill(havend, SIGTERM);
+        expect("leaving");
+        assert_int_equal(ended(havend), 0);
+}
+
 static void a_second_term_does_not_wait_for_a_core_that_will_not_leave(void **state)
 {
         script("1 lease 60000\n1 group web 1\n1 ignore-term\n1 daemon\n1 ready\n1 freeze\n");
@@ -499,6 +517,7 @@ int main(int argc, char **argv)
                 TEST(a_release_that_a_dead_core_has_begun_is_gone_on_with_before_the_end),
                 TEST(at_lease_end_the_supervisor_removes_the_addresses),
                 TEST(nothing_is_released_while_the_lease_is_extended),
+                TEST(a_core_that_renewed_and_stands_still_is_released),
                 TEST(a_second_term_does_not_wait_for_a_core_that_will_not_leave),
                 TEST(a_core_that_outlived_its_supervisor_is_ended_by_the_next),
                 TEST(a_core_that_keeps_dying_is_started_less_often),

@@ -2,7 +2,8 @@
  *
  * DIR/server holds the epoch in which it leads, DIR/left the one that it has left last. DIR/log gets a line
  * for each change. These files make it behave otherwise while they are there: "crash" ends the server (once),
- * "deaf" keeps it from stopping, "slow" from leading, "exit" ends this program (once). */
+ * "deaf" keeps it from stopping, "slow" from leading, "exit" ends this program (once). "before" is a server from
+ * before haven, which serves until there is an owner. */
 #include "base/file.h"
 #include "data/talk.h"
 
@@ -85,18 +86,21 @@ static void step(void)
         } else if (want.goal != DATA_LEAD && leads && !flagged("deaf")) {
                 end_server(want.goal == DATA_DOWN ? "down" : "follow");
         }
+        if (want.owner != DATA_NOBODY && !flagged("deaf"))
+                unlink(path_of("before"));
         obeyed = want.order;
 }
 
 static void tell(void)
 {
         static char text[DATA_TALK_MAX];
-        struct data_is is = {.role = flagged("server")        ? DATA_ROLE_LEADER
-                                     : want.goal == DATA_DOWN ? DATA_ROLE_DOWN
-                                                              : DATA_ROLE_FOLLOWER,
+        bool before = flagged("before");
+        struct data_is is = {.role = flagged("server") || before ? DATA_ROLE_LEADER
+                                     : want.goal == DATA_DOWN    ? DATA_ROLE_DOWN
+                                                                 : DATA_ROLE_FOLLOWER,
                              .epoch = epoch_in("server"),
                              .left = epoch_in("left"),
-                             .data = DATA_COPY_MARKED,
+                             .data = before ? DATA_COPY_FOUND : DATA_COPY_MARKED,
                              .position = 7,
                              .waits = want.wait,
                              .order = obeyed};

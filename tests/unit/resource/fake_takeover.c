@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 struct address {
         struct ip ip;
@@ -16,6 +17,8 @@ struct address {
 
 int fake_release_error;
 bool fake_refuse;
+bool fake_rests;
+int fake_asked;
 char fake_log[512];
 
 static void note(const char *verb)
@@ -75,6 +78,16 @@ void address_renew(struct address *a, instant lease_end)
 
 void address_ask(struct address *a)
 {
+}
+
+/* On a machine where this takes its time. */
+bool takeover_rests(struct takeover *t)
+{
+        if (fake_rests) {
+                assert_in_range(++fake_asked, 1, 100);
+                usleep(1500);
+        }
+        return fake_rests;
 }
 
 void address_announce(struct address *a)

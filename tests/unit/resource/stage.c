@@ -95,7 +95,7 @@ static void on_report(void *user, const struct engine_report *report)
         if (report->kind == ENGINE_COPY)
                 return; /* comes again and again */
         assert_in_range(s->count, 0, REPORTS_MAX - 1);
-        assert_int_equal(report->group, 0);
+        assert_in_range(report->group, 0, s->config.group_count - 1);
         s->kind[s->count] = report->kind;
         text_copy(s->text[s->count++], sizeof(s->text[0]), report->text);
         if (getenv("STAGE_VERBOSE"))
@@ -128,10 +128,14 @@ void stage_close(struct stage *s)
         uv_run(&s->loop, UV_RUN_DEFAULT);
 }
 
-static void remove_below(const char *path)
+/* Kills what is in it and below, and removes all of it. */
+static void remove_cgroup(const char *path)
 {
         char command[256];
 
+        resource_cgroup_kill(path);
+        for (int i = 0; i < 30000 && cgroup_populated(path); i++)
+                usleep(1000);
         snprintf(command, sizeof(command), "find %s -depth -type d -exec rmdir {} + 2>/dev/null", path);
         if (system(command) == -1)
                 fail_msg("cannot clean up");
@@ -139,7 +143,7 @@ static void remove_below(const char *path)
 
 void stage_done(struct stage *s)
 {
-        char command[256];
+        char command[256], data[sizeof(s->cgroup) + sizeof(".data")];
 
         left = NULL;
         if (s->engine)
@@ -148,10 +152,9 @@ void stage_done(struct stage *s)
         if (s->life[1] != -1)
                 close(s->life[1]);
         if (s->cgroup[0]) {
-                resource_cgroup_kill(s->cgroup);
-                for (int i = 0; i < 30000 && cgroup_populated(s->cgroup); i++)
-                        usleep(1000);
-                remove_below(s->cgroup);
+                snprintf(data, sizeof(data), "%s.data", s->cgroup);
+                remove_cgroup(s->cgroup);
+                remove_cgroup(data);
         }
         while (waitpid(-1, NULL, WNOHANG) > 0)
                 ;

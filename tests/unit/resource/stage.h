@@ -62,5 +62,7 @@ const char *stage_read(struct stage *s, const char *name);
 /* fake_takeover.c: a takeover without a kernel. */
 extern int fake_release_error;
 extern bool fake_refuse;
+extern bool fake_rests;
+extern int fake_asked; /* so often while it did; too often fails the test */
 extern char fake_log[512];
 void fake_event(struct address *a, int event, const char *text);

@@ -221,6 +221,54 @@ static void a_node_that_is_none_of_the_group_s_has_nothing_of_it(void **state)
         stage_done(&s);
 }
 
+static bool has_heard_of_the_owner(struct stage *s)
+{
+        return engine_copy(s->engine, 0)->revision == 6;
+}
+
+static bool serves_from_before(struct stage *s)
+{
+        const struct copy_view *v = engine_copy(s->engine, 0);
+
+        return v->heard && v->is.role == DATA_ROLE_LEADER && v->is.order != 0;
+}
+
+/* Nobody waits for one that serves on; but once another node has the group, its writes would be lost. */
+static void one_from_before_serves_until_the_group_has_an_owner(void **state)
+{
+        static struct stage s;
+        static struct config_node node[2];
+        struct cluster_copies none = {.revision = 5, .follow = NODE_NONE},
+                              owned = {.revision = 6, .follow = 1};
+
+        open_stage(&s);
+        node[0] = node[1] = s.node;
+        text_copy(node[1].name, sizeof(node[1].name), "beta");
+        s.config.node = node;
+        s.config.node_count = s.group.node_count = 2;
+        s.group.node[1] = 1;
+        stage_flag(&s, "before");
+        stage_flag(&s, "deaf");
+        stage_flag(&s, "slow");
+        stage_open(&s);
+        engine_copies(s.engine, 0, &none, false);
+        stage_until(&s, serves_from_before);
+        engine_stop(s.engine, 0);
+        stage_await(&s, ENGINE_STOPPED);
+        assert_true(stage_flagged(&s, "before"));
+
+        engine_start(s.engine, 0, first, ENGINE_ALL, false);
+        engine_copies(s.engine, 0, &owned, false);
+        engine_stop(s.engine, 0);
+        size_t stopped = stage_reported(&s, ENGINE_STOPPED);
+        stage_until(&s, has_heard_of_the_owner);
+        assert_int_equal(stage_reported(&s, ENGINE_STOPPED), stopped);
+        stage_unflag(&s, "deaf");
+        stage_await(&s, ENGINE_STOPPED);
+        assert_false(stage_flagged(&s, "before"));
+        stage_done(&s);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -234,6 +282,7 @@ int main(void)
                 cmocka_unit_test_teardown(it_outlives_who_keeps_it, stage_clear),
                 cmocka_unit_test_teardown(a_node_that_leaves_stops_it_in_good_order, stage_clear),
                 cmocka_unit_test_teardown(a_node_that_is_none_of_the_group_s_has_nothing_of_it, stage_clear),
+                cmocka_unit_test_teardown(one_from_before_serves_until_the_group_has_an_owner, stage_clear),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -435,6 +435,69 @@ static void a_reload_replaces_what_differs_and_leaves_the_rest(void **state)
         stage_done(&s);
 }
 
+static void a_reload_while_another_is_carried_out_comes_after_it(void **state)
+{
+        struct config_resource changed;
+        struct config_group group;
+        struct config config;
+        static struct stage s;
+
+        stage_init(&s, false);
+        stage_script(&s, "a");
+        stage_open(&s);
+        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        stage_await(&s, ENGINE_STARTED);
+        stage_unflag(&s, "log");
+        config = s.config;
+        group = s.group;
+        group.resource = &changed;
+        config.group = &group;
+        changed = s.resource[0];
+        changed.environment = (char *[]){"WORD=other", NULL};
+        assert_int_equal(engine_reload(s.engine, &config), 0);
+        stage_script(&s, "b");
+        assert_int_equal(engine_reload(s.engine, &s.config), 0);
+        stage_await(&s, ENGINE_RESTARTED);
+        assert_string_equal(stage_log(&s), "a stop, a start, b start");
+        stage_done(&s);
+}
+
+static void on_next_turn(uv_prepare_t *turn)
+{
+        fake_rests = false;
+        uv_close((uv_handle_t *)turn, NULL);
+}
+
+/* Each puts itself off, and that takes longer than they wait. */
+static void groups_that_wait_for_the_next_turn_let_it_come(void **state)
+{
+        struct config_group group[3];
+        static struct stage s;
+        uv_prepare_t turn;
+
+        stage_init(&s, false);
+        stage_address(&s, "10.0.0.1/24");
+        for (int i = 0; i < 3; i++) {
+                group[i] = s.group;
+                group[i].name[0] = (char)('a' + i);
+        }
+        s.config.group = group;
+        s.config.group_count = 3;
+        stage_open(&s);
+        fake_rests = true;
+        fake_asked = 0;
+        for (int i = 0; i < 3; i++)
+                engine_start(s.engine, i, epoch, ENGINE_ALL, false);
+        uv_run(&s.loop, UV_RUN_NOWAIT);
+        usleep(2000);
+        uv_prepare_init(&s.loop, &turn);
+        uv_prepare_start(&turn, on_next_turn);
+        for (int i = 0; i < 3; i++)
+                stage_await(&s, ENGINE_STARTED);
+        assert_in_range(fake_asked, 3, 100);
+        stage_done(&s);
+}
+
 static void a_reload_leaves_a_file_system_mounted_whose_key_has_moved(void **state)
 {
         struct resource r = {.kind = &kind_filesystem};
@@ -498,6 +561,8 @@ int main(void)
                 cmocka_unit_test_teardown(a_group_nobody_looked_at_is_really_stopped, stage_clear),
                 cmocka_unit_test_teardown(adoption_finds_what_runs_and_starts_what_is_missing, stage_clear),
                 cmocka_unit_test_teardown(a_reload_replaces_what_differs_and_leaves_the_rest, stage_clear),
+                cmocka_unit_test_teardown(a_reload_while_another_is_carried_out_comes_after_it, stage_clear),
+                cmocka_unit_test_teardown(groups_that_wait_for_the_next_turn_let_it_come, stage_clear),
                 cmocka_unit_test(a_reload_leaves_a_file_system_mounted_whose_key_has_moved),
                 cmocka_unit_test_teardown(a_reload_changes_how_often_a_group_is_restarted, stage_clear),
         };

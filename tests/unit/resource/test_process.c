@@ -64,13 +64,14 @@ static void start_with_daemon(struct stage *s, const char *then)
         assert_false(daemon_is_dead(s));
 }
 
+/* It is asked again until it ends: no program that the trap starts would live through that. */
 static void a_stop_takes_daemons_along(void **state)
 {
         static struct stage s;
 
         if (!is_root())
                 skip();
-        start_with_daemon(&s, "trap 'touch asked; exit 0' USR2; while :; do sleep 0.01; done");
+        start_with_daemon(&s, "trap ': >asked; exit 0' USR2; while :; do sleep 0.01; done");
         strcpy(s.resource[0].stop_signal, "USR2");
         stage_close(&s);
         stage_open(&s); /* the signal is another now; the process is adopted */
@@ -343,9 +344,32 @@ static void it_starts_clean_of_what_the_core_is(void **state)
         stage_done(&s);
 }
 
+static void what_may_have_to_start_is_looked_for_before_and_started_once(void **state)
+{
+        static struct stage s;
+
+        stage_init(&s, true);
+        stage_process(&s, "p", "echo x >> starts; touch ready; exec sleep 1000");
+        stage_open(&s);
+        engine_ask(s.engine, 0);
+        engine_start(s.engine, 0, epoch, ENGINE_ALL, true);
+        engine_ask(s.engine, 0);
+        stage_await(&s, ENGINE_STARTED);
+        engine_ask(s.engine, 0);
+        stage_until(&s, is_ready);
+        engine_stop(s.engine, 0);
+        engine_ask(s.engine, 0);
+        stage_await(&s, ENGINE_STOPPED);
+        engine_ask(s.engine, 0);
+        assert_string_equal(stage_read(&s, "starts"), "x");
+        stage_done(&s);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
+                cmocka_unit_test_teardown(what_may_have_to_start_is_looked_for_before_and_started_once,
+                                          stage_clear),
                 cmocka_unit_test_teardown(a_stop_takes_daemons_along, stage_clear),
                 cmocka_unit_test_teardown(a_process_that_misses_a_signal_is_asked_again, stage_clear),
                 cmocka_unit_test_teardown(a_process_that_tidies_up_has_time_for_it, stage_clear),

@@ -1,4 +1,4 @@
-#include "core/beside.h"
+#include "child/beside.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -14,6 +14,8 @@ struct beside {
         int ask, answer;
         uv_poll_t *poll; /* freed when libuv has closed it */
         bool busy, end;
+        void (*release)(void *user); /* nobody waits for it any more, */
+        bool left;                   /* and all that is here is the thread's */
 };
 
 static void signal_eventfd(int fd)
@@ -21,6 +23,15 @@ static void signal_eventfd(int fd)
         ssize_t n = eventfd_write(fd, 1);
 
         assert(n == 0);
+}
+
+static void end(struct beside *b)
+{
+        if (b->ask != -1)
+                close(b->ask);
+        if (b->answer != -1)
+                close(b->answer);
+        free(b);
 }
 
 static void *work_when_asked(void *argument)
@@ -34,6 +45,8 @@ static void *work_when_asked(void *argument)
                 b->setup.work(b->setup.user);
                 signal_eventfd(b->answer);
         }
+        if (b->left)
+                end(b);
         return NULL;
 }
 
@@ -45,21 +58,15 @@ static void on_answer(uv_poll_t *poll, int status, int events)
         if (eventfd_read(b->answer, &count) != 0)
                 return;
         b->busy = false;
-        b->setup.on_done(b->setup.user);
+        if (b->release)
+                beside_leave(b, b->release);
+        else
+                b->setup.on_done(b->setup.user);
 }
 
 static void on_closed(uv_handle_t *handle)
 {
         free(handle);
-}
-
-static void end(struct beside *b)
-{
-        if (b->ask != -1)
-                close(b->ask);
-        if (b->answer != -1)
-                close(b->answer);
-        free(b);
 }
 
 /* With the eventfds open: begins to listen, then the thread. */
@@ -116,6 +123,20 @@ bool beside_free(struct beside *b)
         uv_close((uv_handle_t *)b->poll, on_closed);
         end(b);
         return idle;
+}
+
+void beside_leave(struct beside *b, void (*release)(void *user))
+{
+        void *user = b->setup.user;
+
+        b->release = release;
+        if (b->busy)
+                return;
+        uv_close((uv_handle_t *)b->poll, on_closed);
+        pthread_detach(b->thread);
+        b->end = b->left = true;
+        signal_eventfd(b->ask); /* the last that we may do with it */
+        release(user);
 }
 
 bool beside_busy(const struct beside *b)

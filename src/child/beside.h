@@ -26,6 +26,9 @@ int beside_new(const struct beside_setup *setup, struct beside **ret_beside);
 /* Waits for the work under way, and ends the thread. The loop must turn once more. False: what was asked for
  * last may not have been begun. */
 bool beside_free(struct beside *b);
+/* Waits for nothing, as what is under way may hang: on_done() is not called any more. What the setup's `user` points
+ * to is given to `release` in the loop, once the thread is through with it. */
+void beside_leave(struct beside *b, void (*release)(void *user));
 
 bool beside_busy(const struct beside *b);
 /* Not while it is busy. */

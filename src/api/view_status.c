@@ -1,0 +1,493 @@
+/* The cluster at a glance. */
+#include "api/print.h"
+
+#include "base/instant.h"
+#include "base/text.h"
+
+#include <string.h>
+#include <time.h>
+
+#define WIDTH_MIN 6 /* of a column of names */
+
+static void print_count(const struct page *p, int64_t n, const char *one, const char *many)
+{
+        fprintf(p->to, "%lld %s", (long long)n, n == 1 ? one : many);
+}
+
+/* A line of the cluster's own part: the label, then whatever the caller prints. */
+static void print_label(const struct page *p, const char *label)
+{
+        fputs("  ", p->to);
+        print_cell(p, TINT_NONE, label, 11);
+}
+
+static void print_row(const struct page *p, const char *label, enum tint tint, const char *text)
+{
+        print_label(p, label);
+        print_tinted(p, tint, text);
+        fputc('\n', p->to);
+}
+
+/* "at 02:14", or with its day if that is not today. */
+static void print_time(const struct page *p, int64_t wall_us)
+{
+        time_t then = (time_t)(wall_us / 1000000), now = time(NULL);
+        struct tm tm, today;
+        char text[32];
+
+        localtime_r(&now, &today);
+        localtime_r(&then, &tm);
+        strftime(text, sizeof(text), tm.tm_yday == today.tm_yday ? " at %H:%M" : " on %A at %H:%M", &tm);
+        fputs(text, p->to);
+}
+
+/* How soon a death is noticed, and what keeps that from being sooner. */
+static void print_speed(const struct page *p, const struct view_speed *s)
+{
+        char heartbeat[SPAN_TEXT], dead[SPAN_TEXT], other[SPAN_TEXT];
+
+        print_label(p, "speed");
+        fprintf(p->to, "heartbeat %s, dead %s", span_format(span_us(s->heartbeat_us), heartbeat),
+                span_format(span_us(s->dead_us), dead));
+        if (!s->chosen) {
+                fputs(", as the configuration says\n", p->to);
+                return;
+        }
+        if (s->dead_us <= s->least_us) {
+                fputs(", as short as it may be here\n", p->to);
+                return;
+        }
+        if (s->could_us < s->dead_us) {
+                fputs(", and shorter if it stays calm\n", p->to);
+                return;
+        }
+        if (s->cause[0]) {
+                fputs("; ", p->to);
+                text_print(p->to, s->cause);
+                print_time(p, s->wall_us);
+        }
+        if (s->cause[0] && s->without_us < s->dead_us)
+                fprintf(p->to, "; without that %s", span_format(span_us(s->without_us), other));
+        fputc('\n', p->to);
+}
+
+/* The kernel's own end of the lease. Where there is none, a node that stands still whole, kernel apart,
+ * answers for its addresses until their lifetime there is over. */
+static void print_gate(const struct page *p, const struct view *v)
+{
+        bool in_force = strcmp(v->gate, "in-force") == 0;
+
+        print_label(p, "gate");
+        print_tinted(p, in_force ? TINT_GOOD : TINT_WARN, in_force ? "in force" : v->gate);
+        if (v->gate_text[0])
+                fputs(in_force ? " on " : ": ", p->to);
+        text_print(p->to, v->gate_text);
+        if (!in_force)
+                fputs("; if every process of haven stands still here, this node may keep its addresses up to "
+                      "2 s too long",
+                      p->to);
+        fputc('\n', p->to);
+}
+
+static void print_cluster(const struct page *p, const struct view *v)
+{
+        bool weak = strcmp(v->strength, "strong") != 0;
+        char age[AGE_TEXT];
+
+        print_tinted(p, TINT_HEAD, v->cluster);
+        fputs(", as seen by ", p->to);
+        text_print(p->to, v->self);
+        fputs("\n", p->to);
+
+        print_label(p, "leader");
+        if (v->leader[0])
+                text_print(p->to, v->leader);
+        else
+                print_tinted(p, TINT_BAD, "none");
+        fprintf(p->to, ", term %u\n", v->term);
+
+        print_label(p, "quorum");
+        print_tinted(p, v->quorum_held ? TINT_GOOD : TINT_BAD, v->quorum_held ? "held" : "lost");
+        fputs("; arbiter ", p->to);
+        text_print(p->to, v->arbiter);
+        fprintf(p->to, " (%s)", weak ? "weak" : "strong");
+        if (v->arbiter_text[0]) {
+                fputs(": ", p->to);
+                text_print(p->to, v->arbiter_text);
+                if (v->arbiter_age_us > 0)
+                        fprintf(p->to, ", %s ago", age_format(v->arbiter_age_us, age));
+        }
+        fputc('\n', p->to);
+
+        if (v->survives[0]) {
+                print_label(p, "survives");
+                print_tinted(p, v->votes > v->votes_needed && !v->stops[0] ? TINT_NONE : TINT_WARN,
+                             v->survives);
+                print_tinted(p, TINT_WARN, v->stops[0] ? "; but " : "");
+                print_tinted(p, TINT_WARN, v->stops);
+                fputc('\n', p->to);
+        }
+
+        /* never silent about what is not promised, even when the core had no words for it */
+        if (v->promise[0] || weak)
+                print_row(p, weak ? "warning" : "promise", weak ? TINT_WARN : TINT_NONE,
+                          v->promise[0] ? v->promise : "a network split can run both");
+        if (strchr(v->timing, ';'))
+                print_row(p, "timing", TINT_WARN, v->timing);
+        /* a havend of an earlier release does not say it */
+        if (v->speed.chosen || (v->speed.dead_us > 0 && !strchr(v->timing, ';')))
+                print_speed(p, &v->speed);
+        if (v->gate[0]) /* a havend of an earlier release says nothing of it */
+                print_gate(p, v);
+        if (v->maintenance) {
+                print_label(p, "maintenance");
+                print_tinted(p, TINT_WARN, "on");
+                fputs(v->maintenance_text[0] ? ": " : "", p->to);
+                text_print(p->to, v->maintenance_text);
+                fputs("; nothing is started, stopped or moved. To end it: haven maintenance off\n", p->to);
+        }
+}
+
+static bool links_all_up(const struct view_node *n)
+{
+        for (int i = 0; i < n->link_count; i++)
+                if (strcmp(n->link[i].state, "up") != 0)
+                        return false;
+        return true;
+}
+
+static void print_node_links(const struct page *p, const struct view_node *n, int indent)
+{
+        char heard[48];
+        int width = 0;
+
+        for (int i = 0; i < n->link_count; i++)
+                width = wider(width, n->link[i].name);
+        for (int i = 0; i < n->link_count; i++) {
+                print_blanks(p, indent);
+                print_cell(p, TINT_NONE, n->link[i].name, width);
+                print_tinted(p, tint_of(n->link[i].state), n->link[i].state);
+                fprintf(p->to, ", %s\n", heard_text(n->link[i].silent_us, heard, sizeof(heard)));
+        }
+}
+
+static void print_node(const struct page *p, const struct view_node *n, int width)
+{
+        const char *before = "";
+
+        fputs("  ", p->to);
+        print_cell(p, TINT_NONE, n->name, width);
+        if (!n->self && !n->text[0] && !n->watchdog[0] && !n->config_differs && n->link_count == 0) {
+                print_tinted(p, tint_of(n->state), n->state);
+                fputc('\n', p->to);
+                return;
+        }
+        print_cell(p, tint_of(n->state), n->state, 8);
+        if (n->self) {
+                fputs("this node", p->to);
+                before = "; ";
+        } else if (n->link_count > 0 && links_all_up(n)) {
+                print_count(p, n->link_count, "link up", "links up");
+                before = "; ";
+        } else if (n->link_count > 0) {
+                int up = 0;
+                for (int i = 0; i < n->link_count; i++)
+                        up += strcmp(n->link[i].state, "up") == 0;
+                fprintf(p->to, "%d of ", up);
+                print_count(p, n->link_count, "link up", "links up");
+                before = "; ";
+        }
+        if (n->text[0]) {
+                fputs(before, p->to);
+                text_print(p->to, n->text);
+                before = "; ";
+        }
+        if (n->watchdog[0]) {
+                fprintf(p->to, "%swatchdog ", before);
+                text_print(p->to, n->watchdog);
+                before = "; ";
+        }
+        if (n->config_differs) {
+                fputs(before, p->to);
+                print_tinted(
+                        p, TINT_WARN,
+                        "its configuration differs from this node's: give both the same file, and 'haven reload'");
+        }
+        fputc('\n', p->to);
+        if (!n->self && !links_all_up(n))
+                print_node_links(p, n, 2 + width + 2 + 8 + 2);
+}
+
+static bool is_state(const char *state, const char *name)
+{
+        return strcmp(state, name) == 0;
+}
+
+/* Only the owner knows its resources; the others have nothing to say about them. */
+static bool resources_known(const struct view_group *g)
+{
+        for (int i = 0; i < g->resource_count; i++)
+                if (!is_state(g->resource[i].state, "unknown"))
+                        return true;
+        return false;
+}
+
+static void print_resources(const struct page *p, const struct view_group *g, int indent)
+{
+        bool quiet = true; /* all started, nothing to remark: one line will do */
+        int width = 0;
+
+        for (int i = 0; i < g->resource_count; i++) {
+                quiet = quiet && is_state(g->resource[i].state, g->state) && !g->resource[i].text[0];
+                width = wider(width, g->resource[i].name);
+        }
+        for (int i = 0; i < g->resource_count; i++) {
+                const struct view_resource *r = &g->resource[i];
+                if (!quiet && is_state(r->state, "unknown") && !r->text[0])
+                        continue; /* its owner knows */
+                if (quiet) {
+                        print_blanks(p, i == 0 ? indent : 0);
+                        fputs(i == 0 ? "" : ", ", p->to);
+                        text_print(p->to, r->name);
+                        continue;
+                }
+                print_blanks(p, indent);
+                print_cell(p, TINT_NONE, r->name, width);
+                print_tinted(p, tint_of(r->state), r->state);
+                fputs(r->text[0] ? ": " : "", p->to);
+                text_print(p->to, r->text);
+                fputc('\n', p->to);
+        }
+        if (quiet && g->resource_count > 0)
+                fputc('\n', p->to);
+}
+
+static void print_group_checks(const struct page *p, const struct view_group *g, int indent)
+{
+        char age[AGE_TEXT];
+
+        for (int i = 0; i < g->check_count; i++) {
+                const struct view_check *c = &g->check[i];
+                print_blanks(p, indent);
+                fputs("check ", p->to);
+                text_print(p->to, c->name);
+                fputc(' ', p->to);
+                print_tinted(p, tint_of(c->state), c->state);
+                if (c->age_us >= 0)
+                        fprintf(p->to, " for %s", age_format(c->age_us, age));
+                fputs(c->text[0] ? ": " : "", p->to);
+                text_print(p->to, c->text);
+                fputc('\n', p->to);
+        }
+}
+
+/* "follows, 8192 bytes and 2s behind: does not count yet" */
+static void print_copy(const struct page *p, const struct view_group *g, const struct view_copy *c)
+{
+        bool leads = strcmp(c->role, "leads") == 0, late = c->behind > 0 || c->behind_seconds > 0;
+
+        print_tinted(p, leads || c->counts ? TINT_GOOD : TINT_WARN, c->role);
+        if (c->position)
+                fprintf(p->to, " at %llu", (unsigned long long)c->position);
+        if (late && !leads) {
+                fprintf(p->to, ", %lld ", (long long)(c->behind > 0 ? c->behind : 0));
+                text_print(p->to, g->copies_unit);
+                if (c->behind_seconds > 0)
+                        fprintf(p->to, " and %llds", (long long)c->behind_seconds);
+                fputs(" behind", p->to);
+        }
+        fputs(leads ? "" : c->counts ? ", in step" : ", does not count", p->to);
+        if (c->text[0] && !leads && !c->counts) {
+                fputs(": ", p->to);
+                text_print(p->to, c->text);
+        }
+        fputc('\n', p->to);
+}
+
+static void print_copies(const struct page *p, const struct view_group *g, int indent)
+{
+        int width = 0;
+
+        for (int i = 0; i < g->copy_count; i++)
+                width = wider(width, g->copy[i].node);
+        for (int i = 0; i < g->copy_count; i++) {
+                print_blanks(p, indent);
+                fputs("copy on ", p->to);
+                print_cell(p, TINT_NONE, g->copy[i].node, width);
+                print_copy(p, g, &g->copy[i]);
+        }
+}
+
+static void print_drill(const struct page *p, const struct view_drill *d, int indent)
+{
+        char age[AGE_TEXT], outage[AGE_TEXT];
+
+        if (!d->since_us)
+                return;
+        print_blanks(p, indent);
+        fputs("failover tried ", p->to);
+        fprintf(p->to, "%s ago, ", age_format(d->age_us, age));
+        text_print(p->to, d->from);
+        fputs(" to ", p->to);
+        text_print(p->to, d->to);
+        fprintf(p->to, ": %s without an answer\n", age_format(d->outage_us, outage));
+}
+
+static void print_group(const struct page *p, const struct view_group *g, int width)
+{
+        char age[AGE_TEXT];
+        int indent = 2 + width + 2 + 8 + 2;
+        bool rest = g->node[0] || g->text[0];
+
+        fputs("  ", p->to);
+        print_cell(p, TINT_NONE, g->name, width);
+        print_tinted(p, tint_of(g->state), g->state);
+        if (rest)
+                print_blanks(p, 8 - (int)strlen(g->state) + 2);
+        if (g->node[0]) {
+                fputs("on ", p->to);
+                text_print(p->to, g->node);
+                if (g->age_us >= 0)
+                        fprintf(p->to, " for %s", age_format(g->age_us, age));
+                if (g->epoch[0]) {
+                        fputs(", epoch ", p->to);
+                        text_print(p->to, g->epoch);
+                }
+        }
+        if (g->text[0]) {
+                fputs(g->node[0] ? "; " : "", p->to);
+                text_print(p->to, g->text);
+        }
+        fputc('\n', p->to);
+        if (g->failed_on[0]) {
+                print_blanks(p, indent);
+                fputs("failed on ", p->to);
+                print_tinted(p, TINT_BAD, g->failed_on);
+                fputs("; why, there: haven events ", p->to);
+                text_print(p->to, g->name);
+                fputs("; when the cause is mended: haven clear ", p->to);
+                text_print(p->to, g->name);
+                fputc('\n', p->to);
+        }
+        print_drill(p, &g->drill, indent);
+        if (resources_known(g)) {
+                print_resources(p, g, indent);
+                print_group_checks(p, g, indent);
+        }
+        print_copies(p, g, indent);
+}
+
+static void print_refusals(const struct page *p, const struct view *v)
+{
+        int width = 0;
+
+        for (int i = 0; i < v->refusal_count; i++)
+                width = wider(width, v->refusal[i].reason);
+        fputc('\n', p->to);
+        print_head(p, "refused packets");
+        for (int i = 0; i < v->refusal_count; i++) {
+                fputs("  ", p->to);
+                print_cell(p, TINT_WARN, v->refusal[i].reason, width);
+                fprintf(p->to, "%8llu", (unsigned long long)v->refusal[i].count);
+                if (v->refusal[i].last_from[0]) {
+                        fputs("  last from ", p->to);
+                        text_print(p->to, v->refusal[i].last_from);
+                }
+                fputc('\n', p->to);
+        }
+}
+
+static void print_locks(const struct page *p, const struct view *v, int width)
+{
+        if (v->lock_count > 0) {
+                fputc('\n', p->to);
+                print_head(p, "locks");
+        }
+        for (int i = 0; i < v->lock_count; i++) {
+                const struct view_lock *l = &v->lock[i];
+                fputs("  ", p->to);
+                print_cell(p, TINT_NONE, l->name, width);
+                fputs(l->node[0] ? "held on " : "free", p->to);
+                text_print(p->to, l->node);
+                if (l->waiting[0])
+                        fputs("; waited for on ", p->to);
+                text_print(p->to, l->waiting);
+                fputc('\n', p->to);
+        }
+}
+
+static void print_watch(const struct page *p, const struct view_watch *w, int width)
+{
+        fputs("  ", p->to);
+        print_cell(p, TINT_NONE, w->name, width);
+        if (w->node[0] == '\0') {
+                print_tinted(p, TINT_WARN, "no node runs it");
+                fputc('\n', p->to);
+                return;
+        }
+        fprintf(p->to, "%d up", w->up);
+        if (w->down > 0) {
+                char down[24];
+                snprintf(down, sizeof(down), "%d down", w->down);
+                fputs(", ", p->to);
+                print_tinted(p, TINT_BAD, down);
+        }
+        if (w->unknown > 0)
+                fprintf(p->to, ", %d unknown", w->unknown);
+        fputs(", seen by ", p->to);
+        text_print(p->to, w->node);
+        if (w->text[0]) {
+                fputc('\n', p->to);
+                print_blanks(p, 2 + width + 2);
+                text_print(p->to, w->text);
+        }
+        fputc('\n', p->to);
+}
+
+static void print_watches(const struct page *p, const struct view *v, int width)
+{
+        if (v->watch_count > 0) {
+                fputc('\n', p->to);
+                print_head(p, "watches");
+        }
+        for (int i = 0; i < v->watch_count; i++)
+                print_watch(p, &v->watch[i], width);
+        if (v->alerts_text[0]) {
+                fputc('\n', p->to);
+                print_tinted(p, TINT_BAD, "not told");
+                fputs(": ", p->to);
+                text_print(p->to, v->alerts_text);
+                fputc('\n', p->to);
+        }
+}
+
+void view_print_status(const struct view *v, bool colour, FILE *to)
+{
+        const struct page p = {to, colour};
+        int width = WIDTH_MIN;
+
+        for (int i = 0; i < v->node_count; i++)
+                width = wider(width, v->node[i].name);
+        for (int i = 0; i < v->group_count; i++)
+                width = wider(width, v->group[i].name);
+        for (int i = 0; i < v->lock_count; i++)
+                width = wider(width, v->lock[i].name);
+        for (int i = 0; i < v->watch_count; i++)
+                width = wider(width, v->watch[i].name);
+
+        print_cluster(&p, v);
+        fputc('\n', to);
+        print_head(&p, "nodes");
+        for (int i = 0; i < v->node_count; i++)
+                print_node(&p, &v->node[i], width);
+        fputc('\n', to);
+        print_head(&p, "groups");
+        for (int i = 0; i < v->group_count; i++)
+                print_group(&p, &v->group[i], width);
+        if (v->group_count == 0)
+                fputs("  the configuration has no group\n", to);
+        print_locks(&p, v, width);
+        print_watches(&p, v, width);
+        if (v->refusal_count > 0)
+                print_refusals(&p, v);
+}

@@ -1,0 +1,171 @@
+#include "child/birth.h"
+
+#include "child/ordinary.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#define STACK       ((size_t)256 * 1024) /* only what is touched of it is memory */
+#define CHILD_STACK ((size_t)32 * 1024)  /* a part of that */
+
+struct birth {
+        atomic_int users; /* the loop, and the thread until the program runs */
+        atomic_int pid;   /* or a negative errno */
+        atomic_int error;
+        int event;
+        int fd[ORDINARY_DESCRIPTORS];
+        size_t count;
+        char **argv, **environment;
+};
+
+/* The texts behind their pointers, in one piece. */
+static char **copy_texts(char *const *text)
+{
+        size_t count = 0, size = 0;
+
+        for (; text[count]; count++)
+                size += strlen(text[count]) + 1;
+        char **copy = malloc((count + 1) * sizeof(*copy) + size);
+        if (!copy)
+                return NULL;
+        char *to = (char *)(copy + count + 1);
+        for (size_t i = 0; i < count; i++) {
+                copy[i] = to;
+                to = stpcpy(to, text[i]) + 1;
+        }
+        copy[count] = NULL;
+        return copy;
+}
+
+static void close_descriptors(struct birth *b)
+{
+        for (size_t i = 0; i < b->count; i++)
+                if (b->fd[i] != -1)
+                        close(b->fd[i]);
+        b->count = 0;
+}
+
+void birth_forget(struct birth *b)
+{
+        if (atomic_fetch_sub(&b->users, 1) > 1)
+                return;
+        close_descriptors(b);
+        if (b->event != -1)
+                close(b->event);
+        free(b->argv);
+        free(b->environment);
+        free(b);
+}
+
+static void tell(struct birth *b, int pid)
+{
+        atomic_store(&b->pid, pid);
+        eventfd_write(b->event, 1);
+}
+
+/* The new process, in our memory until it has its own. */
+static int become(void *argument)
+{
+        struct birth *b = argument;
+        int fd[ORDINARY_DESCRIPTORS];
+        size_t count = b->count;
+
+        memcpy(fd, b->fd, sizeof(fd)); /* the loop closes its own when it is told */
+        tell(b, getpid());
+        ordinary_become(false);
+        if (ordinary_descriptors(fd, count))
+                execve(b->argv[0], b->argv, b->environment);
+        atomic_store(&b->error, errno);
+        _exit(ORDINARY_NOT_RUN);
+}
+
+static void *bear(void *argument)
+{
+        struct birth *b = argument;
+        _Alignas(16) char stack[CHILD_STACK];
+
+        /* as vfork(2), with a stack of its own; it returns when the program runs */
+        if (clone(become, stack + sizeof(stack), CLONE_VM | CLONE_VFORK | SIGCHLD, b) == -1)
+                tell(b, -errno);
+        birth_forget(b);
+        return NULL;
+}
+
+static int start_thread(struct birth *b)
+{
+        pthread_attr_t attributes;
+        sigset_t all, before;
+        pthread_t thread;
+
+        int error = pthread_attr_init(&attributes);
+        if (error)
+                return -error;
+        pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
+        pthread_attr_setstacksize(&attributes, STACK);
+        /* no handler of ours may run in the child, and no signal be lost there */
+        sigfillset(&all);
+        pthread_sigmask(SIG_SETMASK, &all, &before);
+        atomic_store(&b->users, 2);
+        error = pthread_create(&thread, &attributes, bear, b);
+        if (error)
+                atomic_store(&b->users, 1);
+        pthread_sigmask(SIG_SETMASK, &before, NULL);
+        pthread_attr_destroy(&attributes);
+        return -error;
+}
+
+int birth_begin(char *const *argv, char *const *environment, const int *fd, size_t count,
+                struct birth **ret_birth)
+{
+        struct birth *b = calloc(1, sizeof(*b));
+        int error = 0;
+
+        assert(count <= ORDINARY_DESCRIPTORS);
+        if (!b)
+                return -ENOMEM;
+        atomic_store(&b->users, 1);
+        b->argv = copy_texts(argv);
+        b->environment = copy_texts(environment);
+        b->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+        if (b->event == -1)
+                error = -errno;
+        for (; b->count < count && !error; b->count++) {
+                b->fd[b->count] = fcntl(fd[b->count], F_DUPFD_CLOEXEC, 0);
+                if (b->fd[b->count] == -1)
+                        error = -errno;
+        }
+        if (!b->argv || !b->environment)
+                error = -ENOMEM;
+        if (!error)
+                error = start_thread(b);
+        if (error)
+                birth_forget(b);
+        else
+                *ret_birth = b;
+        return error;
+}
+
+int birth_event(const struct birth *b)
+{
+        return b->event;
+}
+
+int birth_pid(struct birth *b)
+{
+        close_descriptors(b); /* the process has its own */
+        return atomic_load(&b->pid);
+}
+
+int birth_error(const struct birth *b)
+{
+        return atomic_load(&b->error);
+}

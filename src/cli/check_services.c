@@ -1,0 +1,80 @@
+/* What `haven check` says of services on this machine: units that systemd does not have, and those that run nothing
+ * themselves, which would be found well with their server dead. */
+#include "cli/offline.h"
+
+#include "agent/run.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define LIMIT span_s(5)
+
+/* The value of "NAME=VALUE", a line of its own; "" without it. Valid until the next call. */
+static const char *property(const char *properties, const char *name)
+{
+        static char value[2048];
+        size_t n = strlen(name);
+
+        value[0] = '\0';
+        for (const char *line = properties; line[0]; line += strcspn(line, "\n"), line += line[0] == '\n')
+                if (strncmp(line, name, n) == 0 && line[n] == '=')
+                        text_format(value, sizeof(value), "%.*s", (int)strcspn(line + n + 1, "\n"),
+                                    line + n + 1);
+        return value;
+}
+
+/* Debian's postgresql.service is one that only pulls postgresql@15-main.service. The first such in `wants`; NULL: none. */
+static const char *find_instance(const char *unit, char *wants)
+{
+        size_t n = strcspn(unit, ".");
+        char *rest = wants;
+
+        for (char *one; (one = strsep(&rest, " "));)
+                if (strncmp(one, unit, n) == 0 && one[n] == '@')
+                        return one;
+        return NULL;
+}
+
+static void look_at(const struct config_group *g, const struct config_resource *r)
+{
+        char output[4096], path[512], wants[2048];
+        const char *own_path = getenv("PATH");
+        char *argv[] = {"/usr/bin/env", "systemctl",     "show", "--property=LoadState,Type,Wants",
+                        "--",           (char *)r->unit, NULL};
+        struct agent_run run = {.argv = argv,
+                                .env = (char *[]){path, "LC_ALL=C", NULL},
+                                .limit = LIMIT,
+                                .output = output,
+                                .size = sizeof(output)};
+
+        text_format(path, sizeof(path), "PATH=%s", own_path ? own_path : "/usr/sbin:/usr/bin:/sbin:/bin");
+        if (agent_run(&run) != 0 || run.status != 0)
+                return; /* no systemd runs here */
+        if (strcmp(property(output, "LoadState"), "not-found") == 0)
+                fprintf(stderr,
+                        "on this machine: group %s: service %s: systemd knows no %s: is its package installed?\n",
+                        g->name, r->name, r->unit);
+        if (strcmp(property(output, "LoadState"), "masked") == 0)
+                fprintf(stderr, "on this machine: group %s: service %s: %s is masked: systemctl unmask %s\n",
+                        g->name, r->name, r->unit, r->unit);
+        text_copy(wants, sizeof(wants), property(output, "Wants"));
+        const char *instance =
+                strcmp(property(output, "Type"), "oneshot") == 0 ? find_instance(r->unit, wants) : NULL;
+        if (instance)
+                fprintf(stderr,
+                        "on this machine: group %s: service %s: %s runs nothing itself, and would seem well when its server "
+                        "is dead: name the unit that does, %s\n",
+                        g->name, r->name, r->unit, instance);
+}
+
+void check_services(const struct config *c, int self)
+{
+        for (size_t g = 0; self >= 0 && g < c->group_count; g++)
+                for (size_t i = 0; i < c->group[g].resource_count; i++)
+                        if (c->group[g].resource[i].kind == RESOURCE_SERVICE &&
+                            memchr(c->group[g].node, self, c->group[g].node_count))
+                                look_at(&c->group[g], &c->group[g].resource[i]);
+}

@@ -1,0 +1,57 @@
+/* What `haven check` says of things in a mirrored tree that a mirror leaves alone. */
+#include "cli/offline.h"
+
+#include "base/text.h"
+#include "mirror/foreign.h"
+
+#include <fcntl.h>
+#include <fts.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define NAMES 10000   /* that are looked at: who asks does not want to wait for all of a large tree */
+#define LEAST 1048576 /* bytes that a disk has */
+
+static bool is_run(const FTSENT *e)
+{
+        if (!S_ISREG(e->fts_statp->st_mode) || e->fts_statp->st_size < LEAST)
+                return false;
+        int fd = open(e->fts_accpath, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        bool run = fd != -1 && foreign_is_run(fd);
+
+        if (fd != -1)
+                close(fd);
+        return run;
+}
+
+static void say(const char *tree, const char *path, const char *what)
+{
+        char text[PATH_MAX];
+
+        text_copy(text, sizeof(text), path);
+        text_clean(text);
+        fprintf(stderr, "on this machine: mirror %s: %s %s\n", tree, text, what);
+}
+
+void check_tree(const char *path)
+{
+        char *const paths[] = {(char *)path, NULL};
+        FTS *tree = fts_open(paths, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
+        FTSENT *e;
+
+        for (int i = 0; tree && i < NAMES && (e = fts_read(tree)) != NULL; i++) {
+                if (e->fts_info == FTS_D && strcmp(e->fts_name, ".haven") == 0) {
+                        fts_set(tree, e, FTS_SKIP); /* what was kept aside */
+                } else if (e->fts_info == FTS_F && is_run(e)) {
+                        say(path, e->fts_path, FOREIGN_RUN);
+                } else if (e->fts_info == FTS_D && foreign_is_database(AT_FDCWD, e->fts_path)) {
+                        say(path, e->fts_path, FOREIGN_DATABASE);
+                        fts_set(tree, e, FTS_SKIP);
+                }
+        }
+        if (tree)
+                fts_close(tree);
+}

@@ -1,0 +1,179 @@
+/* `haven reload --confirm`: the configuration before comes back by itself unless somebody confirms the new one. It is kept in
+ * the run directory, below the instant of its return and which one it replaces: a core that follows one that died waits on, and
+ * does not fall back to what was taken back, as long as the file says just that. */
+#include "core/core.h"
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "config/difference.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define SETTLED span_s(1) /* a core that has just begun adopts first what runs */
+#define HEAD    "# until %" PRId64 " instead of %" PRIx64 "\n"
+
+static void keep(const struct core *core)
+{
+        char path[PATH_SIZE], *text = NULL;
+        int error = path_join(core->options.run_dir, PATH_UNCONFIRMED, path);
+        int n = error ? -1
+                      : asprintf(&text, HEAD "%s", core->before_at.us, core->config->digest,
+                                 core->before->text);
+
+        if (!error)
+                error = n < 0 ? -ENOMEM : file_replace(path, text, (size_t)n, 0600);
+        if (error)
+                log_warning(
+                        "%s in %s: cannot be written: %s; if the core dies, the reload counts as confirmed",
+                        PATH_UNCONFIRMED, core->options.run_dir, strerror(-error));
+        if (n >= 0)
+                free(text);
+}
+
+static void forget(const struct core *core)
+{
+        char path[PATH_SIZE];
+
+        if (path_join(core->options.run_dir, PATH_UNCONFIRMED, path) == 0)
+                unlink(path);
+}
+
+static void tell_taken_back(struct core *core)
+{
+        core_tell(core, "config", "", 0,
+                  "nobody confirmed the reload in time -> the old configuration is in force again");
+}
+
+static void go_back(uv_timer_t *timer)
+{
+        struct core *core = timer->data;
+        struct config *before = core->before;
+        bool fits = core_locks_leave_room(core, before, NULL);
+
+        core->before = NULL;
+        struct config *unconfirmed = core_put_in_place(core, before, NULL, NULL);
+        if (!unconfirmed) {
+                forget(core);
+                core_tell(
+                        core, "config", "", ALERT_BLOCKED,
+                        fits ? "nobody confirmed the reload, but groups run that only the new configuration "
+                               "has -> it stays"
+                             : "nobody confirmed the reload, but the old configuration has no room beside "
+                               "the locks of programs -> the new one stays");
+                config_free(before);
+                return;
+        }
+        config_free(unconfirmed);
+        tell_taken_back(core);
+}
+
+static void wait_until(struct core *core, instant at)
+{
+        instant now = instant_now();
+
+        core->before_at = at;
+        uv_timer_start(&core->confirm, go_back,
+                       instant_reached(now, at) ? 0 : (uint64_t)span_to_ms(span_between(now, at)), 0);
+}
+
+void core_confirm_note(struct core *core, struct config *old, span confirm)
+{
+        if (confirm.us && !core->before) {
+                core->before = old;
+                core->before_at = instant_add(instant_now(), confirm);
+        }
+        if (core->before)
+                keep(core);
+        else
+                forget(core);
+}
+
+const char *core_confirm_reloaded(struct core *core, struct config *old)
+{
+        if (core->before == old)
+                wait_until(core, core->before_at);
+        else
+                config_free(old);
+        return core->before ? "taken back unless 'haven confirm' comes in time" : "reloaded";
+}
+
+int core_confirm(struct core *core)
+{
+        if (!core->before)
+                return -ENOENT;
+        uv_timer_stop(&core->confirm);
+        config_free(core->before);
+        core->before = NULL;
+        forget(core);
+        core_tell(core, "config", "", 0, "the reload is confirmed");
+        return 0;
+}
+
+static void on_mistake(void *user, const char *file, int line, const char *text)
+{
+        log_warning("%s:%d: %s", file, line, text);
+}
+
+/* When it comes back, or came; false: there is none, or the file says something else by now. */
+static bool read_head(const struct core *core, char path[static PATH_SIZE], instant *ret_at)
+{
+        FILE *file = path_join(core->options.run_dir, PATH_UNCONFIRMED, path) == 0 ? fopen(path, "re") : NULL;
+        uint64_t digest;
+        bool known =
+                file && fscanf(file, "# until %" SCNd64 " instead of %" SCNx64, &ret_at->us, &digest) == 2;
+
+        if (file)
+                fclose(file);
+        return known && digest == core->config->digest;
+}
+
+bool core_confirm_is_over(const struct core *core, char path[static PATH_SIZE])
+{
+        instant at;
+
+        return read_head(core, path, &at) && instant_reached(instant_now(), at);
+}
+
+/* The one that is to come back, with the numbers of this core's nodes; NULL: there is none, or the file has changed so much
+ * meanwhile that no reload leads back to it. */
+static struct config *find_before(const struct core *core, instant *ret_at)
+{
+        char path[PATH_SIZE];
+        bool good;
+        struct config *before =
+                read_head(core, path, ret_at) ? config_load_at_start(path, on_mistake, NULL, &good) : NULL;
+
+        if (!before)
+                return NULL;
+        text_copy(before->path, sizeof(before->path), core->config->path);
+        if (config_reload_possible(core->config, before, on_mistake, NULL) &&
+            config_links_equal(core->config, before) &&
+            !config_nodes_difference(core->config, before, NULL) && core_number_alike(core, before) == 0)
+                return before;
+        config_free(before);
+        return NULL;
+}
+
+void core_confirm_go_on(struct core *core)
+{
+        struct config *before = NULL;
+        instant at = INSTANT_NEVER;
+
+        if (core->taken_back) {
+                tell_taken_back(core);
+                return;
+        }
+        if (core->inherited.ledger->core > 1) /* who starts havend anew wants the file as it is */
+                before = find_before(core, &at);
+        core->before = before;
+        if (before)
+                wait_until(core, instant_max(at, instant_add(instant_now(), SETTLED)));
+        else
+                forget(core);
+}

@@ -1,0 +1,93 @@
+/* Since when what runs for a group has been there. A server that was started a moment ago and does not listen yet
+ * has not failed. The next core of this supervisor reads it in the run directory: nothing that still loads is
+ * restarted because havend is. */
+#include "core/core.h"
+
+#include "base/file.h"
+#include "base/log.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define LINE      "%08" PRIx32 " %" PRId64 "\n" /* the group's id, its start by CLOCK_BOOTTIME in microseconds */
+#define LINE_SIZE 32
+
+/* Without waiting for a disk: no power cut leaves anything that this matters to. */
+static void keep(const struct core *core)
+{
+        char path[PATH_SIZE];
+        FILE *file = path_join(core->options.run_dir, PATH_STARTED, path) == 0 ? fopen(path, "we") : NULL;
+
+        for (size_t g = 0; file && g < core->config->group_count; g++)
+                if (core->started[g].at.us > 0)
+                        fprintf(file, LINE, core->config->group[g].id, core->started[g].at.us);
+        if (!file || fclose(file) != 0)
+                log_warning("%s in %s cannot be written: a server that loads while havend is restarted may "
+                            "be restarted, too",
+                            PATH_STARTED, core->options.run_dir);
+}
+
+static void recall(struct core *core, uint32_t id, instant at)
+{
+        for (size_t g = 0; g < core->config->group_count; g++)
+                if (core->config->group[g].id == id && instant_reached(instant_now(), at))
+                        core->started[g].at = at;
+}
+
+void core_started_recall(struct core *core)
+{
+        char path[PATH_SIZE], text[GROUPS_MAX * LINE_SIZE + 1], *rest;
+        uint32_t id;
+        int64_t at;
+
+        if (core->inherited.ledger->core <= 1 || path_join(core->options.run_dir, PATH_STARTED, path) < 0)
+                return;
+        ssize_t n = file_read(path, text, sizeof(text) - 1);
+        text[n > 0 ? n : 0] = '\0';
+        for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
+                if (sscanf(line, "%" SCNx32 " %" SCNd64, &id, &at) == 2)
+                        recall(core, id, (instant){at});
+}
+
+void core_started(struct core *core, int group)
+{
+        core->started[group].at = instant_now();
+        if (core->config->group[group].check_count > 0)
+                keep(core);
+}
+
+void core_started_renumber(struct core *core, const struct config *old)
+{
+        struct group_started before[GROUPS_MAX];
+
+        memcpy(before, core->started, sizeof(before));
+        memset(core->started, 0, sizeof(core->started));
+        for (size_t g = 0; g < core->config->group_count; g++)
+                for (size_t was = 0; was < old->group_count; was++)
+                        if (old->group[was].id == core->config->group[g].id)
+                                core->started[g] = before[was];
+}
+
+/* How long what has just been started may take until it listens: a unit of Type=simple is active before. */
+static span time_to_listen(const struct config_group *g)
+{
+        span most = SPAN_ZERO;
+
+        for (size_t i = 0; i < g->resource_count; i++)
+                switch (g->resource[i].kind) {
+                case RESOURCE_SERVICE:
+                case RESOURCE_PROCESS:
+                case RESOURCE_SCRIPT:
+                case RESOURCE_OCF: most = span_max(most, g->resource[i].start_timeout); break;
+                default: break;
+                }
+        return most;
+}
+
+bool core_started_listens_later(const struct core *core, int group, int check)
+{
+        instant until = instant_add(core->started[group].at, time_to_listen(&core->config->group[group]));
+
+        return !(core->started[group].served & 1U << check) && !instant_reached(instant_now(), until);
+}

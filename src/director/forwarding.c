@@ -1,0 +1,59 @@
+/* Whether this machine lets through what its table sends elsewhere. The kernel takes the table either way, and says nothing. */
+#include "director/director_inside.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Where that cannot be read, nothing is known to be wrong. */
+static bool is_off(const char *setting)
+{
+        int fd = open(setting, O_RDONLY | O_CLOEXEC);
+        char digit = '1';
+
+        if (fd == -1)
+                return false;
+        ssize_t n = read(fd, &digit, 1);
+        close(fd);
+        return n == 1 && digit == '0';
+}
+
+/* A server that is reached through this machine, or NULL. */
+static const struct real_server *find_behind(const struct table *t, sa_family_t family, const struct own *own)
+{
+        for (size_t i = 0; i < t->count; i++)
+                for (size_t j = 0; j < t->service[i].count; j++) {
+                        const struct real_server *r = &t->service[i].server[j];
+                        if (r->forward == FORWARD_MASQ && r->ip.family == family && !ip_is_loopback(&r->ip) &&
+                            !own_has(own, &r->ip))
+                                return r;
+                }
+        return NULL;
+}
+
+void director_look_at_forwarding(struct director *d)
+{
+        static const struct {
+                sa_family_t family;
+                const char *name, *path;
+        } setting[] = {{AF_INET, "net.ipv4.ip_forward", "/proc/sys/net/ipv4/ip_forward"},
+                       {AF_INET6, "net.ipv6.conf.all.forwarding", "/proc/sys/net/ipv6/conf/all/forwarding"}};
+        char text[sizeof(d->shut)] = "", ip[IP_TEXT];
+        struct own own = {0};
+
+        for (size_t i = 0; d->active && !text[0] && i < sizeof(setting) / sizeof(setting[0]); i++) {
+                if (!is_off(setting[i].path) || (own.count == 0 && own_read(&own) < 0))
+                        continue;
+                const struct real_server *r = find_behind(&d->actual, setting[i].family, &own);
+                if (r)
+                        snprintf(text, sizeof(text), "%s is 0: clients get no answer from %s",
+                                 setting[i].name, ip_format(&r->ip, ip));
+        }
+        own_free(&own);
+        if (strcmp(text, d->shut) == 0)
+                return;
+        memcpy(d->shut, text, sizeof(text));
+        if (text[0])
+                d->setup.on_event(d->setup.user, DIRECTOR_EV_NOTE, d->shut);
+}

@@ -1,0 +1,1 @@
+test('child', executable('test-child', 'child_test.c', dependencies: [child, cmocka]), timeout: 60)
