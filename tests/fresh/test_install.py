@@ -37,7 +37,8 @@ def test_it_runs_without_the_clone_and_is_gone_when_it_is_uninstalled(installed)
     alpha = Server(lab, "alpha", 1, root)
     alpha.wait_up()
     listens = alpha.listens()
-    alpha.sh("mv %s /root/moved; mkdir -p /etc/haven; printf '%s' >/etc/haven/haven.conf; haven keygen; haven check; haven init"
+    alpha.sh("ldconfig -p | grep libhaven.so.1")  # by whoever builds a program with it
+    alpha.sh("mv %s /root/moved; printf '%s' >/etc/haven/haven.conf; haven keygen; haven check; haven init"
              % (CLONE, CONFIG.replace("\n", "\\n")))
     alpha.sh("systemctl daemon-reload; systemctl enable --now havend")
     wait_for(lambda: "started" in alpha.sh("haven status | grep ' web '", check=False).stdout, 30, "it serves")

@@ -49,7 +49,7 @@ virtual=203.0.113.100:80
 \tscheduler=rr
 \tpersistent=600
 """
-CLUSTER = """cluster c { key = /tmp/key  heartbeat = 300ms  dead = 2s }
+CLUSTER = """cluster c { key = /tmp/key  heartbeat = 300ms  dead = 5s }
 node alpha { address = %s }
 group lb { nodes = alpha
     director front {

@@ -5,11 +5,11 @@ import signal
 
 import pytest
 
+from guest.cluster import SLOW
 from lab import now, wait_for
 from lab.haven import Cluster, haven_program, havend_program
 from lab.tools import run
 
-SLOW = {"heartbeat": "300ms", "dead": "5s"}  # a guest is slow now and then, and several are
 PORT = 8080
 MARKED = 8085  # the port that the firewall marks with 7
 SORRY = 8089

@@ -19,7 +19,7 @@ from lab.witness import Witness
 pytestmark = pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
 
 CONFIG = """
-cluster lab { key = /run/key  heartbeat = 400ms  dead = 2s  start-wait = 2s }
+cluster lab { key = /run/key  heartbeat = 300ms  dead = 5s }
 node alpha { address = {%(alpha)s} }
 node beta { address = {%(beta)s} }
 %(witness)s
@@ -262,7 +262,8 @@ def test_what_somebody_writes_on_the_other_node_gives_way(pair, rows):
     if LVM:  # in the middle of the snapshot
         replaced = there.start("""until pgrep -f 'lvm lvcreate' || grep 'is kept as' %s/havend.log; do sleep 0.2; done
             # one of a busy computer may take longer than is waited for, and nothing is changed then
-            until %s -s /run/haven/haven.sock restart; do sleep 5; done""" % (there.directory, haven_program()))
+            until %s -s /run/haven/haven.sock restart || grep 'is kept as' %s/havend.log; do sleep 5; done""" % (
+                there.directory, haven_program(), there.directory))
     write_beside(pair, rows, there, "one")
     wait_said("both nodes have written")
     if replaced:

@@ -1,4 +1,6 @@
 """What the other tests take for granted of guests."""
+import os
+
 from lab import now, wait_for
 
 
@@ -25,9 +27,14 @@ def test_two_guests_have_networks_a_serial_line_and_power_failures(lab, guest):
     alpha.run("ping -c1 -w10 " + beta.address["back"])
     lab.heal()
 
-    beta.run("echo written >/etc/written")
+    # its programs die before its kernel: without it they would go on on this computer, as root
+    astray = os.path.join(lab.directory, "astray")
+    beta.run("echo written >/etc/written; (while echo >>%s; do :; done) >/dev/null 2>&1 </dev/null &" % astray)
+    beta.kill_processes()
+    assert beta.powered
     beta.kill()
     assert beta.pids() == [] and not beta.powered
+    assert not os.path.exists(astray)
     assert alpha.run("ping -c1 -w1 " + beta.address["back"], check=False).returncode == 1
     beta.boot()
     beta.wait()

@@ -35,7 +35,7 @@ virtual=192.0.2.240:80
 \trequest="index.html"
 \treceive="Test Page"
 """
-CLUSTER = """cluster c { key = /tmp/key  heartbeat = 300ms  dead = 2s }
+CLUSTER = """cluster c { key = /tmp/key  heartbeat = 300ms  dead = 5s }
 node alpha { address = %s }
 group lb { nodes = alpha  director front { ldirectord = /etc/ha.d/conf/www } }
 """

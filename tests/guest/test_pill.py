@@ -4,11 +4,11 @@ import os
 
 import pytest
 
+from guest.cluster import SLOW
 from lab import wait_for
 from lab.haven import Cluster, haven_program, havend_program
 from lab.tools import run
 
-SLOW = {"heartbeat": "300ms", "dead": "2s"}  # a guest is slow now and then
 EXTRA = """watchdog {
     device = /dev/watchdog1
     timeout = 5s

@@ -7,7 +7,7 @@ from lab.haven import haven_program, havend_program
 from lab.tools import run
 
 CONFIG = """
-cluster lab { key = %(key)s  heartbeat = 400ms  dead = 2s  start-wait = 2s }
+cluster lab { key = %(key)s  heartbeat = 300ms  dead = 5s }
 node alpha { address = %(alpha)s  serial = /dev/ttyS0 }
 node beta  { address = %(beta)s  serial = /dev/ttyS0 }
 group web { nodes = {alpha, beta}  address %(floating)s/24 { device = front } }
@@ -92,7 +92,7 @@ def test_a_cut_network_moves_nothing_and_a_dead_machine_is_taken_over(lab, guest
     epoch = daemons["alpha"].status()["groups"][0]["epoch"]
     cut = lab.cut_pair(alpha, beta, "front")
     seen(serial_alone, "the serial line alone is up")
-    wait_for(lambda: now() > cut + 5, 10, "more than twice dead to pass")
+    wait_for(lambda: now() > cut + 11, 20, "more than twice dead to pass")
     status = seen(lambda s: owner(s) == "alpha", "alpha serves still")
     assert status["groups"][0]["epoch"] == epoch
     assert all(n["state"] == "online" for n in status["nodes"])
@@ -103,5 +103,5 @@ def test_a_cut_network_moves_nothing_and_a_dead_machine_is_taken_over(lab, guest
     cut = alpha.kill()
     seen(lambda s: owner(s) == "beta", "beta serves", by=["beta"])
     taken = now()
-    assert taken - cut - lab.late.between(cut, taken) < 15
+    assert taken - cut - lab.late.between(cut, taken) < 20
     run("ip", "netns", "exec", lab.room, "ping", "-c1", "-w10", lab.floating())

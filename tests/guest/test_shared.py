@@ -21,7 +21,7 @@ def lab(request):
 
 def test_the_disk_shuts_out_who_lost_it_and_nobody_waits_for_its_power(lab, guest):
     alpha, beta = guests = [guest(name, **MACHINE) for name in ("alpha", "beta")]
-    pair = SharedPair(lab, "reservation", guests, timing={"heartbeat": "300ms", "dead": "2s"})
+    pair = SharedPair(lab, "reservation", guests)
     c = pair.cluster
     pair.start()
     client = Prober(lab.add_client(), pair.address, interval=0.02)

@@ -1,4 +1,5 @@
 """A volume of LVM on a disk that two machines see, encrypted: it goes with its group, and is open on one machine at a time."""
+import os
 import shutil
 
 import pytest
@@ -6,6 +7,8 @@ import pytest
 from guest import array
 from guest.shared import GROUP, MACHINE, NETWORKS, PLACE, SharedPair
 from lab import Lab, wait_for
+from lab.haven import havend_program
+from lab.tools import build
 
 MISSING = [package for program, package in (("lvm", "lvm2"), ("cryptsetup", "cryptsetup-bin")) if not shutil.which(program)]
 pytestmark = pytest.mark.skipif(bool(array.why_not() or MISSING), reason="%s" % (array.why_not() or "missing: " + ", ".join(MISSING)))
@@ -46,8 +49,7 @@ def lab(request):
 
 def make_pair(lab, guest, resources, prepare):
     guests = [guest(name, **{**MACHINE, "modules": MODULES}) for name in ("alpha", "beta")]
-    made = SharedPair(lab, "reservation", guests, resources=resources % (PLACE, lab.floating()),
-                      timing={"heartbeat": "300ms", "dead": "2s"})
+    made = SharedPair(lab, "reservation", guests, resources=resources % (PLACE, lab.floating()))
 
     def prepare_all(machine):
         made.array.attach(machine)
@@ -79,7 +81,7 @@ cryptsetup close new; sync""")
     alpha.run("echo written on alpha >%s/page; sync" % PLACE)
     beta.run("cryptsetup open --key-file /run/key /dev/lun1 shopdata", check=False)  # a boot that comes to it late
     assert beta.run("ls /dev/mapper").stdout.split() == ["control", "shopdata"]
-    pair.cluster.haven("move", GROUP, "beta", timeout=120)
+    pair.cluster.order("move", GROUP, "beta")
     pair.cluster.wait_group(GROUP, "beta", timeout=120)
     assert beta.run("cat %s/page" % PLACE).stdout == "written on alpha\n"
     for machine, left in ((alpha, []), (beta, ["haven-"])):
@@ -93,13 +95,35 @@ def pair(lab, guest):
     return make_pair(lab, guest, RESOURCES, "")
 
 
+def upgrade(pair, name):
+    """To the next release, on the node that serves: who writes there notices nothing, and nothing was opened anew."""
+    machine, node = pair.cluster.machine(name), pair.cluster[name]
+    core = os.path.join(os.path.dirname(havend_program()), "haven-core")
+    machine.run("""cp %s %s.new; mv %s.new %s
+(while echo line >>%s/lines && sync %s/lines; do sleep 0.1; done) >/run/writer.log 2>&1 </dev/null &
+echo $! >/run/writer""" % (os.path.join(build(), "tests", "lab", "haven-core-next"), core, core, core, PLACE, PLACE))
+
+    def so_far():
+        there = machine.run("grep ' %s ' /proc/self/mountinfo; dmsetup info -c --noheadings -o name,major,minor,uuid,open" % PLACE)
+        return there.stdout, node.status()["groups"][0]["epoch"]
+
+    before, old = so_far(), machine.run("pidof haven-core").stdout
+    assert "/dev/mapper/haven-" in before[0] and "shop-data" in before[0], before[0]
+    node.haven("restart", timeout=120)
+    pair.cluster.wait_well()
+    assert machine.run("pidof haven-core").stdout != old
+    assert so_far() == before
+    machine.run("kill $(cat /run/writer)")  # it ends by itself when it cannot write
+
+
 def test_an_encrypted_volume_goes_with_its_group(pair):
     alpha, beta = pair.guests
     make_disk(pair, MAKE)
     pair.start()
     pair.cluster.wait_group(GROUP, "alpha", timeout=120)
+    upgrade(pair, "alpha")
     alpha.run("echo written on alpha >%s/page; sync" % PLACE)
-    pair.cluster.haven("move", GROUP, "beta", timeout=120)
+    pair.cluster.order("move", GROUP, "beta")
     pair.cluster.wait_group(GROUP, "beta", timeout=120)
     assert beta.run("cat %s/page; vgs --noheadings -o systemid shop" % PLACE).stdout.split() == ["written", "on", "alpha", "beta"]
     assert alpha.run("ls /dev/mapper").stdout.split() == ["control"], "it is closed where it was"
@@ -109,5 +133,5 @@ def test_an_encrypted_volume_goes_with_its_group(pair):
     pair.cluster.wait_group(GROUP, "alpha", names=["alpha"], timeout=120)
     assert alpha.run("cat %s/page" % PLACE).stdout == "written on beta\n"
     alpha.run("umount %s; cryptsetup close /dev/mapper/haven-*" % PLACE)  # somebody closes half of it by hand
-    pair.cluster.haven("stop", GROUP, timeout=120)
+    pair.cluster.order("stop", GROUP)
     wait_for(lambda: alpha.run("ls /dev/mapper").stdout.split() == ["control"], 60, "all is closed", 0.5)

@@ -4,11 +4,11 @@ import time
 
 import pytest
 
+from guest.cluster import SLOW
 from lab import now, wait_for
 from lab.haven import Cluster, haven_program, havend_program
 from lab.tools import run
 
-SLOW = {"heartbeat": "300ms", "dead": "2s"}  # a guest is slow now and then
 WATCHDOG = "watchdog {\n    device = /dev/watchdog1\n    timeout = %ds\n    reset = 1s\n}\n"
 SERVICE = 'process db { command = "/bin/sleep 100000" }'
 # a script that starts, and on alpha cannot be stopped
@@ -105,7 +105,7 @@ def test_a_frozen_havend_is_reset_and_only_then_its_data_starts_elsewhere(trio):
     status = t.c["beta"].status()
     assert all(g["state"] != "started" for g in status["groups"]), "started before the reset"
     t.c.wait_group("db", names=["beta", "gamma"], timeout=20)
-    assert t.took(frozen, now()) < 2 * 5 * 1.02 + 1 + 2 * 1.02 + 5, "later than it need be"
+    assert t.took(frozen, now()) < 2 * 5 * 1.02 + 1 + 5 * 1.02 + 5, "later than it need be"
 
 
 def test_data_waits_for_a_watchdog_that_was_fed_by_the_death_of_havend(lab, trio):

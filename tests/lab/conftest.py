@@ -1,7 +1,7 @@
 """Fixtures of the lab's tests.
 
     lab       the switch room and nothing else; add machines
-    cluster   a function that builds a haven cluster in the lab (lab/haven.py), not started
+    cluster   a function that builds a haven cluster in the lab (lab/haven.py), not started; a node may be silent for 3 s
     pair      the same, started, of two nodes without an arbiter
     servers   the same as `cluster`, on machines with a real systemd where haven is installed (lab/server.py)
     prober    a function that starts a prober: prober(address)
@@ -16,7 +16,7 @@ import pytest
 
 from lab import Prober
 from lab.fixtures import lab, pytest_addoption, pytest_configure
-from lab.haven import Cluster
+from lab.haven import CALM, Cluster
 from lab.post import Post
 from lab.server import Servers
 
@@ -36,7 +36,7 @@ def cluster_maker(request, lab, kind):
     made = request.node.haven_clusters = []
 
     def make(*arguments, **named):
-        made.append(kind(lab, *arguments, **named))
+        made.append(kind(lab, *arguments, **{"timing": CALM, **named}))
         return made[-1]
 
     yield make

@@ -105,16 +105,7 @@ class MariaDB(Node):
 
 
 class Group(data_nodes.Group):
-    """A pair that has served before, and was off: made once, for all tests."""
-    kept = None
-
-    def keep(self):
-        """Ends both servers; their data is what other groups begin with."""
-        for node in self.nodes.values():
-            node.want("down")
-            node.until("down", role="down")
-            node.close()
-        Group.kept = self
+    """Begins with the pair that was kept."""
 
     def first(self, name):
         """That pair goes on; what more nodes there are get a copy of the last one's data, and do not count yet."""
@@ -144,37 +135,14 @@ class Group(data_nodes.Group):
         """As the core does it: the old owner lets go, then the other is given the group."""
         old, begun = self.nodes[self.owner], time.monotonic()
         self.owner = None  # clients find nobody
-        old.want("follow")
-        wait_for(lambda: old.seen.get("order", 0) >= old.order and old.seen["role"] in ("follower", "down"), WAIT, old.story, pause=0.005)
+        old.let_go()
         self.owner = old.name
         self.give(new)
         new.until("leads", role="leader", epoch=self.epoch)
         return time.monotonic() - begun
 
 
-def first_pair():
-    """A fixture: the pair from the beginning, still running."""
-    g = Group(MariaDB, ("alpha", "beta"))
-    try:
-        super(Group, g).first("alpha")
-        yield g
-    finally:
-        g.end()
-
-
-def groups(new):
-    """A fixture: makes groups of named nodes that begin with that pair's data."""
-    made = []
-
-    def make(*names):
-        if Group.kept is not new:
-            new.keep()
-        made.append(Group(MariaDB, names))
-        return made[-1]
-
-    yield make
-    for g in made:
-        g.end()
+first_pair = data_nodes.first_pair(Group, MariaDB)
 
 
 class Times(list):
@@ -215,4 +183,5 @@ class Writer(data_nodes.Writer):
                 except pymysql.err.OperationalError:  # its server is being started anew
                     return set(self.acknowledged)
             wait_for(lambda: not missing(), WAIT, lambda: "%s lacks %s\n%s" % (node.name, sorted(missing())[:20], node.story()))
+            assert not node.ask("select n from numbers group by n having count(*) > 1"), "%s has rows twice" % node.name
         assert len(self.acknowledged) > 20

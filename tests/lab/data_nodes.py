@@ -15,10 +15,9 @@ import threading
 import time
 
 from lab import sweep, wait_for
+from lab.tools import run
 
 PROGRAM = os.path.join(os.environ.get("HAVEN_BUILD", "build"), "src/data/haven-data")
-# with a /dev/shm of its own: a PostgreSQL that is killed leaves something there
-START = ["unshare", "--mount", "--propagation", "slave", "sh", "-c", 'mount -t tmpfs lab /dev/shm && exec "$@"', "sh", PROGRAM]
 SECRET = "a secret: with 'quotes' and \\ that is long"
 WAIT = 60  # seconds for anything that is not timed
 
@@ -60,7 +59,7 @@ class Node:
 
         if theirs.fileno() == 3:
             os.set_inheritable(3, True)
-        self.process = subprocess.Popen([*START, self.engine], preexec_fn=give, close_fds=False, stderr=log,
+        self.process = subprocess.Popen([*self.group.inside, PROGRAM, self.engine], preexec_fn=give, close_fds=False, stderr=log,
                                         stdin=subprocess.DEVNULL, start_new_session=True)
         theirs.close()
         log.close()
@@ -102,6 +101,12 @@ class Node:
             seen = self.seen
             return seen.get("order", 0) >= self.order and all(seen.get(k) == v for k, v in values.items()) and seen
         return wait_for(so, timeout, lambda: "%s: %s\n%s" % (self.name, what, self.story()), pause=0.005)
+
+    def let_go(self):
+        """Its server ends as an owner's; who looks late finds that it runs already, as a follower's."""
+        self.want("follow")
+        wait_for(lambda: self.seen.get("order", 0) >= self.order and self.seen["role"] in ("follower", "down"), WAIT, self.story,
+                 pause=0.005)
 
     def story(self):
         log = ""
@@ -156,6 +161,7 @@ class Node:
 
 class Group:
     """Nodes with copies, and what a document would say of them."""
+    kept = None  # of each engine a pair that has served before, and was off: made once, for all tests
 
     def __init__(self, kind, names):
         """`kind` is the class of its nodes."""
@@ -167,10 +173,23 @@ class Group:
         user = pwd.getpwnam(kind.user)
         os.chown(self.place, user.pw_uid, user.pw_gid)
         os.mkdir(os.path.join(self.place, "state"), 0o711)
+        self.inside = self.make_inside(user)
         self.nodes = {}
         for name, port in zip(names, free_ports(len(names))):
             self.nodes[name] = kind(self, name, port)
         self.set, self.serial, self.number, self.owner = [], 0, 0, None
+
+    def make_inside(self, user):
+        """What a server's command begins with. A PostgreSQL that is killed leaves shared memory of both kinds and its socket in
+        Debian's place: all three are the group's own."""
+        sockets, ipc = [os.path.join(self.place, name) for name in ("sockets", "ipc")]
+        os.mkdir(sockets)
+        os.chown(sockets, user.pw_uid, user.pw_gid)
+        with open(ipc, "w", encoding="ascii"):
+            pass
+        run("unshare", "--ipc=" + ipc, "true")
+        return ["nsenter", "--ipc=" + ipc, "unshare", "--mount", "--propagation", "slave", "sh", "-c", "mount -t tmpfs lab /dev/shm && "
+                '{ [ ! -d /run/postgresql ] || mount --bind "$0" /run/postgresql; } && exec "$@"', sockets]
 
     @property
     def epoch(self):
@@ -219,6 +238,24 @@ class Group:
         self.decide([n for n in self.set if n != node.name])
         self.tell()
 
+    def keep(self):
+        """Ends the servers; their data is what other groups may begin with."""
+        for node in self.nodes.values():
+            node.want("down")
+            node.until("down", role="down")
+            node.close()
+        type(self).kept = self
+
+    def renew_key(self):
+        """Every node has another password from now on; nothing else changes."""
+        owner = self.nodes[self.owner]
+        for node in self.nodes.values():
+            node.close()
+            node.start(secret="another: 'one \\")
+        self.tell()
+        others = [name for name in self.set if name != self.owner]
+        owner.until("leads", role="leader", epoch=self.epoch, waits=others, complete=others)
+
     def first(self, name):
         """The first start, with everybody joined."""
         nodes = self.start()
@@ -243,12 +280,44 @@ class Group:
         sweep.directory_remove(self.place)
 
 
+def first_pair(group, kind):
+    """A fixture: two such nodes from the very beginning, still running."""
+    def new():
+        g = group(kind, ("alpha", "beta"))
+        try:
+            Group.first(g, "alpha")
+            yield g
+        finally:
+            g.end()
+    return new
+
+
+def groups(request, new):
+    """A fixture: makes groups of named nodes that begin with that pair's data."""
+    made = []
+
+    def make(*names):
+        if new.kept is not new:
+            new.keep()
+        made.append(type(new)(new.kind, names))
+        return made[-1]
+
+    yield make
+    for g in made:
+        if request.node.failed_in_call:
+            for n in g.nodes.values():
+                print("----", n.name, n.story())
+        g.end()
+
+
 class Writer:
     """Writes numbers into the owner's table, whoever that is, and remembers which were acknowledged."""
 
     def __init__(self, group):
-        self.group, self.acknowledged, self.number, self.ends = group, [], 0, False
-        group.nodes[group.owner].ask("create table if not exists numbers (n bigint)")
+        owner = group.nodes[group.owner]
+        owner.ask("create table if not exists numbers (n bigint)")
+        [(last,)] = owner.ask("select coalesce(max(n), 0) from numbers")  # of the writer before
+        self.group, self.acknowledged, self.number, self.ends = group, [], last, False
         self.thread = threading.Thread(target=self.run, daemon=True)
         self.thread.start()
 
@@ -275,5 +344,6 @@ class Writer:
     def check(self):
         self.ends = True
         self.thread.join(WAIT)
-        there = {row[0] for row in self.group.nodes[self.group.owner].ask("select n from numbers")}
-        assert sorted(set(self.acknowledged) - there) == []
+        there = [row[0] for row in self.group.nodes[self.group.owner].ask("select n from numbers")]
+        assert sorted(set(self.acknowledged) - set(there)) == []
+        assert len(there) == len(set(there)), "some are there twice"

@@ -7,9 +7,10 @@ import os
 import shutil
 
 from lab import wait_for
-from lab.tools import run
+from lab.tools import run, server_program
 
-POSTGRESQL = "/usr/lib/postgresql/15/bin"
+DEBIANS = "/usr/lib/postgresql/15/bin"
+POSTGRESQL = os.path.dirname(server_program(DEBIANS + "/postgres"))
 SETTINGS = """
 listen_addresses = '*'
 unix_socket_directories = ''
@@ -185,7 +186,7 @@ class MariaDBPair(Pair):
     def follow(self, name, owner):
         self.sql(name, "set global rpl_semi_sync_slave_enabled=1; set global gtid_slave_pos=@@gtid_binlog_pos;"
                        " change master to master_host='%s', master_user='root', master_use_gtid=slave_pos,"
-                       " master_connect_retry=1; start slave" % self.machine(owner).address["front"])
+                       " master_connect_retry=1, master_ssl_verify_server_cert=0; start slave" % self.machine(owner).address["front"])
         wait_for(lambda: self.sql(name, "select variable_value from information_schema.global_status"
                                         " where variable_name='Slave_running'") == "ON", 30, "%s follows" % name, 0.1)
 

@@ -9,6 +9,7 @@ import random
 import time
 
 import databases
+from databases_hand import DEBIANS, POSTGRESQL
 from databases_hand import missing as no_server
 from lab import now, wait_for
 from lab.haven import NAMES, Cluster, group_text, haven_program
@@ -81,7 +82,31 @@ class MariaDB:
                                    "grant all on haven_rows.* to app@'%';\n")
 
 
-ENGINES = {"postgresql": PostgreSQL, "mariadb": MariaDB}
+class OtherPostgreSQL(PostgreSQL):
+    """Of any release, as its own makers install it: all lies in the data."""
+    resource = "postgresql main { data = /var/lib/postgresql/main  programs = %s }" % POSTGRESQL
+    places = {"lib": "/var/lib/postgresql"}
+
+    @staticmethod
+    def as_user(machine, program, *words):
+        machine.run("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", os.path.join(POSTGRESQL, program), "-D",
+                    "/var/lib/postgresql/main", *words)
+
+    @staticmethod
+    def use(machine):
+        OtherPostgreSQL.as_user(machine, "pg_ctl", "-w", "-l", "/var/lib/postgresql/log", "start")
+        machine.run(POSTGRESQL + "/psql", "-h", "127.0.0.1", "-U", "postgres", "-c", "create table customers (name text)")
+        OtherPostgreSQL.as_user(machine, "pg_ctl", "-w", "stop")
+
+    @staticmethod
+    def install(machine, settings):
+        OtherPostgreSQL.as_user(machine, "initdb", "-A", "trust", "-k", "--no-sync")
+        for name, text in (("pg_hba.conf", "host all all 10.77.0.0/16 trust\n"),
+                           ("postgresql.conf", "".join("%s = '%s'\n" % pair for pair in {**SETTINGS, **settings}.items()))):
+            machine.run("sh", "-c", "cat >>/var/lib/postgresql/main/" + name, input=text)
+
+
+ENGINES = {"postgresql": PostgreSQL if POSTGRESQL == DEBIANS else OtherPostgreSQL, "mariadb": MariaDB}
 
 
 def make_server(lab, engine, name, disk=None):

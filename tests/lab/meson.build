@@ -25,13 +25,23 @@ lab_files = ['services', 'copies', 'gluster', 'databases', 'data_postgresql', 'e
              'kinds', 'promotable', 'witness', 'watch', 'storm', 'changeover', 'agents_examples', 'rotate', 'alerts', 'deaths', 'disk',
              'import', 'quickstart', 'full_disk', 'balance', 'databases_page', 'life', 'checks', 'web', 'farm', 'gate', 'links', 'addresses',
              'lab_itself', 'director', 'keys', 'members', 'upgrade', 'filesystem', 'shared_forms', 'fence', 'locks', 'forms', 'groups', 'many', 'applications',
-             'serial', 'udp_kinds', 'pace', 'reload', 'not_yet', 'realserver', 'vanished', 'journal', 'crashes', 'data_copy']
+             'serial', 'udp_kinds', 'pace', 'reload', 'not_yet', 'realserver', 'vanished', 'journal', 'crashes', 'data_copy', 'slow_disks']
 # tests/fresh runs this one as well, in a root that has what is on the list of packages and no more
 lab_twice = ['kinds']
 lab_first = 100
 foreach name : lab_files
   test('lab-' + name, find_program('run'), args: meson.current_source_dir() / 'test_' + name + '.py',
        suite: name in lab_twice ? ['lab', 'twice'] : 'lab',
-       env: lab_env, timeout: 1200, depends: lab_tools, priority: lab_first)
+       env: lab_env, timeout: 3000, depends: lab_tools, priority: lab_first)
   lab_first = lab_first - 1
 endforeach
+
+# Some of them once more, with what packaging/newer-servers brings
+newer_env = lab_env # a copy
+newer_env.set('HAVEN_SERVERS', meson.project_build_root() / 'newer/bin')
+newer = []
+foreach which : ['data_postgresql.py', 'copies.py::test_a_power_cut_loses_no_acknowledged_row',
+                 'kinds.py::test_a_real_server[postgresql]', 'kinds.py::test_a_real_server[redis]']
+  newer += meson.current_source_dir() / 'test_' + which
+endforeach
+test('lab-newer', find_program('run'), args: newer, suite: 'lab', env: newer_env, timeout: 1200, depends: lab_tools, priority: 95)

@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from lab import now, wait_for
-from lab.haven import CALM, group_text
+from lab.haven import OWN, group_text
 
 pytestmark = pytest.mark.memory
 SIX = "fd77::111"
@@ -38,7 +38,7 @@ def test_neighbours_learn_the_new_mac(pair, prober):
 def test_an_ipv6_address_is_taken_over(cluster, prober):
     group = group_text("web", ["alpha", "beta"], "10.77.0.111").replace(
         "    address 10.77.0.111/24", "    address %s/64 { device = front }\n    address 10.77.0.111/24" % SIX)
-    c = cluster(arbiter="none", groups=[group])
+    c = cluster(arbiter="none", groups=[group], timing=OWN)
     c.start()
     assert SIX in c.guard.addresses
     client = prober(SIX)
@@ -66,7 +66,7 @@ def routed_group(first, table):
 
 def test_routes_and_names_go_with_an_address(cluster):
     """By the eyes of ip(8): an interface by its alternative name, a label, routes, a table of its own, a router's fe80::111."""
-    c = cluster(arbiter="none", groups=[routed_group("10.90.0.0/16", 100)], timing=CALM)
+    c = cluster(arbiter="none", groups=[routed_group("10.90.0.0/16", 100)])
     for machine in c.machines():
         machine.run("ip", "link", "property", "add", "dev", "front", "altname", "uplink0")
     c.start()
@@ -103,7 +103,7 @@ def test_routes_and_names_go_with_an_address(cluster):
 
 @pytest.mark.parametrize("times", [1, 3])
 def test_an_address_removed_by_hand_is_restored(pair, times):
-    c = pair(timing=CALM)
+    c = pair()
     alpha = c.machine("alpha")
     for _ in range(times):
         alpha.run("ip", "addr", "del", c.address + "/24", "dev", "front")
@@ -125,7 +125,9 @@ def test_an_address_that_a_stranger_has_is_refused_with_his_mac(cluster):
         return [t for n in c.nodes.values() for t in [e["text"] for e in n.events()] if mac in t]
 
     wait_for(said, 20, "an event with the stranger's MAC")
-    assert c.watcher.holders(c.address) == []
+    # the nodes ask in turn, and none takes it for having it from the other, who had it not either
+    wait_for(lambda: sum("alpha does not take it" in e["text"] for e in c["alpha"].events()) > 1, 60, "alpha is refused again")
+    assert not c.watcher.tenures("alpha", c.address) and not c.watcher.tenures("beta", c.address)
     stranger.run("ip", "addr", "del", c.address + "/24", "dev", "front")
     c.wait_group("web", timeout=40)
     c.watcher.wait_holder(c.address, "alpha", 30)
@@ -152,7 +154,7 @@ def add_late(machine, number):
 
 
 def test_an_interface_that_is_not_there_yet_is_waited_for(cluster):
-    c = cluster(arbiter="none", groups=LATE, timing=CALM)
+    c = cluster(arbiter="none", groups=LATE)
     c.start(wait=False)
     c.wait_status(lambda s: all(n["state"] == "online" for n in s["nodes"]), "the nodes are online all the same")
     alpha = c["alpha"]
@@ -169,7 +171,7 @@ def assert_nothing_failed(c):
 
 
 def test_an_interface_that_goes_away_takes_the_group_to_the_other_node(cluster):
-    c = cluster(arbiter="none", groups=LATE, timing=CALM)
+    c = cluster(arbiter="none", groups=LATE)
     for number, machine in enumerate(c.machines(), 1):
         add_late(machine, number)
     c.start()
@@ -191,7 +193,7 @@ def test_what_an_earlier_life_left_in_the_kernel_is_cleared(cluster):
 
 def test_a_restart_of_the_network_costs_nothing_and_keeps_the_servers_own_address_first(pair):
     """What ifdown and ifup do, more often than `restart` would allow in five minutes."""
-    c = pair(timing=CALM)
+    c = pair()
     alpha = c.machine("alpha")
     for _ in range(5):
         alpha.run("ip", "addr", "flush", "dev", "front")
@@ -236,7 +238,7 @@ except TimeoutError:
 @pytest.mark.parametrize("families", ["IPv4", "both"])
 def test_a_client_that_waits_for_an_answer_is_told_when_the_group_moves(cluster, families):
     """The service goes after its address, and cannot end the connection itself."""
-    c = cluster(service=None, arbiter="none", timing=CALM)
+    c = cluster(service=None, arbiter="none")
     for name, text in (("server.py", NEVER_ANSWERS), ("client.py", WAITS)):
         with open(os.path.join(c.lab.directory, name), "w", encoding="utf-8") as f:
             f.write(text)

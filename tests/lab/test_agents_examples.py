@@ -11,7 +11,6 @@ import sys
 import pytest
 
 from lab import wait_for
-from lab.haven import CALM
 from lab.switch import Switch
 from lab.tools import ROOT, run
 
@@ -108,7 +107,7 @@ def play(c, text):
 @needs_agents
 @pytest.mark.skipif(not shutil.which("smbd") or not shutil.which("smbclient"), reason="samba is not installed")
 def test_files_for_windows_go_with_their_disk(lab, servers, switch, array):
-    c = servers(groups=[], extra=switch.text(), units={"smbd": unit_of_debian("smbd")}, timing=CALM,
+    c = servers(groups=[], extra=switch.text(), units={"smbd": unit_of_debian("smbd")},
                 prepare=HOSTS + "mkdir -p /run/samba /var/lib/samba/private /var/cache/samba /var/log/samba")
     switch.cluster, client = c, lab.add_client()
     array(c, "-m", "0")
@@ -133,7 +132,7 @@ def test_files_for_windows_go_with_their_disk(lab, servers, switch, array):
 @needs_agents
 @pytest.mark.skipif(not shutil.which("tgtd"), reason="tgt is not installed")
 def test_a_disk_over_iscsi_keeps_what_it_has_acknowledged(lab, servers, switch, array):
-    c = servers(groups=[], extra=switch.text(), units={"tgt": unit_of_debian("tgt")}, timing=CALM, prepare="mkdir -p /run/lock /run/tgtd; "
+    c = servers(groups=[], extra=switch.text(), units={"tgt": unit_of_debian("tgt")}, prepare="mkdir -p /run/lock /run/tgtd; "
                 "[ -e /var/run ] || ln -s /run /var/run")
     switch.cluster, client = c, lab.add_client()
     array(c)

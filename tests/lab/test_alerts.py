@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from lab import now, wait_for
-from lab.haven import CALM, group_text, process_text
+from lab.haven import group_text, process_text
 from lab.probe import start_echo
 from lab.switch import Switch
 from lab.watched import CHECK, WEB, checks, leader, lines, quiet_for, state, wait_state
@@ -57,7 +57,7 @@ alert mon { name = test  for = "farm:http"  command = "%stest.alert" }
 alert mon { name = irc  for = "farm:http"  command = "%sirc.alert -S %s -c ops -d" }
 alert mon { name = trap  for = "farm:http"  command = "%strap.alert %s" }
 """ % (address, WEB, CHECK, CHECK, scripts, lab.directory, scripts, scripts, scripts, scripts,
-       post.machine.address["front"], scripts, lab.floating()), timing=CALM)
+       post.machine.address["front"], scripts, lab.floating()))
     own = os.path.join(lab.directory, "exim")
     os.mkdir(own)
     shutil.copy(post.config, os.path.join(own, "exim4.conf"))
@@ -101,7 +101,7 @@ def test_an_alert_in_the_journal_can_be_found_and_waits_until_there_is_one(lab, 
     c = cluster(extra="""
 watch farm { hosts = %s  service http { check tcp { port = %d  %s } } }
 alert journal { for = farm }
-""" % (server.address["front"], WEB, CHECK), timing=CALM)
+""" % (server.address["front"], WEB, CHECK))
     identity = os.path.join(lab.directory, "machine-id")
     with open(identity, "w", encoding="ascii") as f:
         f.write("0123456789abcdef0123456789abcdef\n")
@@ -172,7 +172,7 @@ alert webhook { url = http://%s:8000/  gather = 4s  on = down  for = farm }
 alert exec { name = again  on = {down, failing}  every = 1s  command = %s }
 alert exec { name = boss  on = {down, up}  unacknowledged = 4s  command = %s }
 """ % (", ".join(s.address["front"] for s in servers), WEB, CHECK, post.machine.address["front"],
-       post.machine.address["front"], say(told), say(told + ".boss")), timing=CALM)
+       post.machine.address["front"], say(told), say(told + ".boss")))
     c.start()
     for what in farm:
         wait_state(c, leader(c), what, "up")
@@ -218,7 +218,7 @@ def test_a_lost_quorum_and_a_move_are_told_by_those_who_see_them(lab, cluster):
     """Three nodes, one of them cut off from the others: it tells what only it knows, once nobody leads it."""
     told = os.path.join(lab.directory, "told")
     c = cluster(nodes=3, arbiter="none", extra="alert exec { on = {down, up, moved, quorum}  command = %s }\n"
-                % say(told), timing=CALM)
+                % say(told))
     c.start()
     first = leader(c)
     others = [n for n in c.nodes if n != first]
@@ -248,7 +248,7 @@ def test_what_was_fenced_and_what_waits_for_a_person_is_told(lab, cluster):
     try:
         group = group_text("web", ["alpha", "beta"], "10.77.0.111", first=process_text() + "\nexclusive = data")
         c = cluster(nodes=2, arbiter="none", service=None, groups=[group], extra=switch.text() +
-                    "alert exec { on = {fenced, blocked}  command = %s }\n" % say(told), timing=CALM)
+                    "alert exec { on = {fenced, blocked}  command = %s }\n" % say(told))
         switch.cluster = c
         c.start()
         c.wait_group("web", "alpha")

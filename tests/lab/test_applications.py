@@ -9,7 +9,8 @@ import sys
 import pytest
 
 from lab import wait_for
-from lab.haven import CALM, NO_DEATH, haven_program
+from lab.hang import Hang
+from lab.haven import NO_DEATH, group_text, haven_program
 from lab.outside import EXAMPLES, build_example
 
 
@@ -72,7 +73,7 @@ def test_what_runs_with_a_group_ends_before_it_leaves(pair, tmp_path):
 
 def test_what_runs_with_a_group_is_killed_at_the_leases_end(cluster, tmp_path):
     """Its `haven run` stands still and cannot do it; the group waits for nobody then."""
-    c = cluster(timing=CALM)
+    c = cluster()
     c.start()
     log = tmp_path / "log"
     first = runner(c, "alpha", "first", "web", "--", "sh", "-c", "trap '' TERM; echo >%s; sleep 1000 & wait" % log)
@@ -133,6 +134,34 @@ def fetch(machine, url, *options):
     done = machine.run("curl", "-sS", "-m", "60", "-w", "\n%{http_code}", *options, url, check=False)
     body, _, status = done.stdout.rpartition("\n")
     return int(status or 0), body
+
+
+def test_a_program_on_a_disk_that_hangs_holds_up_its_own_group_alone(cluster, lab):
+    disk = os.path.join(lab.directory, "disk")
+    program = os.path.join(disk, "job")
+    os.mkdir(disk)
+    with open(program, "w", encoding="ascii") as f:
+        f.write("#!/bin/sh\nexec sleep infinity\n")
+    os.chmod(program, 0o755)
+    c = cluster(groups=[group_text("web", ["alpha", "beta"], lab.floating()),
+                        group_text("job", ["alpha"], "10.77.0.112", first="process job { command = %s }" % program)])
+    c.start()
+    alpha = c["alpha"]
+    core = alpha.pid("core")
+    hang = Hang(alpha.machine, disk)
+    alpha.haven("stop", "job")
+    alpha.haven("start", "job")
+    wait_for(lambda: hang.waiting(core), 30, "its program is looked for")
+    alpha.haven("move", "web", "beta")
+    c.wait_group("web", "beta")
+    assert hang.waiting(core) == 1 and alpha.pid("core") == core
+
+    hang.let_go()
+    wait_for(lambda: "cannot run %s: Transport endpoint is not connected" % program in alpha.haven("events").stdout, 30,
+             lambda: alpha.haven("events").stdout)
+    hang.mend()
+    alpha.haven("clear", "job")
+    c.wait_group("job", "alpha")
 
 
 def test_balancers_and_monitoring_ask_over_http(cluster):

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from lab import wait_for
-from lab.haven import CALM, haven_program
+from lab.haven import haven_program
 from lab.tools import build
 
 VIP, GATEWAY, PORT = "10.77.0.112", "10.77.1.9", 80
@@ -111,7 +111,7 @@ class Farm:
         self.servers = {name: lab.add_client(name, networks=("back",)) for name in ("one", "two")}
         self.pages = {}
         self.named = named
-        self.cluster = cluster(arbiter="none", groups=[self.group()], timing=CALM)
+        self.cluster = cluster(arbiter="none", groups=[self.group()])
         for server in self.servers.values():
             server.run("ip", "route", "replace", "default", "via", GATEWAY)
             server.run("ip", "-6", "route", "replace", "default", "via", GATEWAY6)

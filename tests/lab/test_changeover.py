@@ -140,7 +140,7 @@ class Page:
 
 def unit_of_debian(name):
     with open("/usr/lib/systemd/system/%s.service" % name, encoding="utf-8") as f:
-        return f.read().replace("PrivateTmp=yes", "")
+        return f.read()
 
 
 def begin(c, files):

@@ -9,7 +9,7 @@ import signal
 import pytest
 
 from lab import relay, wait_for, watched
-from lab.haven import CALM, haven_program
+from lab.haven import haven_program
 from lab.probe import start_echo
 from lab.tools import run
 from lab.watched import WEB
@@ -243,7 +243,7 @@ def test_leaders_that_take_turns_tell_of_each_change_once(lab, cluster):
     host = lab.add_client("host")
     echo = start_echo(host, WEB)
     told = os.path.join(lab.directory, "told")
-    c = cluster(nodes=2, arbiter="ping", timing=CALM, extra="""
+    c = cluster(nodes=2, arbiter="ping", extra="""
 watch farm { hosts = %s  service http { check tcp { port = %d  interval = 500ms  fall = 3  rise = 3 } } }
 alert exec { for = farm  command = "/bin/sh -c 'echo $HAVEN_ALERT >> %s'" }
 """ % (host.address["front"], WEB, told))

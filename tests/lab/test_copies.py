@@ -7,9 +7,10 @@ import shutil
 import pytest
 
 import databases
-from databases_hand import missing
+from databases_hand import DEBIANS, missing
+from databases_hand import POSTGRESQL as PROGRAMS
 from lab import now, wait_for
-from lab.haven import CALM, group_text, haven_program, run
+from lab.haven import group_text, haven_program, run
 from lab.server import kept
 from lab.witness import Witness
 
@@ -17,7 +18,6 @@ pytestmark = pytest.mark.memory
 
 HOME = "/srv"  # each machine has its own there
 DATA = HOME + "/lab/main"
-PROGRAMS = "/usr/lib/postgresql/15/bin"
 USERS = {"postgresql": "postgres", "mariadb": "mysql"}
 RUN = {"postgresql": "/run/postgresql", "mariadb": "/run/mysqld"}  # as Debian makes it at each boot
 
@@ -40,10 +40,11 @@ class Copies:
             lab.add_node(name, mounts=["disk:%s.ext4:%s" % (home, HOME) if disk else "bind:%s:%s" % (home, HOME)])
         witness = Witness(lab) if nodes == 2 else None
         address = lab.floating()
-        self.group = group_text("db", self.names, address, "%s main { data = %s }" % (engine, DATA),
+        programs = "  programs = " + PROGRAMS if engine == "postgresql" and PROGRAMS != DEBIANS else ""
+        self.group = group_text("db", self.names, address, "%s main { data = %s%s }" % (engine, DATA, programs),
                                 failback="manual")
         self.c = cluster(nodes=self.names, arbiter=witness.arbiter() if witness else "none", groups=[self.group],
-                         service=None, timing=CALM)
+                         service=None)
         self.address = address
         if witness:
             run(haven_program(), "keygen", self.c.key_path)
@@ -68,6 +69,7 @@ class Copies:
             return
         self.as_postgres(name, PROGRAMS + "/initdb", "-D", DATA, "-A", "trust", "--no-sync")
         self.as_postgres(name, "sh", "-c", "echo 'host all all 10.77.0.0/16 trust' >> %s/pg_hba.conf" % DATA)
+        self.as_postgres(name, "sh", "-c", "echo \"unix_socket_directories = '%s'\" >> %s/postgresql.conf" % (RUN["postgresql"], DATA))
         self.as_postgres(name, PROGRAMS + "/pg_ctl", "-D", DATA, "-l", HOME + "/before.log", "-w", "start")
         self.sql(name, "create table before as select '%s' as name" % name)
         self.as_postgres(name, PROGRAMS + "/pg_ctl", "-D", DATA, "-w", "stop")
@@ -76,14 +78,16 @@ class Copies:
     def epoch(self):
         return self.c.running()[0].status()["groups"][0]["epoch"]
 
-    def start(self, wait=True, data=("alpha",), text=None):
-        """`text`: makes the configuration to start with."""
+    def start(self, wait=True, data=("alpha",), text=None, runs=False):
+        """`text`: makes the configuration to start with. `runs`: the servers from before haven serve already."""
         if text:
             self.c.reconfigure(text(self))
         for name in self.names:
             self.boot(name)
         for name in data:
             self.make_database(name)
+            if runs:
+                self.as_postgres(name, PROGRAMS + "/pg_ctl", "-D", DATA, "-l", HOME + "/before.log", "-w", "start")
         self.c.start(wait=False)
         if not wait:
             return self
@@ -111,7 +115,7 @@ class Copies:
 
     def as_postgres(self, name, *command, **more):
         return self.c.machine(name).run("setpriv", "--reuid", "postgres", "--regid", "postgres", "--init-groups", "env",
-                                        "HOME=/tmp", *command, **more).stdout
+                                        "HOME=/tmp", "PGHOST=" + RUN["postgresql"], *command, **more).stdout
 
     def mariadb(self, name, text):
         return self.c.machine(name).run("mariadb", "--no-defaults", "-NB", "-u", "root", "-S", DATA + "/haven.sock",
@@ -165,6 +169,13 @@ def test_data_from_before_haven_is_kept(copies):
         d.wait_sql(name, "select name from before", "beta")
 
 
+def test_a_server_that_nobody_has_stopped_before_is_taken_over(copies):
+    """It serves on until the group has an owner, and nobody waits until it has stopped."""
+    d = copies(nodes=2, runs=True, text=lambda d: d.c.text.replace("data = " + DATA, "data = %s  stop-timeout = 1h" % DATA))
+    d.wait_current()
+    d.wait_sql("beta", "select name from before", "alpha")
+
+
 def test_a_power_cut_loses_no_acknowledged_row(copies):
     d = copies()
     d.wait_current()
@@ -184,6 +195,44 @@ def test_a_move_there_and_back(copies):
             d.c.haven("move", "db", node)
             writer.wait_commit()
             d.wait_current()
+
+
+def test_a_newer_server_is_taken_node_by_node(copies):
+    """Its programs are replaced while it runs. They are used from the next start of havend on, before which the group goes to the other."""
+    d = copies(nodes=2)
+    d.wait_current()
+    new = HOME + "/programs"
+    with d.written() as writer:
+        for name in reversed(d.names):
+            machine = d.c.machine(name)
+            machine.run("sh", "-c", "cp -a %s %s && mount --bind %s %s" % (PROGRAMS, new, new, PROGRAMS))
+            assert d.c[name].stop() == 0
+            d.c[name].start()
+            d.wait_current()
+            writer.wait_commit()
+            [pid, *_] = machine.pids("postgres")
+            assert os.path.samefile("/proc/%d/exe" % pid, os.path.join(d.lab.directory, name + ".srv/programs/postgres"))
+
+
+def test_data_that_was_converted_for_a_new_release(copies):
+    """By pg_upgrade, without haven. It is another database, so a person says that it counts; the others get a copy, also where the
+    new release's package has made an empty one."""
+    d = copies(nodes=2)
+    d.wait_current()
+    for name in reversed(d.names):
+        assert d.c[name].stop() == 0
+    new = HOME + "/lab/new"
+    for name in d.names:
+        d.as_postgres(name, PROGRAMS + "/initdb", "-D", new, "-A", "trust", "--no-sync")
+    d.as_postgres("alpha", "sh", "-c", "cd %s && rm main/standby.signal && echo >main/postgresql.auto.conf && "
+                  "%s/pg_upgrade -b %s -B %s -d main -D new -s /srv && cp main/*.conf new" % (HOME + "/lab", *[PROGRAMS] * 3))
+    d.c.reconfigure(d.c.text.replace("data = " + DATA, "data = " + new))
+    for name in d.names:
+        d.c[name].start()
+    wait_for(lambda: "haven move db alpha --accept-loss" in d.c.haven("status", check=False).stdout, 60, "what to type is said")
+    d.c.haven("move", "db", "alpha", "--accept-loss")
+    d.wait_current()
+    d.wait_sql("beta", "select name from before", "alpha")
 
 
 def test_a_server_that_is_killed_comes_back_by_itself(copies):
@@ -342,6 +391,10 @@ def test_a_reload_adds_the_database_to_a_group_that_runs(copies, data):
     for order in ("reload", "restart"):
         refused = d.c["alpha"].haven(order, check=False)
         assert refused.returncode and "postgresql main is called shop" in refused.stdout + refused.stderr, refused
+    d.c["gamma"].stop()
+    d.c["gamma"].start()
+    wait_for(lambda: "postgresql main is called shop" in d.c["gamma"].log(), 30, "gamma says by which name it goes on")
+    d.wait_current()
 
 
 def test_a_node_joins_the_group_and_another_leaves_it(copies):

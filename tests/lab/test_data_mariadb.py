@@ -1,6 +1,8 @@
 """haven-data with real MariaDB servers (data_nodes.py)."""
 import hashlib
 import os
+import re
+import shutil
 import signal
 import subprocess
 import threading
@@ -9,13 +11,13 @@ import pytest
 
 import data_mariadb
 from data_mariadb import Writer
-from data_nodes import SECRET, WAIT
+from data_nodes import SECRET, WAIT, groups
 from lab import wait_for
 from lab.tools import run
 
 pytestmark = pytest.mark.skipif(bool(data_mariadb.lacking()), reason=data_mariadb.lacking() or "-")
 new = pytest.fixture(scope="module")(data_mariadb.first_pair)
-group = pytest.fixture(data_mariadb.groups)
+group = pytest.fixture(groups)
 
 
 def test_first_start(new):
@@ -238,7 +240,7 @@ def test_statement_that_cannot_be_taken_back(group):
     threading.Thread(target=make_table, daemon=True).start()
 
     def is_logged():
-        with open(max(alpha.data + "/" + name for name in os.listdir(alpha.data) if name.startswith("haven-bin.0")), "rb") as f:
+        with open(max(alpha.data + "/" + name for name in os.listdir(alpha.data) if re.fullmatch(r"haven-bin\.\d+", name)), "rb") as f:
             return b"create table shop.more" in f.read()
     wait_for(is_logged, WAIT, alpha.story)
     alpha.kill()
@@ -252,6 +254,76 @@ def test_statement_that_cannot_be_taken_back(group):
     writer.more()
     writer.check(alpha)
     assert not os.path.exists(alpha.data + "/shop/more.frm")
+
+
+def without_data(g, backup):
+    """beta has none, and a mariabackup that is this script; returns where its programs lie."""
+    beta = g.nodes["beta"]
+    beta.want("down")
+    beta.until("down", role="down")
+    beta.close()
+    g.leave(beta)
+    shutil.rmtree(beta.data)
+    programs = os.path.join(g.place, "programs")
+    os.mkdir(programs)
+    for name in "mariadbd", "mbstream", "my_print_defaults":
+        os.symlink(shutil.which(name, path="/usr/sbin:/usr/bin"), os.path.join(programs, name))
+    with open(programs + "/mariabackup", "w", opener=lambda path, flags: os.open(path, flags, 0o755), encoding="ascii") as f:
+        f.write(backup)
+    return programs
+
+
+NEWER = """#!/bin/sh
+mariabackup "$@" || exit
+for word; do
+    case $word in --target-dir=*) cd "${word#*=}" && mv xtrabackup_binlog_info mariadb_backup_binlog_info ;; esac
+done
+exit 0
+"""
+
+
+def test_copy_by_a_newer_release(group):
+    """mariadb-backup 11.1 writes where a copy ends into a file of another name: nothing is executed twice."""
+    g = group("alpha", "beta")
+    alpha, beta = g.first("alpha")
+    writer = Writer(g)
+    writer.more()
+    beta.start(programs=without_data(g, NEWER))
+    g.join(beta)
+    writer.more()
+    writer.check(beta)
+    assert "rows may be in it twice" not in beta.seen["text"]
+    with open(beta.data + "/mariadb_backup_binlog_info", "w", encoding="ascii"):
+        pass  # as it lies there since an earlier haven did not know it
+    beta.says("rows may be in it twice")
+
+
+OLDER = """#!/bin/sh
+[ "$1" = --version ] && exec echo "mariabackup based on MariaDB server 10.6.22-MariaDB debian-linux-gnu (x86_64)" >&2
+exit 1
+"""
+
+
+def test_copy_for_an_older_release(group):
+    """As while both are upgraded: what it cannot read comes once, and again when its programs are others."""
+    g = group("alpha", "beta")
+    alpha, beta = g.first("alpha")
+    writer = Writer(g)
+    writer.more()
+    programs = without_data(g, OLDER)
+    beta.start(programs=programs)
+    g.tell()
+    beta.says("MariaDB 10.6.22 cannot read data of MariaDB 1")
+    beta.texts = frozenset()
+    for _ in range(3):
+        g.tell()
+        beta.until("is at rest", role="failed")
+    assert not any("takes a copy" in text for text in beta.texts), beta.texts
+    os.remove(programs + "/mariabackup")
+    os.symlink("/usr/bin/mariabackup", programs + "/mariabackup")
+    g.join(beta)
+    writer.more()
+    writer.check(beta)
 
 
 def test_server_is_not_wanted_any_more_while_it_starts(group):

@@ -8,13 +8,13 @@ import pytest
 
 import data_mariadb
 from data_mariadb import CONFIG, Writer
-from data_nodes import WAIT
+from data_nodes import WAIT, groups
 from lab import wait_for
 from lab.tools import run
 
 pytestmark = pytest.mark.skipif(bool(data_mariadb.lacking()), reason=data_mariadb.lacking() or "-")
 new = pytest.fixture(scope="module")(data_mariadb.first_pair)
-group = pytest.fixture(data_mariadb.groups)
+group = pytest.fixture(groups)
 
 
 def test_administrators_write_while_it_lets_go(group):
@@ -50,6 +50,26 @@ def test_made_read_only_by_hand(group):
     writer.check(alpha)
 
 
+def test_connected_since_before_it_led(group):
+    """Its copies have each row once, also what comes from clients who were there when it still followed."""
+    g = group("alpha", "beta")
+    alpha, beta = g.first("alpha")
+    alpha.ask("create table numbers (n bigint)")
+    reader = beta.connect()
+    g.move(beta)
+    alpha.want("down")
+    alpha.until("down", role="down")
+    alpha.close()
+    g.leave(alpha)
+    beta.until("waits for nobody", waits=[])
+    for n in range(20):
+        assert beta.insert(reader, n)
+    shutil.rmtree(alpha.data)
+    alpha.start()
+    g.join(alpha)
+    wait_for(lambda: alpha.ask("select n from numbers order by n") == tuple((n,) for n in range(20)), WAIT, alpha.story)
+
+
 def test_restored_backup(group):
     """An older state of the data is not taken for what this node had, though it bears the same mark."""
     g = group("alpha", "beta")
@@ -82,6 +102,30 @@ def test_restored_backup(group):
     alpha.until("waits for nobody", waits=[])
     g.join(beta)
     reader.close()
+    writer.check(beta)
+
+
+def wants_certificate(node):
+    """False: haven has started it again before that could be said."""
+    from pymysql.err import OperationalError
+    node.ask("stop slave")
+    try:
+        node.ask("change master to master_ssl = 1, master_ssl_verify_server_cert = 1")
+    except OperationalError as error:
+        if "running slave" not in str(error):
+            raise
+        return False
+    return True
+
+
+def test_a_certificate_is_wanted_that_the_owner_has_not(group):
+    """As MariaDB 11.4 does by itself, also where the owner is of an older release."""
+    g = group("alpha", "beta")
+    alpha, beta = g.first("alpha")
+    writer = Writer(g)
+    writer.more()
+    wait_for(lambda: wants_certificate(beta), WAIT, "haven leaves it alone between two statements")
+    writer.more()
     writer.check(beta)
 
 
@@ -157,6 +201,18 @@ def test_server_is_not_installed(group):
     alpha.until("has failed", role="failed")
 
 
+def test_files_by_which_nobody_can_confirm(group):
+    """A binary log within InnoDB, as MariaDB 12.3 offers it, is refused before anything is touched."""
+    g = group("alpha")
+    alpha, = g.nodes.values()
+    with open(g.place + "/my.cnf", "w") as f:
+        f.write(CONFIG + "loose_binlog_storage_engine = innodb\n")
+    alpha.start()
+    alpha.says("binlog_storage_engine = innodb")
+    alpha.until("has failed", role="failed")
+    assert not os.path.exists(alpha.data)
+
+
 def test_files_that_leave_something_out(group):
     """What they keep from a copy comes all the same; of what never leaves the owner, the status tells."""
     g = group("alpha", "beta")
@@ -197,16 +253,12 @@ def test_events(group):
 
 
 def test_key_is_renewed(group):
-    """Both have another password then. A follower whose connection breaks comes back by that."""
+    """A follower whose connection breaks comes back by the new password."""
     g = group("alpha", "beta")
     alpha, beta = g.first("alpha")
     writer = Writer(g)
     writer.more()
-    for node in alpha, beta:
-        node.close()
-        node.start(secret="another one")
-    g.tell()
-    alpha.until("leads", role="leader", epoch=g.epoch, waits=["beta"], complete=["beta"])
+    g.renew_key()
     for number, in alpha.ask("select id from information_schema.processlist where command like 'Binlog Dump%%'"):
         alpha.ask("kill %s", number)
     g.leave(beta)  # a confirmation that was under way is not given again

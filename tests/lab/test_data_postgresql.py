@@ -12,22 +12,13 @@ import time
 import pytest
 
 import data_nodes
-from data_nodes import WAIT, Node, Writer
+from data_nodes import WAIT, Node, Writer, groups
+from databases_hand import DEBIANS, missing
+from databases_hand import POSTGRESQL as PROGRAMS
 from lab import wait_for
 
 
-def programs():
-    """The directory of the server's programs, HAVEN_POSTGRESQL if that is set; None: there is no server here."""
-    if "HAVEN_POSTGRESQL" in os.environ:
-        return os.environ["HAVEN_POSTGRESQL"]
-    for version in range(30, 12, -1):
-        path = "/usr/lib/postgresql/%d/bin" % version
-        if os.path.exists(path + "/postgres"):
-            return path
-    return None
-
-
-pytestmark = pytest.mark.skipif(programs() is None, reason="there is no PostgreSQL here")
+pytestmark = pytest.mark.skipif(bool(missing("postgresql")), reason=missing("postgresql") or "-")
 
 
 def as_postgres(*command):
@@ -38,9 +29,15 @@ def as_postgres(*command):
                           env={"PATH": os.environ["PATH"], "LC_ALL": "C"}).stdout
 
 
+def by_hand(node, order):
+    """An administrator starts or stops its server."""
+    subprocess.run([*node.group.inside, "setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", PROGRAMS + "/pg_ctl",
+                    "-D", node.data, "-l", node.data + ".log", "-w", order], cwd="/", check=True, timeout=WAIT)
+
+
 class PostgreSQL(Node):
     engine, user = "postgresql", "postgres"
-    words = {"programs": os.environ.get("HAVEN_POSTGRESQL", "")}
+    words = {"programs": PROGRAMS if PROGRAMS != DEBIANS else ""}
 
     def log(self):
         return os.path.join(self.group.place, "state", self.name, "postgresql.log")
@@ -94,16 +91,7 @@ class PostgreSQL(Node):
 
 
 class Group(data_nodes.Group):
-    """Begins with a pair that has served before, and was off: made once, for all tests."""
-    kept = None
-
-    def keep(self):
-        """Ends both servers; their data is what other groups begin with."""
-        for node in self.nodes.values():
-            node.want("down")
-            node.until("down", role="down")
-            node.close()
-        Group.kept = self
+    """Begins with the pair that was kept."""
 
     def first(self, name):
         """That pair goes on; who else there is joins it."""
@@ -124,33 +112,8 @@ class Group(data_nodes.Group):
         return nodes
 
 
-@pytest.fixture(scope="module")
-def new():
-    """The pair from the beginning, still running."""
-    g = Group(PostgreSQL, ("alpha", "beta"))
-    try:
-        super(Group, g).first("alpha")
-        yield g
-    finally:
-        g.end()
-
-
-@pytest.fixture
-def group(request, new):
-    made = []
-
-    def make(*names):
-        if Group.kept is not new:
-            new.keep()
-        made.append(Group(PostgreSQL, names))
-        return made[-1]
-
-    yield make
-    for g in made:
-        if request.node.failed_in_call:
-            for n in g.nodes.values():
-                print("----", n.name, n.story())
-        g.end()
+new = pytest.fixture(scope="module")(data_nodes.first_pair(Group, PostgreSQL))
+group = pytest.fixture(groups)
 
 
 def test_first_start_clone_and_join(new):
@@ -221,8 +184,7 @@ def test_planned_moves(group):
     writer = Writer(g)
     for old, new in ((alpha, beta), (beta, alpha), (alpha, beta)):
         writer.more()
-        old.want("follow")
-        old.until("has ended", role="down")
+        old.let_go()
         g.give(new)
         new.until("leads", role="leader", epoch=g.epoch)
         g.join(old)
@@ -273,16 +235,12 @@ def test_core_and_haven_data_are_killed(group):
 
 
 def test_key_is_renewed(group):
-    """Both have another password then. A follower whose connection breaks comes back by that."""
+    """A follower whose connection breaks comes back by the new password."""
     g = group("alpha", "beta")
-    alpha, beta = g.first("alpha")
+    alpha, _ = g.first("alpha")
     writer = Writer(g)
     writer.more()
-    for node in alpha, beta:
-        node.close()
-        node.start(secret="another: one \\")
-    g.tell()
-    alpha.until("leads", role="leader", epoch=g.epoch, waits=["beta"], complete=["beta"])
+    g.renew_key()
     wait_for(lambda: alpha.ask("select pg_terminate_backend(pid) from pg_stat_replication"), WAIT, alpha.story)
     writer.more()
     writer.check()
@@ -323,11 +281,10 @@ def test_existing_server_is_taken_over(group):
     """One that runs since before haven, with a database of its own, starts again once, and keeps what is its."""
     g = group("alpha", "beta")
     alpha, beta = g.nodes.values()
-    bin = programs()
-    as_postgres(bin + "/initdb", "-D", alpha.data, "-A", "trust", "--no-sync", "-E", "UTF8", "--locale=C.UTF-8")
+    as_postgres(PROGRAMS + "/initdb", "-D", alpha.data, "-A", "trust", "--no-sync", "-E", "UTF8", "--locale=C.UTF-8")
     with open(alpha.data + "/postgresql.conf", "a") as f:
         f.write("port = %d\nwork_mem = '7MB'\nsynchronous_commit = off\n" % alpha.port)
-    as_postgres(bin + "/pg_ctl", "-D", alpha.data, "-l", alpha.data + ".log", "-w", "start")
+    by_hand(alpha, "start")
     alpha.ask("create role \"Shop's\"")
     alpha.ask("create database \"shop 'n\" owner \"Shop's\"")
     pid = alpha.server()
@@ -368,15 +325,59 @@ def test_texts_are_sorted_otherwise_on_one_node(group):
         wait_for(lambda node=node: "database words" not in node.seen["text"], WAIT, node.story)
 
 
-def make_server(node):
+def test_subscribers_find_their_place_at_the_next_owner(group):
+    """From 17 on a follower keeps the slots of logical subscribers, if the user's files say so: there and back."""
+    g = group("alpha", "beta")
+    alpha, beta = g.first("alpha")
+    if int(alpha.ask("show server_version_num")[0][0]) < 170000:
+        pytest.skip("the server keeps them on one node alone")
+
+    def move(old, new):
+        old.want("follow")
+        old.until("has ended", role="down")
+        g.give(new)
+        new.until("leads", role="leader", epoch=g.epoch)
+        g.join(old)
+
+    for node in alpha, beta:
+        with open(node.data + "/postgresql.conf", "a", encoding="utf-8") as f:
+            f.write("wal_level = logical\nhot_standby_feedback = on\nsync_replication_slots = on\n")
+    beta.want("down")
+    beta.until("is down", role="down")
+    g.tell()
+    beta.until("has started with these", role="follower", data="marked")
+    move(alpha, beta)
+
+    def await_kept(name, old, new):
+        def kept():
+            old.ask("select pg_log_standby_snapshot()")
+            old.ask("select pg_replication_slot_advance(slot_name, pg_current_wal_lsn()) from pg_replication_slots where failover")
+            return new.ask("select 1 from pg_replication_slots where slot_name = %s and synced and not temporary", name)
+        wait_for(kept, WAIT, new.story, pause=0.5)
+
+    create = "select pg_create_logical_replication_slot(%s, 'pgoutput', false, false, true)"
+    beta.ask(create, "sub")
+    for old, new in (beta, alpha), (alpha, beta):
+        await_kept("sub", old, new)
+        move(old, new)
+    beta.ask(create, "more")
+    await_kept("more", beta, alpha)
+    with open(beta.data + "/postgresql.conf", "a", encoding="utf-8") as f:
+        f.write("sync_replication_slots = off\n")
+    move(beta, alpha)  # who would make no other one keeps the place from when it led
+    beta.ask("select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = 'haven_alpha'")
+    wait_for(lambda: beta.ask("select 1 from pg_replication_slots where slot_name = 'haven_alpha'"), WAIT, beta.story)
+    assert beta.ask("select 1 from pg_replication_slots where slot_name = 'more'")
+
+
+def make_server(node, use="create table mine as select 1 as a"):
     """A database of its own, as from before haven, that has been used and is stopped."""
-    bin = programs()
-    as_postgres(bin + "/initdb", "-D", node.data, "-A", "trust", "--no-sync", "-E", "UTF8", "--locale=C.UTF-8")
+    as_postgres(PROGRAMS + "/initdb", "-D", node.data, "-A", "trust", "--no-sync", "-E", "UTF8", "--locale=C.UTF-8")
     with open(node.data + "/postgresql.conf", "a") as f:
         f.write("port = %d\n" % node.port)
-    as_postgres(bin + "/pg_ctl", "-D", node.data, "-l", node.data + ".log", "-w", "start")
-    node.ask("create table mine as select 1 as a")
-    as_postgres(bin + "/pg_ctl", "-D", node.data, "-w", "stop")
+    by_hand(node, "start")
+    node.ask(use)
+    by_hand(node, "stop")
 
 
 def says(node, *words):
@@ -386,10 +387,11 @@ def says(node, *words):
 
 
 def test_another_database_is_not_thrown_away(group):
+    """Also one without a table."""
     g = group("alpha", "beta")
     alpha, beta = g.nodes.values()
     make_server(alpha)
-    make_server(beta)
+    make_server(beta, "select lo_from_bytea(0, 'mine')")
     g.start()
     beta.until("has its own", data="found")
     g.give(alpha, "chosen")
@@ -437,6 +439,24 @@ def test_servers_that_cannot_start(group):
     broken(lambda: os.chmod(alpha.data, 0o777), lambda: os.chmod(alpha.data, 0o700), "permissions")
 
 
+def test_programs_that_are_none_for_the_data(group):
+    """As after an upgrade of the system, where a folder of programs is named: the status has both releases."""
+    g = group("alpha")
+    [alpha] = g.nodes.values()
+    make_server(alpha)
+    alpha.start(programs="/var/empty")
+    alpha.want("follow")
+    says(alpha, "/var/empty", "no server")
+    alpha.close()
+    with open(alpha.data + "/PG_VERSION", "r+", encoding="ascii") as f:
+        version = f.read()
+        f.seek(0)
+        f.write("14\n")
+    alpha.start(programs=PROGRAMS)
+    alpha.want("follow")
+    says(alpha, "PostgreSQL 14", PROGRAMS, "PostgreSQL " + version.strip())
+
+
 def test_full_disk(group):
     """A copy is not begun where it has no room, and a server does not start where it cannot write; both say so."""
     g = group("alpha", "beta")
@@ -480,8 +500,7 @@ def test_stop_waits_for_nobody_who_is_silent(group):
         with contextlib.suppress(ProcessLookupError):  # one that was just ending
             os.kill(pid, signal.SIGSTOP)
     wait_for(lambda: alpha.seen["answers"] == [], WAIT, "its silence is seen")
-    alpha.want("follow")
-    alpha.until("has ended", role="down")
+    alpha.let_go()
     log = open(alpha.log()).read()
     assert "terminating walsender process due to replication timeout" not in log
 
@@ -502,8 +521,7 @@ def test_log_is_gone_from_where_a_new_owner_began(group):
     """A follower that went with all there was stands at the end of a timeline, and lacks the next one whole."""
     g = group("alpha", "beta")
     alpha, beta = g.first("alpha")
-    alpha.want("follow")
-    alpha.until("has ended", role="down")
+    alpha.let_go()
     beta.want("down")
     beta.until("is down", role="down")
     beta.close()

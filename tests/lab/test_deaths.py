@@ -5,13 +5,13 @@ import signal
 import pytest
 
 from lab import ECHO_PORT, now, wait_for
-from lab.haven import CALM, NO_DEATH, group_text, process_text
+from lab.haven import CALM, NO_DEATH, OWN, group_text, process_text
+from lab.watched import lines
 
 pytestmark = pytest.mark.memory
 TAKEOVER = 2  # seconds, without what a busy computer adds; the bench measures what it really takes
 SETTLED = 8  # seconds, with CALM: whatever fails back has done so
-
-
+TELLS = """alert exec { on = {down, up}  for = web  command = "/bin/sh -c 'echo \\$HAVEN_ALERT \\$HAVEN_EVENT >>%s'" }\n"""
 # the address is still in the dead node's kernel, by its lifetime there; test_gate.py shows that nobody reaches it
 SHUT = (20, "alpha's gate is shut: it has the address and answers nobody")
 
@@ -34,7 +34,7 @@ def epoch(c, group="web"):
 
 
 def test_a_power_cut_moves_the_group_and_its_service(pair, prober):
-    c = pair(service="process")
+    c = pair(service="process", timing=OWN)
     client = prober(c.address)
     client.wait_answer("alpha")
     cut = c.power_cut("alpha")
@@ -48,7 +48,7 @@ def test_a_power_cut_moves_the_group_and_its_service(pair, prober):
 
 
 def test_a_power_cut_of_the_standby_changes_nothing(pair):
-    c = pair(timing=CALM)
+    c = pair()
     held = epoch(c)
     cut = c.power_cut("beta")
     c.wait_node("beta", "offline")
@@ -71,7 +71,7 @@ def test_the_first_node_comes_back_and_so_does_the_group(pair, prober):
 
 
 def test_without_failback_the_group_stays(pair):
-    c = pair(groups=[group_text("web", ["alpha", "beta"], "10.77.0.111", failback="manual")], timing=CALM)
+    c = pair(groups=[group_text("web", ["alpha", "beta"], "10.77.0.111", failback="manual")])
     c.power_cut("alpha")
     c.wait_group("web", "beta")
     held = epoch(c)
@@ -157,7 +157,7 @@ def test_a_frozen_core_is_released_by_the_supervisor_and_replaced(pair):
 def test_a_node_that_stood_still_does_not_fight_when_it_wakes(pair):
     """Both processes frozen: nobody on alpha removes the address but its lifetime in the kernel; its gate is shut."""
     c = pair(groups=[group_text("web", ["alpha", "beta"], "10.77.0.111", failback="manual", first=process_text())],
-             service=None, timing=CALM)
+             service=None)
     c.guard.allow(*SHUT)
     alpha = c["alpha"]
     frozen = [alpha.pid("supervisor"), alpha.pid("core")]
@@ -174,7 +174,7 @@ def test_a_node_that_stood_still_does_not_fight_when_it_wakes(pair):
 
 
 def test_a_frozen_supervisor_harms_nobody(pair):
-    c = pair(timing=CALM)
+    c = pair()
     start = now()
     pid = c["alpha"].freeze("supervisor")
     wait_for(lambda: now() > start + SETTLED, SETTLED + 5, "several leases to pass")
@@ -183,8 +183,10 @@ def test_a_frozen_supervisor_harms_nobody(pair):
     assert c.watcher.none_held(c.address, start, now()) == 0
 
 
-def test_a_killed_service_is_restarted_in_place(pair, prober):
-    c = pair(service="process")
+def test_a_killed_service_is_restarted_in_place(lab, pair, prober):
+    """Who is told that it fails is told that it is back, too."""
+    told = os.path.join(lab.directory, "told")
+    c = pair(service="process", extra=TELLS % told)
     client = prober(c.address)
     client.wait_answer("alpha")
     alpha = c.machine("alpha")
@@ -194,11 +196,12 @@ def test_a_killed_service_is_restarted_in_place(pair, prober):
     c.wait_group("web", "alpha")
     client.wait_answer("alpha")
     wait_for(lambda: any(e["kind"] == "group-restarted" for e in c["alpha"].events()), 5, "the event of it")
+    wait_for(lambda: lines(told) == ["up group-started", "down group-broken", "up group-restarted"], 30, lambda: str(lines(told)))
 
 
 def test_a_service_that_keeps_dying_moves(pair, prober):
     c = pair(service="process", groups=[group_text(
-        "web", ["alpha", "beta"], "10.77.0.111", first=process_text() + '\nrestart = "1 in 5m"')], timing=CALM)
+        "web", ["alpha", "beta"], "10.77.0.111", first=process_text() + '\nrestart = "1 in 5m"')])
     client = prober(c.address)
     client.wait_answer("alpha")
     alpha = c.machine("alpha")
@@ -216,10 +219,11 @@ def test_a_service_that_keeps_dying_moves(pair, prober):
     client.wait_answer("alpha")
 
 
-def test_a_failing_check_moves_the_group(pair, prober):
+def test_a_failing_check_moves_the_group(lab, pair, prober):
+    told = os.path.join(lab.directory, "told")
     check = "check tcp { address = 10.77.0.111  port = %d  interval = 250ms  timeout = 250ms  fall = 2  rise = 1 }"
     c = pair(groups=[group_text("web", ["alpha", "beta"], "10.77.0.111", check % ECHO_PORT,
-                                first='restart = "1 in 5m"')], timing=CALM)
+                                first='restart = "1 in 5m"')], extra=TELLS % told)
     up = c.wait_status(lambda s: s["groups"][0]["checks"][0]["state"] == "up", "the check is up", ["alpha"])
     assert up["groups"][0]["checks"][0]["age_us"] >= 0
     client = prober(c.address)
@@ -229,6 +233,8 @@ def test_a_failing_check_moves_the_group(pair, prober):
     client.wait_answer("beta")
     assert c["beta"].status()["groups"][0]["failed_on"] == "alpha"
     assert any(e["kind"] == "check-down" for e in c["alpha"].events())
+    wait_for(lambda: lines(told)[:2] == ["up group-started", "down check-down"] and lines(told)[-1] == "up group-started" and
+             "up group-restarted" not in lines(told), 30, lambda: str(lines(told)))
     c.start_service("alpha")
     c.haven("clear", "web")
     c.wait_group("web", "alpha")
@@ -236,7 +242,7 @@ def test_a_failing_check_moves_the_group(pair, prober):
 
 def test_a_killed_checker_is_replaced_and_moves_nothing(pair):
     check = "check tcp { address = 10.77.0.111  port = %d  interval = 250ms  timeout = 250ms  fall = 2  rise = 1 }" % ECHO_PORT
-    c = pair(groups=[group_text("web", ["alpha", "beta"], "10.77.0.111", check)], timing=CALM)
+    c = pair(groups=[group_text("web", ["alpha", "beta"], "10.77.0.111", check)])
     c.wait_status(lambda s: s["groups"][0]["checks"][0]["state"] == "up", "the check is up", ["alpha"])
     held, old, start = epoch(c), c["alpha"].pid("checker"), now()
     c["alpha"].kill("checker")

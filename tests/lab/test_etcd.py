@@ -94,14 +94,21 @@ def test_a_key_that_was_deleted_is_no_vote_until_a_leader_writes_it_anew(cluster
     c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "the key is there again")
 
 
+def says_why(node, core):
+    """Its status; a core that has followed `core` may find no more than a key that is no vote."""
+    survives = node.status()["quorum"]["survives"]
+    return "older copy" in survives or node.pid("core") != core and "has lost its state" in survives
+
+
 def test_an_older_copy_of_the_key_is_noticed_and_is_no_vote(cluster, etcd):
     c = start(cluster, etcd)
     copy = etcd.ask("range")["kvs"][0]["value"]
     c.power_cut("alpha")
     c.watcher.wait_holder(c.address, "beta", 6)
+    core = c["beta"].pid("core")
     etcd.ask("put", value=copy)
     wait_for(lambda: c.watcher.holders(c.address) == [], 6, "beta alone lets go")
-    wait_for(lambda: "older copy" in c["beta"].status()["quorum"]["survives"], 6, "the status says why")
+    wait_for(lambda: says_why(c["beta"], core), 6, "the status says why")
     c.power_on("alpha")
     c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "a leader has written it anew")
     c.wait_well()

@@ -8,7 +8,6 @@ import pytest
 
 import test_quickstart
 from lab import Guard, Lab, Watcher, wait_for
-from lab.haven import CALM
 from lab.server import Server
 from lab.tools import ROOT, build
 
@@ -98,7 +97,7 @@ def test_two_machines_serve_and_each_may_be_lost(play):
 
 
 def test_a_server_whose_files_lag_gets_no_clients(servers):
-    c = servers(groups=[FARM], var="64M", timing=CALM, prepare="mkdir -p %s; sysctl -qw net.ipv4.ip_forward=1" % SITE)
+    c = servers(groups=[FARM], var="64M", prepare="mkdir -p %s; sysctl -qw net.ipv4.ip_forward=1" % SITE)
     alpha, beta = c["alpha"], c["beta"]
     c.start(timeout=PATIENCE)
     c.wait_group("site", "alpha", timeout=PATIENCE)

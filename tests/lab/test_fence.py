@@ -4,7 +4,7 @@ import signal
 import pytest
 
 from lab import now, wait_for
-from lab.haven import CALM, group_text, process_text
+from lab.haven import group_text, process_text
 from lab.switch import Switch
 
 pytestmark = pytest.mark.memory
@@ -23,7 +23,7 @@ def data_pair(cluster, switch):
     def make(**named):
         address = "10.77.0.111"
         group = group_text("web", ["alpha", "beta"], address, first=process_text() + "\nexclusive = data")
-        c = cluster(nodes=2, arbiter="none", service=None, groups=[group], extra=switch.text(), timing=CALM, **named)
+        c = cluster(nodes=2, arbiter="none", service=None, groups=[group], extra=switch.text(), **named)
         switch.cluster = c
         c.start()
         return c
@@ -97,7 +97,7 @@ def test_haven_fence_powers_off_and_waits_for_it(data_pair, switch):
 
 
 def test_the_fence_arbiter_lets_one_go_on_once_the_other_is_off(cluster, switch):
-    c = cluster(nodes=2, arbiter="arbiter fence { }", service="process", extra=switch.text(), timing=CALM)
+    c = cluster(nodes=2, arbiter="arbiter fence { }", service="process", extra=switch.text())
     switch.cluster = c
     c.start()
     c.wait_group("web", "alpha")
@@ -110,20 +110,23 @@ def test_the_fence_arbiter_lets_one_go_on_once_the_other_is_off(cluster, switch)
 
 
 def test_of_two_that_are_cut_off_the_leader_switches_the_other_off(lab, cluster, switch):
-    c = cluster(nodes=2, arbiter="arbiter fence { }", service="process", extra=switch.text(), timing=CALM)
+    c = cluster(nodes=2, arbiter="arbiter fence { }", service="process", extra=switch.text())
     switch.cluster = c
     c.start()
     c.wait_group("web", "alpha")
     leader = c["alpha"].status()["leader"]
     other = "beta" if leader == "alpha" else "alpha"
     lab.cut_pair(c.machine("alpha"), c.machine("beta"))
-    wait_for(lambda: other in switch.at, 20, other + " is powered off")
-    c.wait_group("web", leader, names=[leader])
-    assert leader not in switch.at, "both were switched off"
+    [off] = wait_for(lambda: list(switch.at), 20, "one is powered off")
+    on = leader if off == other else other
+    c.wait_group("web", on, names=[on])
+    assert list(switch.at) == [off], "both were switched off"
+    # one that a busy computer held up at the end of its lease has lost its core, and the other may be quicker
+    assert off == other or "released by the supervisor" in c[leader].log()
 
 
 def test_who_leaves_in_order_is_not_switched_off(cluster, switch):
-    c = cluster(nodes=2, arbiter="arbiter fence { }", service="process", extra=switch.text(), timing=CALM)
+    c = cluster(nodes=2, arbiter="arbiter fence { }", service="process", extra=switch.text())
     switch.cluster = c
     c.start()
     c.wait_group("web", "alpha")

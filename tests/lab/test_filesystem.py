@@ -5,7 +5,6 @@ import subprocess
 import pytest
 
 from lab import wait_for
-from lab.haven import CALM
 from lab.switch import Switch
 from lab.tools import run
 
@@ -53,7 +52,7 @@ def disk(lab):
 
 
 def test_a_file_system_goes_with_its_group(servers, switch, disk):
-    c = servers(groups=[GROUP], extra=switch.text(), timing=CALM)
+    c = servers(groups=[GROUP], extra=switch.text())
     switch.cluster = c
     for server in c.server.values():
         disk(server)

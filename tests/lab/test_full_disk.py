@@ -5,7 +5,7 @@ import os
 import pytest
 
 from lab.clock import wait_for
-from lab.haven import CALM, haven_program
+from lab.haven import haven_program
 from lab.server import SLEEP
 
 
@@ -27,7 +27,7 @@ def free(node):
 
 @pytest.fixture
 def small(cluster):
-    c = cluster(arbiter="none", timing=CALM)
+    c = cluster(arbiter="none")
     give_disks(c)
     c.start()
     c.wait_group("web", "alpha")
@@ -67,7 +67,7 @@ def test_havend_starts_on_a_full_disk(small):
 @pytest.fixture
 def real(servers):
     """Two servers with a small /var each, and a database that is not started again where it ended."""
-    c = servers(units={"db": SLEEP}, var="64M", timing=CALM,
+    c = servers(units={"db": SLEEP}, var="64M",
                 groups=['group db {\n nodes = {alpha, beta}\n restart = "0 in 5m"\n service db { }\n}\n'])
     c.start()
     c.wait_group("db", "alpha")

@@ -1,9 +1,11 @@
 """Files that every server writes: a real GlusterFS, which haven sets up, mounts, and lets nobody leave before it is healed."""
+import os
 import shutil
 
 import pytest
 
 from lab import wait_for
+from lab.server import OF_VAR
 
 from test_ocf import told
 
@@ -16,19 +18,23 @@ GROUP = """group shared {
 }
 """ % PLACE
 
+# gluster asks for the names of addresses, and waits ten seconds where nobody answers
+PREPARE = """ln -sfn /run /var/run
+printf '%s\\n' '127.0.0.1 localhost' '10.77.0.1 alpha' '10.77.0.2 beta' '10.77.0.3 gamma' '10.77.0.4 delta' >/etc/hosts"""
+
 pytestmark = pytest.mark.skipif(not shutil.which("glusterd"), reason="glusterfs-server is not installed")
 
 
-def wait_mounted(c, *names):
+def wait_mounted(c, *names, place=PLACE):
     """Each has it, and writes its name."""
+    writable = "findmnt -t fuse.glusterfs {0} && touch {0}/who".format(place)  # a moment after it is mounted
     for name in names:
-        wait_for(lambda n=name: c[n].sh("findmnt -t fuse.glusterfs " + PLACE, check=False).returncode == 0, PATIENCE,
-                 name + " has it mounted")
-        c[name].sh("echo %s >>%s/who" % (name, PLACE))
+        wait_for(lambda n=name: c[n].sh(writable, check=False).returncode == 0, PATIENCE, name + " has it mounted")
+        c[name].sh("echo %s >>%s/who" % (name, place))
 
 
 def test_all_write_and_nobody_leaves_before_the_others_are_healed(servers):
-    c = servers(nodes=3, groups=[GROUP], var="256M", prepare="ln -sfn /run /var/run")
+    c = servers(nodes=3, groups=[GROUP], var="256M", prepare=PREPARE)
     alpha, beta, gamma = c["alpha"], c["beta"], c["gamma"]
     c.start(timeout=PATIENCE)
     wait_mounted(c, "alpha", "beta", "gamma")
@@ -53,7 +59,7 @@ def test_all_write_and_nobody_leaves_before_the_others_are_healed(servers):
 
 def test_of_four_the_third_has_names_alone_and_the_fourth_nothing(servers):
     group = GROUP.replace("gamma}", "gamma, delta}").replace("monitor-interval", "arbiter = yes  monitor-interval")
-    c = servers(nodes=4, groups=[group], var="256M", prepare="ln -sfn /run /var/run")
+    c = servers(nodes=4, groups=[group], var="256M", prepare=PREPARE)
     c.start(timeout=PATIENCE)
     wait_mounted(c, "alpha", "beta", "gamma", "delta")
     assert c["delta"].sh("cat %s/who" % PLACE).stdout.split() == ["alpha", "beta", "gamma", "delta"]
@@ -71,3 +77,121 @@ def test_of_four_the_third_has_names_alone_and_the_fourth_nothing(servers):
     assert c["beta"].sh("cat %s/page" % PLACE, timeout=PATIENCE).stdout == "without alpha\n"
     c.power_on("alpha")
     wait_for(lambda: c["alpha"].sh("cat %s/page" % BRICK, check=False).stdout == "without alpha\n", PATIENCE, "alpha is healed", 1)
+
+
+def reinstall(c, name):
+    """Its disk is empty; the configuration and the key are put on it again."""
+    root = c.server[name].root
+    c.power_cut(name)
+    for directory in OF_VAR:
+        os.makedirs(os.path.join(root, "var", directory))
+    os.remove(root + "/var.ext4")
+    c.server[name].make_disk("256M")
+    os.remove(root + "/etc/systemd/system/multi-user.target.wants/havend.service")
+    c.power_on(name)
+    c[name].sh(c.prepare)
+    c[name].init()
+
+
+def test_who_is_installed_anew_is_filled_by_the_others(servers):
+    c = servers(nodes=3, groups=[GROUP], var="256M", prepare=PREPARE)
+    alpha, beta = c["alpha"], c["beta"]
+    c.start(timeout=PATIENCE)
+    wait_mounted(c, "alpha", "beta", "gamma")
+    alpha.sh("mkdir -p {0}/a/b; for i in $(seq 20); do echo $i >{0}/a/b/page$i; done".format(PLACE), timeout=PATIENCE)
+
+    # what lies where its copy was is somebody's
+    reinstall(c, "beta")
+    beta.sh("mkdir -p {0}; echo mine >{0}/letter".format(BRICK))
+    beta.start()
+    wait_for(lambda: told(beta, "group-failed", "has files: move them elsewhere"), PATIENCE, "beta says what a person does", 1)
+    assert beta.sh("cat %s/letter" % BRICK).stdout == "mine\n"
+    beta.sh("mv %s/letter /usr/local/" % BRICK)
+    beta.haven("clear", "shared")
+    wait_mounted(c, "beta")
+
+    # alpha would leave beta with a part of them
+    alpha.haven("standby", "alpha")
+    wait_for(lambda: alpha.sh("findmnt " + PLACE, check=False).returncode != 0, PATIENCE, "alpha has left", 1)
+    assert beta.sh("cat %s/a/b/page*" % BRICK).stdout.split() == alpha.sh("cat %s/a/b/page*" % BRICK).stdout.split()
+
+    # alpha, which has made the volume, makes no second one
+    reinstall(c, "alpha")
+    alpha.start()
+    beta.haven("online", "alpha")
+    wait_mounted(c, "alpha")
+    wait_for(lambda: alpha.sh("cat %s/a/b/page20" % BRICK, check=False).stdout == "20\n", PATIENCE, "alpha is filled", 1)
+    assert beta.sh("cat %s/who" % PLACE).stdout.split() == ["alpha", "beta", "gamma", "beta", "alpha"]
+
+
+def test_who_is_installed_anew_is_let_in_only_where_that_is_certain(servers):
+    c = servers(nodes=3, groups=[GROUP], var="256M", prepare=PREPARE)
+    beta = c["beta"]
+    c.start(timeout=PATIENCE)
+    wait_mounted(c, "alpha", "beta", "gamma")
+
+    def wait_failed(*words):
+        wait_for(lambda: told(beta, "group-failed", *words), PATIENCE, lambda: "beta says %s: %s" % (words, beta.haven("events").stdout), 1)
+
+    # the others know its copy by another path
+    reinstall(c, "beta")
+    c.configure("beta", c.text.replace("mount =", "brick = /var/lib/gluster/elsewhere  mount ="))
+    beta.start()
+    wait_failed("most others know no copy at 10.77.0.2:/var/lib/gluster/elsewhere")
+
+    # somebody has begun a volume there meanwhile
+    c.configure("beta")
+    beta.sh("glusterd; gluster --mode=script volume create mine 10.77.0.2:/var/lib/mine force")
+    beta.haven("reload")
+    beta.haven("clear", "shared")
+    wait_failed("glusterd here has another pool, or volumes of its own")
+    assert "mine" in beta.sh("gluster volume list").stdout
+
+    # he takes it away again
+    beta.sh("gluster --mode=script volume delete mine; kill $(pidof glusterd)")
+    wait_for(lambda: not beta.machine.pids("glusterd"), PATIENCE, "his glusterd has ended")
+    beta.sh("rm -r /var/lib/glusterd")
+    beta.haven("clear", "shared")
+    wait_mounted(c, "beta")
+    wait_for(lambda: beta.sh("cat %s/who" % BRICK, check=False).stdout.split() == ["alpha", "beta", "gamma", "beta"], PATIENCE,
+             "beta is filled", 1)
+
+
+def test_who_is_new_in_the_group_is_let_in(servers):
+    c = servers(nodes=4, groups=[GROUP], var="256M", prepare=PREPARE)
+    c.start(timeout=PATIENCE)
+    wait_mounted(c, "alpha", "beta", "gamma")
+    c.reconfigure(c.text.replace("{alpha, beta, gamma}", "{delta, alpha, beta, gamma}"))
+    for node in c.nodes.values():
+        node.haven("reload")
+    wait_mounted(c, "delta")
+    assert c["alpha"].sh("cat %s/who" % PLACE).stdout.split() == ["alpha", "beta", "gamma", "delta"]
+
+
+def test_volumes_of_two_groups_do_without_each_other(servers):
+    """One glusterd serves both."""
+    shared = GROUP.replace("5m", "15s")
+    post = shared.replace("group shared", "group post").replace("gluster pictures", "gluster letters").replace(PLACE, "/var/letters")
+    c = servers(nodes=3, groups=[shared, post], var="256M", prepare=PREPARE)
+    alpha, beta = c["alpha"], c["beta"]
+    places = {"shared": PLACE, "post": "/var/letters"}
+    c.start(timeout=PATIENCE)
+    for place in places.values():
+        wait_mounted(c, "alpha", "beta", "gamma", place=place)
+
+    for group, other in (("post", "pictures"), ("shared", "letters")):
+        alpha.haven("stop", group)
+        c.wait_status(lambda s, g=group: next(x for x in s["groups"] if x["name"] == g)["state"] == "stopped",
+                      group + " has stopped", timeout=PATIENCE)
+        bricks = alpha.sh("gluster volume status %s | grep ^Brick" % other).stdout.splitlines()
+        assert len(bricks) == 3 and all(b.split()[-2] == "Y" for b in bricks), bricks
+        alpha.haven("start", group)
+        wait_mounted(c, "alpha", "beta", "gamma", place=places[group])
+
+    # and both are filled on a node that was installed anew
+    reinstall(c, "beta")
+    beta.start()
+    for volume, place in (("pictures", PLACE), ("letters", "/var/letters")):
+        wait_mounted(c, "beta", place=place)
+        wait_for(lambda v=volume: beta.sh("test -s /var/lib/gluster/%s/who" % v, check=False).returncode == 0, PATIENCE,
+                 volume + " is filled", 1)

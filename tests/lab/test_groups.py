@@ -2,7 +2,7 @@
 import pytest
 
 from lab import now, wait_for
-from lab.haven import CALM, haven_program
+from lab.haven import haven_program
 
 from test_links import link_states, refused
 
@@ -21,7 +21,7 @@ def words(kind, names):
 
 @pytest.mark.parametrize("kind", WORDS)
 def test_three_nodes_hear_each_other_by_nothing_else(cluster, kind):
-    c = cluster(nodes=3, arbiter="none", addresses=False, links=words(kind, BACK), timing=CALM)
+    c = cluster(nodes=3, arbiter="none", addresses=False, links=words(kind, BACK))
     for node in c.nodes.values():  # the firewall that haven makes lets the cluster work
         rules = node.machine.run(haven_program(), "firewall", "-n", node.name, c.config_path(node.name)).stdout
         node.machine.run("nft", "-f", "-", input=rules)
@@ -43,7 +43,7 @@ def test_three_nodes_hear_each_other_by_nothing_else(cluster, kind):
 
 def test_beside_unicast_each_way_fails_alone(cluster):
     c = cluster(arbiter="none", links={n: "%s  %s" % (WORDS["multicast"](BACK[n]), WORDS["broadcast"](BACK[n]))
-                                       for n in ("alpha", "beta")}, timing=CALM)
+                                       for n in ("alpha", "beta")})
     c.start()
     everything = ["up"] * 4
     c.wait_status(lambda s: link_states(s, "alpha") + link_states(s, "beta") == everything, "all four are up")

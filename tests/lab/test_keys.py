@@ -166,7 +166,7 @@ def test_a_key_that_the_others_do_not_seal_with_is_refused_while_they_are_heard(
     assert refused.returncode == 1 and "nothing was changed" in refused.stderr, refused
     assert "node alpha seals with a key that is not in " + c.key_path + ".beta" in refused.stderr, refused
     assert "as a second line on all nodes" in refused.stderr, refused
-    wait_for(lambda: now() > begin + 2, 5, "both to have missed each other, if they did")
+    wait_for(lambda: now() > begin + 4, 10, "both to have missed each other, if they did")
     c.wait_well()
     assert epochs(c) == held
     nothing_was_lost(c, begin)

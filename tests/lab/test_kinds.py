@@ -11,6 +11,7 @@ import pytest
 
 from lab import relay, wait_for
 from lab.haven import haven_program
+from lab.tools import server_program
 
 GARBAGE = """
 import socket, sys, threading
@@ -90,7 +91,7 @@ TLSCertificateFile {d}/cert
 TLSCertificateKeyFile {d}/key
 """
 
-POSTGRESQL = "/usr/lib/postgresql/15/bin/"
+POSTGRESQL = os.path.dirname(server_program("/usr/lib/postgresql/15/bin/postgres")) + "/"
 MARIADB_USER = "CREATE USER haven@'127.0.0.1' IDENTIFIED BY 'secret';\n"
 SECRET = "password = secret\n"
 PROTECTED = "tls = starttls"
@@ -138,9 +139,9 @@ SERVERS = {
                           "tls = tls port = 636 verify = yes ca = {d}/cert"),
                    wrongs=[("tls = tls port = 636 verify = yes ca = {d}/other", "certificate"),
                            ('base = "cn=nosuch"', "mismatch"), ('user = "cn=nosuch" password = bad', "denied")]),
-    "redis": Server("/usr/bin/redis-server", 6379, ["--bind", "127.0.0.1", "--dir", "{d}", "--save", "",
-                                                    "--requirepass", "secret", "--tls-port", "6380", "--tls-cert-file", "{d}/cert",
-                                                    "--tls-key-file", "{d}/key", "--tls-ca-cert-file", "{d}/other"],
+    "redis": Server(server_program("/usr/bin/redis-server"), 6379,
+                    ["--bind", "127.0.0.1", "--dir", "{d}", "--save", "", "--requirepass", "secret", "--tls-port", "6380",
+                     "--tls-cert-file", "{d}/cert", "--tls-key-file", "{d}/key", "--tls-ca-cert-file", "{d}/other"],
                     goods=("password = secret", SECRET + SHOWN, SECRET + SHOWN + "verify = yes ca = {d}/cert",
                            SECRET + SHOWN + "verify = yes ca = {d}/cert server-name = post.lab"),
                     wrongs=[("", "denied"), ("password = bad", "denied"), ("password = bad" + SHOWN, "denied"),

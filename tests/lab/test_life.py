@@ -5,7 +5,7 @@ import struct
 import pytest
 
 from lab import now, tool, wait_for
-from lab.haven import group_text, havend_program
+from lab.haven import OWN, group_text, havend_program
 
 
 def test_a_node_that_is_told_to_end_hands_over_first(pair, prober):
@@ -92,7 +92,7 @@ def test_a_node_without_its_state_does_not_vote_but_is_readmitted(pair):
 
 
 def test_three_nodes_outlive_any_one_and_stop_without_a_majority(cluster):
-    c = cluster(nodes=3, arbiter="none")
+    c = cluster(nodes=3, arbiter="none", timing=OWN)
     c.start()
     assert c["alpha"].status()["quorum"]["strength"] == "strong"
     c.power_cut("alpha")
@@ -143,10 +143,12 @@ def test_a_stepped_wall_clock_moves_nothing(cluster, prober, step):
     start = now()
     with open(clock, "r+b") as f:
         f.write(struct.pack("=q", step))
-    wait_for(lambda: now() > start + 2, 5, "several leases to pass")
+    wait_for(lambda: now() > start + 6, 10, "two leases to pass")
     end = c.wait_quiet(client, 0.5)
     assert c.watcher.none_held(c.address, start, end) == 0
     assert client.outage(start, end) < 0.3
+    age = c["alpha"].status()["groups"][0]["age_us"] / 1e6
+    assert 5 < age < 600, "it says that it has been here for %.0f s" % age
     c["beta"].stop()
     c.wait_node("beta", "offline")
     c["beta"].start()
@@ -170,3 +172,4 @@ def test_a_machine_is_its_node_whatever_the_case_and_the_domain_of_its_name(clus
     c["alpha"].program = program
     c.start()
     c.wait_group("web", "alpha")
+    assert "did you mean beta?" in c["alpha"].haven("move", "web", "Beta.example.org", check=False).stderr

@@ -5,7 +5,7 @@ import socket
 import pytest
 
 from lab import now, wait_for
-from lab.haven import haven_program, group_text
+from lab.haven import OWN, group_text, haven_program
 from lab.rtnl import socket_in
 from lab.tools import run
 
@@ -35,6 +35,20 @@ def test_one_of_two_links_cut_changes_nothing(pair, prober):
     assert c.owner() == "alpha"
     assert c.watcher.none_held(c.address, start, end) == 0
     assert client.outage(start, end) < 0.3
+
+
+def test_an_own_address_that_is_not_there_is_named(pair):
+    """Typed wrongly, or given anew by DHCP: the other node is heard on no such link, and looks as if it were at fault."""
+    c = pair()
+    beta = c.machine("beta")
+
+    def own_text():
+        return next(n["text"] for n in c["beta"].status()["nodes"] if n["self"])
+
+    assert own_text() == ""
+    for what, text in ("del", "no interface has 10.77.1.2, its own address"), ("add", ""):
+        beta.run("ip", "addr", what, "10.77.1.2/24", "dev", "back")
+        wait_for(lambda text=text: own_text() == text, 10, lambda text=text: "%r, not %r" % (text, own_text()))
 
 
 def lay_cable(c):
@@ -93,7 +107,7 @@ def test_the_side_without_its_ping_target_gives_way_in_a_split(pair):
 def test_a_lost_ping_target_alone_changes_nothing(pair, who):
     c = pair(arbiter="ping")
     start = c.lab.cut_gateway(machine=c.machine(who) if who != "everybody" else None)
-    wait_for(lambda: now() > start + 2, 5, "time to pass in which it could change something")
+    wait_for(lambda: now() > start + 4, 10, "time to pass in which it could change something")
     c.wait_group("web", "alpha")
     assert c.watcher.none_held(c.address, start, now()) == 0
 
@@ -147,8 +161,8 @@ def test_all_links_one_way_end_with_one_owner(pair, deaf):
 def test_a_lossy_network_moves_nothing(pair):
     c = pair()
     start = now()
-    c.lab.lossy(10)
-    wait_for(lambda: now() > start + 4, 10, "four seconds of loss to pass")
+    c.lab.lossy(30)
+    wait_for(lambda: now() > start + 6, 10, "two leases of loss to pass")
     c.lab.lossy(0)
     c.wait_group("web", "alpha")
     assert c.watcher.none_held(c.address, start, now()) == 0
@@ -194,7 +208,7 @@ def test_a_node_with_another_key_is_kept_out_and_named(cluster):
 
 
 def test_the_firewall_lets_the_cluster_work_and_drops_a_stranger(cluster, prober):
-    c = cluster(arbiter="none")
+    c = cluster(arbiter="none", timing=OWN)
     client = c.lab.add_client()
     for node in c.nodes.values():
         rules = node.machine.run(haven_program(), "firewall", "-n", node.name, c.config_path(node.name)).stdout
@@ -215,7 +229,7 @@ def test_the_firewall_lets_the_cluster_work_and_drops_a_stranger(cluster, prober
     probe = prober(c.address)
     probe.wait_answer("beta")
     c.wait_group("web", "beta")
-    assert c.watcher.none_held(c.address, cut, now()) < 5
+    assert c.watcher.taken(c.address, "beta", cut) < 5
 
 
 def test_two_clusters_on_one_wire_leave_each_other_alone(lab, cluster):

@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from lab import wait_for
-from lab.haven import CALM, haven_program
+from lab.haven import haven_program
 from lab.outside import EXAMPLES, build_example
 
 FAULTS = int(os.environ.get("LOCK_FAULTS", "6"))
@@ -89,7 +89,7 @@ def test_an_operator_takes_it_away(pair, tmp_path):
 
 
 def test_it_outlives_the_core_and_ends_before_the_lease(cluster, tmp_path):
-    c = cluster(timing=CALM)
+    c = cluster()
     c.start()
     alpha, log = c.machine("alpha"), tmp_path / "log"
     first = holder(c, "alpha", "first", "job", "--", "sh", "-c", HANG % log)

@@ -3,7 +3,7 @@ import os
 import re
 
 from lab import now, wait_for
-from lab.haven import CALM, group_text
+from lab.haven import group_text
 from lab.tools import run
 
 NODES = ["node%02d" % i for i in range(1, 17)]
@@ -36,7 +36,7 @@ def floating(i):
 
 
 def test_sixteen_nodes_form_and_survive_their_leader(cluster, record_property):
-    c = cluster(nodes=NODES, service=None, arbiter="none", timing=CALM, groups=[
+    c = cluster(nodes=NODES, service=None, arbiter="none", groups=[
         group_text("web", NODES, "10.77.0.111"), group_text("mail", NODES[1:] + NODES[:1], "10.77.0.112")])
     c.start(timeout=60)
     leader = c["node01"].status()["leader"]
@@ -125,3 +125,32 @@ def test_a_node_lets_go_of_hundreds_of_addresses_by_itself(cluster):
         c.lab.heal()
         c.wait_status(lambda s: all(g["state"] == "started" and g["node"] == "alpha" for g in s["groups"]), "all on alpha", timeout=90)
     raise AssertionError("the supervisor did it: " + c["alpha"].log()[-2000:])
+
+
+def test_a_thousand_addresses_go_and_come_back(cluster):
+    """Sixty-four groups move at once, and the nodes go on hearing each other: no turn of a core's loop lasts for long."""
+    groups = ["group g%d {\n    nodes = {alpha, beta}\n%s}\n" % (g, "".join(
+        "    address 10.77.%d.%d/16 { device = front }\n" % (10 + g // 8, g % 8 * 16 + i) for i in range(16))) for g in range(64)]
+    c = cluster(service=None, arbiter="none", groups=groups)
+    addresses = re.findall(r"address ([0-9.]+)/16", "".join(groups))
+
+    def wait_all(name):
+        c.wait_status(lambda s: all(g["state"] == "started" and g["node"] == name for g in s["groups"]), "all on " + name, timeout=90)
+
+    c.start(timeout=120)
+    wait_all("alpha")
+    # another core takes them over within the lease
+    c.haven("restart", node="alpha")
+    wait_all("alpha")
+    c["alpha"].kill("core")
+    wait_all("alpha")
+    assert [a for a in addresses if len(c.watcher.tenures("alpha", a)) != 1] == [], "they were away"
+    cut = c.power_cut("alpha")
+    wait_all("beta")
+    taken = [c.watcher.taken(a, "beta", cut) for a in addresses]
+    assert max(taken) < 3 + 0.3, "the last of them after %.3f s" % max(taken)
+    back = now()
+    c.power_on("alpha")
+    wait_all("alpha")
+    held = c["beta"].status()["speed"]["held_us"] / 1e6 - c.lab.late.between(back, now())
+    assert held < 0.5, "beta's core worked for %.3f s on end" % held

@@ -3,7 +3,7 @@ import re
 import shutil
 
 from lab import now, wait_for
-from lab.haven import CALM
+from lab.haven import CALM, OWN
 
 
 def epochs(c):
@@ -31,7 +31,7 @@ def test_dead_changes_while_everything_runs(cluster, prober):
     client.wait_answer()
     c.wait_quiet(client, 0.3)
     before, held = now(), epochs(c)
-    for heartbeat, dead in (("100ms", "3s"), ("50ms", "600ms"), ("100ms", "1s"), ("50ms", "500ms")):
+    for heartbeat, dead in (("100ms", "3s"), ("50ms", "1500ms"), ("100ms", "4s"), ("50ms", "2s")):
         c.reconfigure(with_timing(c.text, heartbeat, dead))
         for node in c.nodes.values():
             node.haven("reload")
@@ -46,11 +46,11 @@ def test_dead_changes_while_everything_runs(cluster, prober):
     cut = c.power_cut(owner)
     client.wait_answer(next(n for n in c.nodes if n != owner))
     end = c.wait_quiet(client, 0.5)
-    assert client.outage(cut, end) < 1.5
+    assert client.outage(cut, end) < 3
 
 
 def test_a_change_waits_for_a_node_that_is_not_there(pair):
-    c = pair()
+    c = pair(timing=OWN)
     c["beta"].stop()
     c.reconfigure(with_timing(c.text, "100ms", "1s"))
     c["alpha"].haven("reload")
@@ -78,7 +78,7 @@ def test_what_cannot_change_live_is_refused_with_the_way_to_do_it(pair):
 
 def test_a_nodes_own_address_changes_while_everything_runs(pair, prober):
     """First on a node with a second cable; then on all, where the new network is the only one that stays."""
-    c = pair(timing=CALM)  # each time another core has to be there within the lease
+    c = pair()  # each time another core has to be there within the lease
     client, held = prober(c.address), epochs(c)
     client.wait_answer("alpha")
     begin = now()

@@ -3,14 +3,17 @@ import contextlib
 import difflib
 import os
 import random
+import re
 import shutil
+import struct
 import time
 
 import pytest
 
 from lab import wait_for
+from lab.haven import NO_DEATH
 from lab.server import Server, install_haven
-from lab.tools import run
+from lab.tools import run, tool
 
 from test_ocf import wait_told
 
@@ -78,9 +81,9 @@ def test_the_other_goes_on_with_the_files(servers):
     alpha.sh("cd %s; mv a moved; rm -r moved/b; echo two >moved/file7; : >moved/file8" % SITE)
     wait_alike(alpha, beta)
 
-    # nobody writes on a copy; what is done by hand all the same is put right, and kept
+    # nobody writes on a copy; what is done by hand all the same is put right, and kept; rm may find files that are back already
     wait_for(lambda: "Read-only" in beta.sh("touch %s/new" % SITE, check=False).stderr, PATIENCE, "beta's files are only read")
-    beta.sh("mkdir /var/aside; mount --bind %s /var/aside; cd /var/aside/site; echo by hand >new; rm -r moved; echo mine >mine;"
+    beta.sh("mkdir /var/aside; mount --bind %s /var/aside; cd /var/aside/site; echo by hand >new; rm -r moved || true; echo mine >mine;"
             "cd /; umount /var/aside" % os.path.dirname(SITE))
     wait_alike(alpha, beta)
     wait_kept(beta, "new", "mine")
@@ -132,6 +135,44 @@ def test_a_disk_that_is_not_mounted_empties_nobody(servers):
     alpha.haven("files", "--force", SITE)
     wait_for(lambda: alpha.sh("cat %s/page" % SITE, check=False).stdout == "page\n", PATIENCE, "alpha is filled again")
     assert beta.sh("cat %s/page" % SITE).stdout == "page\n"
+
+
+def test_what_the_owner_changes_while_its_core_begins_anew_is_its_own(servers):
+    c = servers(groups=[GROUP], var="64M", timing=NO_DEATH,
+                prepare=on("alpha", "for i in $(seq 40); do echo old $i >%s/$i; done" % SITE))
+    alpha, beta = c["alpha"], c["beta"]
+    c.start(timeout=PATIENCE)
+    c.wait_group("site", "alpha", timeout=PATIENCE)
+    wait_alike(alpha, beta)
+    epoch = alpha.status()["groups"][0]["epoch"]
+    alpha.sh("""cd %s; mirror=$(pidof haven-mirror); kill -9 $(pidof haven-core); while [ -e /proc/$mirror ]; do :; done
+        for i in $(seq 20); do echo new $i >$i.new; mv $i.new $i; done; rm $(seq 21 40)""" % SITE)
+    wait_alike(alpha, beta)
+    assert alpha.status()["groups"][0]["epoch"] == epoch, "nobody else had the group"
+    assert "/aside/" not in beta.haven("files").stdout
+
+
+def test_all_power_is_back_and_the_clocks_are_wrong(servers):
+    """The files of who had the group last count, in whatever year the servers boot."""
+    c = servers(groups=[GROUP], var="64M", prepare=on("alpha", "echo first >%s/page" % SITE))
+    alpha, beta = c["alpha"], c["beta"]
+    c.start(timeout=PATIENCE)
+    c.wait_group("site", "alpha", timeout=PATIENCE)
+    wait_alike(alpha, beta)
+    c.power_cut("alpha")
+    c.wait_group("site", "beta", names=["beta"], timeout=PATIENCE)
+    beta.sh("echo second >%s/page; sync" % SITE)
+    c.power_cut("beta")
+    for node, years in ((alpha, 10), (beta, -26)):
+        clock = os.path.join(node.machine.directory, "wallclock")
+        with open(clock, "wb") as f:
+            f.write(struct.pack("=q", years * 365 * 86400))
+        node.server.write("etc/systemd/system/havend.service.d/clock.conf",
+                          "[Service]\nEnvironment=LD_PRELOAD=%s LAB_WALLCLOCK=%s\n" % (tool("wallclock.so"), clock))
+    c.power_on("alpha")
+    c.power_on("beta")
+    c.wait_well(PATIENCE)
+    wait_for(lambda: all(n.sh("cat %s/page" % SITE).stdout == "second\n" for n in (alpha, beta)), PATIENCE, lambda: copies(alpha), 0.5)
 
 
 def test_a_person_says_that_old_files_will_do(servers):
@@ -278,6 +319,8 @@ def test_a_slow_link_has_room_for_heartbeats(servers, lab):
     with slowed(lab, beta.machine, "-d 40+10 -b 300K"):
         start = time.monotonic()
         alpha.sh("cd %s; for i in $(seq 20); do head -c 50000 /dev/urandom >file$i; done" % SITE)
+        wait_for(lambda: re.search(r"lacks \d+ files?, and had everything .* ago", copies(beta)), PATIENCE,
+                 lambda: "beta says how far behind it is: " + copies(beta))
         wait_alike(alpha, beta)
         assert time.monotonic() - start > 5, "a megabyte takes ten seconds"
         assert "offline" not in [n["state"] for n in alpha.status()["nodes"]]

@@ -1,7 +1,11 @@
 """What a service needs comes later than the servers: nobody has failed, and nobody types anything."""
-from lab.haven import group_text
+import re
+
+from lab import now, wait_for
+from lab.haven import ECHO_PORT, group_text, process_text
 
 LATE = "10.88.0.111"
+ECHO = re.search(r'command = "(.*?)"', process_text()).group(1)
 
 
 def wait_waiting(c, what="waits for a carrier, an interface or an address"):
@@ -71,3 +75,72 @@ def test_one_server_whose_own_address_comes_late(cluster):
     c.machine("alpha").run("ip", "addr", "add", "10.88.0.1/24", "dev", "late")
     c.wait_group("web", "alpha")
     check_no_failure(c)
+
+
+def slow_group(seconds, start_timeout):
+    """A server that is there at once and listens after so many seconds, restarted once; and its check, far quicker."""
+    body = """restart = "1 in 5m"
+process slow { start-timeout = %s  command = "/bin/sh -c 'sleep %d; exec %s'" }
+check tcp { address = 10.77.0.111  port = %d  interval = 200ms  timeout = 200ms  fall = 2 }
+""" % (start_timeout, seconds, ECHO, ECHO_PORT)
+    return group_text("web", ["alpha", "beta"], "10.77.0.111", body)
+
+
+def test_a_server_that_listens_some_seconds_after_its_start(cluster):
+    c = cluster(arbiter="none", service=None, groups=[slow_group(4, "1m")])
+    c.start()
+    c.wait_status(lambda s: s["groups"][0]["checks"][0]["state"] == "up", "it listens", names=["alpha"])
+    check_no_failure(c)
+
+
+def test_a_server_that_never_listens_is_given_up_in_the_end(cluster):
+    c = cluster(arbiter="none", service=None, groups=[slow_group(3600, "2s")])
+    c.start()
+    c.wait_status(lambda s: s["groups"][0]["state"] == "failed", "it failed on both")
+    assert [e["text"] for e in c["alpha"].events() if e["kind"] == "check-down" and "nobody listens" in e["text"]]
+
+
+def test_a_server_that_loads_while_havend_is_restarted_goes_on_loading(cluster):
+    c = cluster(arbiter="none", service=None, groups=[slow_group(8, "1m")])
+    c.start()
+
+    def loads():
+        return "nobody listens" in c["alpha"].status()["groups"][0]["checks"][0]["text"]
+
+    wait_for(loads, 5, "it does not listen yet")
+    c.haven("restart", node="alpha")
+    wait_for(loads, 5, "nor does it for the next core")
+    c["alpha"].kill("core")
+    c.wait_status(lambda s: s["groups"][0]["checks"][0]["state"] == "up", "it listens", names=["alpha"])
+    check_no_failure(c)
+    assert not [e for e in c["alpha"].events() if e["kind"] in ("check-down", "group-restarted")]
+
+
+def test_a_server_that_died_with_the_core_has_its_time_to_load_again(cluster):
+    c = cluster(arbiter="none", service=None, groups=[slow_group(2, "6s")])
+    c.start()
+
+    def listens():
+        c.wait_status(lambda s: s["groups"][0]["checks"][0]["state"] == "up", "it listens", names=["alpha"])
+
+    listens()
+    start = now()
+    wait_for(lambda: now() > start + 5, 10, "the time of the first one to pass")
+    c.machine("alpha").kill([c["alpha"].pid("core")] + c.machine("alpha").pids("lab-echo"))
+    wait_for(lambda: [e for e in c["alpha"].events() if "starting what is missing" in e["text"]], 30, "it is started again")
+    wait_for(lambda: c.machine("alpha").pids("lab-echo"), 30, "it has loaded")
+    listens()
+    assert not [e for e in c["alpha"].events() if e["kind"] in ("check-down", "group-restarted")]
+
+
+def test_what_has_listened_before_another_havend_came_has_failed_at_once(cluster, lab):
+    """It lives, and listens no more: hung, or out of memory."""
+    hung = lab.directory + "/hung"
+    until = "%s & until test -e %s; do sleep 0.1; done; kill $!; exec sleep 3600" % (ECHO, hung)
+    group = slow_group(1, "1h").replace("sleep 1; exec " + ECHO, until)
+    c = cluster(arbiter="none", service=None, groups=[group])
+    c.start()
+    c.wait_status(lambda s: s["groups"][0]["checks"][0]["state"] == "up", "it listens", names=["alpha"])
+    c.haven("restart", node="alpha")
+    open(hung, "w").close()
+    wait_for(lambda: [e for e in c["alpha"].events() if e["kind"] == "check-down"], 30, "now that is a failure")

@@ -189,6 +189,7 @@ group web {
                   "conf:7: ocf ip: arp_count: 'many' is not a number",
                   "conf:7: ocf ip: lvs_support: 'ture' is not yes or no", "status 1"]:
         assert words in said, said
+    assert "itself has no mistake" not in said, said
     path.write_text(path.read_text().replace("devise", "device").replace("many", "3").replace("ture", "true"))
     assert run("sh", "-c", '%s check %s 2>/dev/null; echo "status $?"' % (haven_program(), path)).endswith("status 0\n")
 

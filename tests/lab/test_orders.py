@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from lab import now, wait_for
-from lab.haven import CALM, group_text, haven_program, havend_program, process_text
+from lab.haven import NO_DEATH, group_text, haven_program, havend_program, process_text
 from lab.tools import run, tool
 
 from test_deaths import script
@@ -47,6 +47,21 @@ def test_a_move_without_a_target_goes_to_the_next_node(pair):
     c = pair()
     c.haven("move", "web")
     c.wait_group("web", "beta")
+
+
+def test_what_survives_counts_who_may_go_on(pair):
+    """A node in standby has its vote, and is no help to the service."""
+    c = pair()
+
+    def wait_survives(text, stops):
+        c.wait_status(lambda s: s["quorum"]["survives"] == "one more node may fail" and s["quorum"]["stops"] == stops, text)
+        wait_for(lambda: "\n  survives     %s\n" % text in c["alpha"].haven("status").stdout, 30, text)
+
+    wait_survives("one more node may fail", "")
+    c.haven("standby", "beta")
+    wait_survives("one more node may fail; but if alpha fails, web stops", "if alpha fails, web stops")
+    c.haven("online", "beta")
+    wait_survives("one more node may fail", "")
 
 
 def test_a_move_to_a_node_that_dies_on_the_way_has_failed(cluster):
@@ -146,9 +161,10 @@ def test_in_maintenance_nothing_moves_and_it_can_end_by_itself(pair):
     c = pair()
     c.haven("maintenance", "on", "1h", "new disks")
     c.wait_status(lambda s: s["maintenance"]["on"], "both know of it")
-    cut = c.power_cut("alpha")
+    c.power_cut("alpha")
     c.wait_node("alpha", "offline")
-    wait_for(lambda: now() > cut + 2, 5, "time to pass in which beta could take it")
+    offline = now()
+    wait_for(lambda: now() > offline + 1, 5, "time to pass in which beta could take it")
     assert c.watcher.holders(c.address) == []
     c.haven("maintenance", "on", "1s")
     c.wait_status(lambda s: not s["maintenance"]["on"], "it is over", timeout=15)
@@ -181,7 +197,7 @@ def since(c):
 
 
 def test_since_when_a_group_is_where_it_is_outlives_cores_and_leaders(pair):
-    c = pair(service="process", timing=CALM)
+    c = pair(service="process")
     before = time.time() * 1e6
     c.haven("move", "web", "beta")
     moved = since(c)
@@ -342,6 +358,17 @@ def test_a_bad_file_changes_nothing(pair):
     c.haven("reload")
 
 
+def test_a_new_mirror_without_a_directory_stops_nobody(pair):
+    c = pair()
+    start, good, place = now(), c.text, c.lab.directory + "/site"
+    c.reconfigure(good.replace("    address 10.77.0.111", "    mirror %s { }\n    address 10.77.0.111" % place))
+    refused = c.haven("reload", node="alpha", check=False)
+    assert refused.returncode == 1 and place + ", its new mirror, is no directory yet" in refused.stderr, refused
+    c.wait_group("web", "alpha")
+    assert c.watcher.none_held(c.address, start, now()) == 0
+    c.reconfigure(good)
+
+
 def test_a_reload_that_is_not_confirmed_is_taken_back(pair):
     c = pair()
     c.reconfigure(c.text + group_text("mail", ["beta", "alpha"], SECOND))
@@ -352,6 +379,43 @@ def test_a_reload_that_is_not_confirmed_is_taken_back(pair):
     c.haven("stop", "mail")
     c.wait_status(lambda s: len(s["groups"]) == 1, "back to the old file", timeout=15)
     c.wait_group("web", "alpha")
+
+
+def test_a_core_that_follows_takes_back_what_nobody_has_confirmed(pair):
+    c = pair()
+    alpha = c["alpha"]
+    c.reconfigure(c.text.replace("failback = auto", "failback = manual"))
+    c.haven("reload", "--confirm", "10s")  # the core dies in time, also on a busy computer
+    # the way back is written down before anything of the new one could cost the core its life
+    written = [os.stat(os.path.join(alpha.run_dir, name)).st_mtime_ns for name in ("unconfirmed.conf", "running.conf")]
+    assert written == sorted(written)
+    alpha.kill("core")
+    wait_for(lambda: [e for e in alpha.events() if "the old configuration is in force again" in e["text"]], 60, "it is taken back")
+    assert "no reload waits" in c.haven("confirm", check=False).stderr
+    assert "failback auto -> manual" in c.haven("reload").stdout
+    c.wait_group("web", "alpha")
+
+
+def test_no_core_begins_with_what_was_taken_back(pair):
+    c = pair(timing=NO_DEATH)
+    alpha = c["alpha"]
+
+    def wait_taken_back(times):
+        wait_for(lambda: alpha.log().count("the old configuration is in force again") == times, 60, "it is taken back")
+
+    c.reconfigure(c.text.replace("failback = auto", "failback = manual"))
+    c.haven("reload", "--confirm", "1s")
+    core = alpha.freeze()
+    over = now() + 1.1
+    wait_for(lambda: now() > over, 60, "its time to be over")
+    alpha.machine.kill([core])
+    wait_taken_back(1)
+    alpha.kill("core")
+    wait_taken_back(2)
+    assert "failback auto -> manual" in c.haven("reload").stdout
+    alpha.kill("core")
+    wait_for(lambda: "no difference" in alpha.haven("reload", check=False).stdout, 60, "the file is in force for good")
+    wait_taken_back(2)
 
 
 def test_havend_refuses_a_bad_file(lab, tmp_path):

@@ -4,7 +4,7 @@ import os
 import shutil
 
 from lab import now, wait_for
-from lab.haven import CALM, haven_program, run
+from lab.haven import haven_program, run
 from lab.witness import Witness
 from test_keys import Keys, epochs
 
@@ -45,12 +45,13 @@ def test_in_every_order_and_with_time_between(cluster):
                 assert "seals now" in c[name].haven("reload").stdout
                 pass_time(1)
     nobody_was_missed(c, begin, held)
+    assert not [node for node in c.running() if "are refused" in node.log()]
     with open(path["alpha"], encoding="utf-8") as f:
         assert f.read().startswith("3 "), "twice three steps, each time to a new key"
 
 
 def test_the_new_key_comes_first_on_one_node_and_the_others_know_it_not(cluster):
-    c = cluster(arbiter="none", service="process", timing=CALM)
+    c = cluster(arbiter="none", service="process")
     path = for_each(c)
     c.start()
     begin, held = now(), epochs(c)

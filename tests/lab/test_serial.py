@@ -2,7 +2,6 @@
 import pytest
 
 from lab import SerialCable, now, wait_for
-from lab.haven import CALM
 
 from test_links import link_states, refused
 
@@ -13,7 +12,7 @@ def joined(cluster, lab):
     def make(**named):
         cable = SerialCable(lab, "alpha", "beta")
         # the cable is a thread of this program: it has the processor when others leave it
-        c = cluster(arbiter="none", timing=CALM, links={n: "serial = %s" % cable.end[n] for n in ("alpha", "beta")}, **named)
+        c = cluster(arbiter="none", links={n: "serial = %s" % cable.end[n] for n in ("alpha", "beta")}, **named)
         c.start()
         return c, cable
 

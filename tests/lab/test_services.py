@@ -169,11 +169,23 @@ def test_a_service_that_somebody_starts_on_the_standby_is_told(servers):
     c["beta"].sh("systemctl start app")
     wait_told(c["beta"], "app.service is active", "started by somebody")
     assert active(c["beta"], "app") == "active"
+    wait_for(lambda: "app  started: here, too: app.service is active, started by somebody\n" in c["beta"].haven("status").stdout,
+             15, lambda: "the status says so: %s" % c["beta"].haven("status").stdout)
     c["beta"].sh("systemctl stop app")
     wait_told(c["beta"], "app.service is inactive")
+    assert resource(c["beta"])["state"] == "unknown"
     c["beta"].sh("systemctl start app")
     c.haven("move", "web", "beta")  # it is there already
     c.wait_group("web", "beta")
+
+
+def test_a_unit_that_is_not_installed_is_named_before_it_is_needed(servers):
+    c = servers(units={"app": SLEEP}, groups=group(["app"]))
+    c.start()
+    assert "app.service" not in c["beta"].sh("haven check 2>&1").stdout
+    c["beta"].sh("rm /usr/lib/systemd/system/app.service; systemctl daemon-reload")
+    said = c["beta"].sh("haven check 2>&1").stdout
+    assert "service app: systemd knows no app.service" in said, said
 
 
 def test_data_that_somebody_starts_on_the_standby_is_stopped(servers):

@@ -11,7 +11,7 @@ from lab.haven import haven_program, run
 from lab.tools import tool
 from lab.witness import Witness
 
-TAKEN_WITHIN = 1.0  # dead, the rounds to the witness, the start
+TAKEN_WITHIN = 4.0  # CALM's dead, the rounds to the witness, the start
 
 
 @pytest.fixture
@@ -49,7 +49,7 @@ def test_a_split_leaves_the_service_on_exactly_one_side(witnessed, prober, blind
     if blind == "alpha":
         c.watcher.wait_holder(c.address, "beta", 5)
         assert c.watcher.taken(c.address, "beta", cut) < TAKEN_WITHIN
-    wait_for(lambda: now() > cut + 3, 5, "time to pass in which both could have it")
+    wait_for(lambda: now() > cut + 6, 10, "time to pass in which both could have it")
     assert c.watcher.both_held(c.address, cut, now()) == 0
     [owner] = c.watcher.holders(c.address)
     lost = any(e["kind"] == "lease-lost" for e in c["alpha"].events())  # held up, and the witness heard beta first

@@ -8,10 +8,13 @@ import json
 import shlex
 import subprocess
 
+from lab import wait_for
 from lab.haven import Cluster, Node, haven_program, havend_program
 from lab.tools import run
 
 SOCKET = "/run/haven/haven.sock"
+# A guest of a busy computer gets no processor for a second, now and then for two: by these times it keeps what it has.
+SLOW = {"heartbeat": "300ms", "dead": "5s"}
 
 
 class GuestNode(Node):
@@ -101,6 +104,15 @@ class GuestCluster(Cluster):
         guest.wait(120)
         self.prepare(guest)
         self[guest.name].start()
+
+    def order(self, *words, timeout=120):
+        """Again, as a person does whom no leader has answered: on a busy computer another one may just begin to lead."""
+        said = []
+
+        def is_done():
+            said.append(self.haven(*words, check=False, timeout=timeout))
+            return said[-1].returncode == 0
+        wait_for(is_done, timeout, lambda: "haven %s: %s\n%s" % (" ".join(words), said[-1].stderr or said[-1].stdout, self.story()), 1)
 
     def power_cut(self, name):
         return self.machine(name).kill()

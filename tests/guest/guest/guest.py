@@ -18,7 +18,7 @@ import shutil
 import signal
 import subprocess
 
-from lab import now, wait_for
+from lab import now, sweep, wait_for
 from lab.tools import run
 
 KERNEL = "linux.uml"
@@ -136,11 +136,7 @@ class Guest:
 
     def kill_processes(self):
         pids = self.pids()
-        for pid in pids:
-            try:
-                os.kill(pid, signal.SIGKILL)
-            except ProcessLookupError:
-                pass
+        sweep.kill(pids)
         return not pids
 
     def wait_end(self, timeout):

@@ -11,7 +11,7 @@ from lab.tools import run, tool
 from lab.witness import Witness
 
 from .array import Array, make_disk
-from .cluster import GuestCluster
+from .cluster import SLOW, GuestCluster
 from .power import Power
 
 NETWORKS = ("front", "back", "san")
@@ -45,7 +45,7 @@ class SharedPair:
             PLACE, words, ECHO % tool("echo") if services is None else services, self.address)
         group = "group %s {\n    nodes = {%s}\n    failback = manual\n    %s\n}\n" % (
             GROUP, ", ".join(g.name for g in guests), resources)
-        self.cluster = GuestCluster(lab, guests, self.array.attach, groups=[group], timing=timing or {},
+        self.cluster = GuestCluster(lab, guests, self.array.attach, groups=[group], timing=timing or SLOW,
                                     arbiter=self.witness.arbiter() if votes else "ping", extra=self.power.text(delay) if fences else "")
 
     def start(self, timeout=120):
@@ -56,7 +56,7 @@ class SharedPair:
 
     def end(self):
         """The group is stopped, the machines are off: the file system has no fault, and was left in good order."""
-        self.cluster.haven("stop", GROUP, timeout=120)
+        self.cluster.order("stop", GROUP)
         wait_for(lambda: all(g.run("grep ' %s ' /proc/mounts" % PLACE, check=False).returncode for g in self.guests if g.powered), 60,
                  "nobody has it mounted", 0.5)
         for guest in self.guests:

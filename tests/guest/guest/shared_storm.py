@@ -17,19 +17,24 @@ from .shared import GROUP, MACHINE, PLACE, SharedPair
 
 DATABASE = 'process db { command = "%s" }' % database(PLACE + "/db")
 NFS = "nfs home { export = %s/home  squash = none }" % PLACE
-# When the file system was mounted and unmounted, as the kernel tells it.
+# When the file system was mounted and unmounted, by this machine's word: seen there, and last seen there. On a busy computer it
+# is gone, and mounted on the other machine, long before anybody looks again.
 WATCH = """import select, sys, time
-poll, before = select.poll(), None
+poll, before, seen = select.poll(), None, 0
 with open("/proc/self/mountinfo") as f:
     poll.register(f, select.POLLERR | select.POLLPRI)
     while True:
         f.seek(0)
+        at = time.time()
         there = " %s " in f.read()
         if there != before:
+            seen = seen if before else time.time()
             with open(sys.argv[1], "a") as to:  # closed: the host sees it
-                to.write("%%.3f %%d\\n" %% (time.time(), there))
+                to.write("%%.3f %%d\\n" %% (seen, there))
+        elif there:
+            seen = at
         before = there
-        poll.poll()
+        poll.poll(50 if there else None)
 """ % PLACE
 # Writes a number again and again, each time until it is on the server's disk, and tells how far it came.
 CLIENT = """import fcntl, os, sys, time
@@ -288,7 +293,7 @@ class SharedStorm:
             with open(path, encoding="ascii") as f:
                 events += [(float(line.split()[0]), int(line.split()[1])) for line in f if line.endswith("\n")]
         spans, since = [], None
-        for at, there in sorted(events):
+        for at, there in sorted(events, key=lambda event: event[0]):
             if there and since is None:
                 since = at
             elif not there and since is not None:

@@ -6,7 +6,7 @@ import shutil
 
 from .clock import wait_for
 
-SLOW = re.compile(r'"error":"etcdserver: (request timed out|leader changed|no leader|too many requests)')
+SLOW = re.compile(r'"(?:error|message)":"etcdserver: (request timed out|leader changed|no leader|too many requests)')
 KEY = {"key": "L2hhdmVuL2xhYg=="}  # /haven/lab
 
 
@@ -43,6 +43,7 @@ class Etcd:
             return done.returncode == 0 and not SLOW.search(done.stdout)
         wait_for(answered, 30, lambda: "etcd answers: " + said[-1])
         answer = json.loads(said[-1])
-        if "error" in answer:
-            raise RuntimeError("etcd: %s: %s" % (what, answer["error"]))
+        refused = answer.get("error") or answer.get("message")  # each release has its own word
+        if refused:
+            raise RuntimeError("etcd: %s: %s" % (what, refused))
         return answer

@@ -25,7 +25,8 @@ from .watch import Guard, Watcher
 NAMES = ["alpha", "beta", "gamma", "delta", "epsilon", "zeta", "eta", "theta", "iota"]
 FAST = {"profile": "fast"}
 WAN = {"profile": "wan"}
-CALM = {"dead": "3s"}  # where speed is not the matter: a machine that gets no processor for a second keeps what it has
+OWN = {}  # haven's own times, where speed is the matter: a machine that gets no processor for half a second is replaced
+CALM = {"dead": "3s"}  # what a test has that says nothing: such a machine keeps what it has
 NO_DEATH = {"dead": "10s"}  # where nobody dies, nor shall be taken for dead
 PATIENCE = 15  # seconds for an answer to a look
 BUSY = 10  # seconds without a quiet moment, after which a busy computer is blamed for short losses

@@ -97,7 +97,9 @@ class Server:
         run("cp", "-a", "/etc", self.root + "/etc")
         for own in ("systemd", "haven"):
             shutil.rmtree(os.path.join(self.root, "etc", own), ignore_errors=True)
-        os.makedirs(os.path.join(self.root, "etc/systemd/system"))
+        os.makedirs(os.path.join(self.root, "etc/systemd/system/service.d"))
+        # a unit's own /tmp is made in the host's, and would stay there when the power goes
+        self.write("etc/systemd/system/service.d/tmp.conf", "[Service]\nPrivateTmp=no\n")
         self.write("etc/fstab", "")
         self.write("etc/hostname", self.name + "\n")
 

@@ -37,12 +37,38 @@ def of_the_dead(name):
         return True
 
 
-def netns_remove(name):
-    for pid in run("ip", "netns", "pids", name, check=False).split():
+def tell(pids, number):
+    for pid in pids:
         try:
-            os.kill(int(pid), signal.SIGKILL)
+            os.kill(pid, number)
         except ProcessLookupError:
             pass
+
+
+def is_traced(pid):
+    try:
+        with open("/proc/%d/status" % pid, encoding="utf-8", errors="replace") as f:
+            return "\nTracerPid:\t0\n" not in f.read()
+    except OSError:
+        return False
+
+
+def kill(pids):
+    """Again until there are none. The programs of a guest die before its kernel, which stands still meanwhile: without it they
+    would go on on this computer, as root, and write its files and kill its processes."""
+    traced = [pid for pid in pids if is_traced(pid)]
+    if traced:
+        tell([pid for pid in pids if pid not in traced], signal.SIGSTOP)
+    tell(traced or pids, signal.SIGKILL)
+
+
+def netns_remove(name):
+    for _ in range(200):
+        pids = [int(pid) for pid in run("ip", "netns", "pids", name, check=False).split()]
+        if not pids:
+            break
+        kill(pids)
+        time.sleep(0.005)
     run("ip", "netns", "del", name, check=False)
 
 
@@ -82,11 +108,7 @@ def end_within(path):
         pids = within(path)
         if not pids:
             return
-        for pid in pids:
-            try:
-                os.kill(pid, signal.SIGKILL)
-            except ProcessLookupError:
-                pass
+        kill(pids)
         time.sleep(0.01)
 
 

@@ -34,8 +34,9 @@ class Switch:
         with open(self.agent, "w", encoding="ascii") as f:
             f.write(AGENT)
         os.chmod(self.agent, 0o755)
-        self.thread = threading.Thread(target=self.work)
+        self.thread = threading.Thread(target=self.work, daemon=True)
         self.thread.start()
+        lab.stopping.append(self.end)  # for a test that fails before it does
 
     def path(self, name):
         return os.path.join(self.directory, name)

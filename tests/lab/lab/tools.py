@@ -28,6 +28,12 @@ def built(name, *places):
     raise FileNotFoundError("no %s below %s: set HAVEN_BUILD to the build directory and build" % (name, build()))
 
 
+def server_program(debians):
+    """The path of a server's program: the one of that name in HAVEN_SERVERS, a directory with other releases, or Debian's."""
+    path = os.path.join(os.environ.get("HAVEN_SERVERS", "/nonexistent"), os.path.basename(debians))
+    return path if os.path.exists(path) else debians
+
+
 def run(*command, input=None, check=True):
     """Runs a command of the host to its end and returns what it printed."""
     done = subprocess.run(command, input=input, capture_output=True, text=True, check=False)

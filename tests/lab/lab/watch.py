@@ -131,8 +131,9 @@ class Watcher:
         return now()
 
     def taken(self, address, name, since):
-        """Seconds from `since` until the node got what it holds now, without what the machines were held up meanwhile."""
-        at = self.tenures(name, address)[-1][0]
+        """Seconds from `since` until the node got it, without what the machines were held up meanwhile. One that is held up again
+        may lose it and have it back: that is another matter."""
+        at = next(begun for begun, until in self.tenures(name, address) if until > since)
         return at - since - self.lab.late.between(since, at)
 
     def timeline(self, address, start, end):
