@@ -101,6 +101,8 @@ class Lsyncd(Subject):
         self.beta.start("rsyncd", "rsync", "--daemon", "--no-detach", "--config", os.path.join(self.beta.directory, "rsyncd.conf"))
         self.alpha.start("lsyncd", "lsyncd", "-nodaemon", os.path.join(self.alpha.directory, "lsyncd.lua"))
         self.wait_first()
+        wait_for(lambda: not any(program == "rsync" for _, program, _ in self.alpha.processes().values()), 3600,
+                 "the first rsync, which compares all files", 1)
 
 
 class LsyncdAsInstalled(Lsyncd):
