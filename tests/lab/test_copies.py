@@ -297,7 +297,7 @@ def test_a_havend_that_starts_anew_finds_its_database_running(copies):
     d = copies()
     d.wait_current()
     epoch = d.epoch()
-    servers = d.c.machine("alpha").pids("postgres")[:1]
+    started = d.sql("alpha", "select pg_postmaster_start_time()")
     with d.written() as writer:
         d.c["alpha"].kill("core")
         d.c.wait_group("db", "alpha")
@@ -307,7 +307,7 @@ def test_a_havend_that_starts_anew_finds_its_database_running(copies):
         writer.wait_commit()
         d.wait_current()
     assert d.epoch() == epoch, "it never left"
-    assert d.c.machine("alpha").pids("postgres")[:1] == servers
+    assert d.sql("alpha", "select pg_postmaster_start_time()") == started, "it is the same server"
 
 
 def test_all_nodes_stop_and_start(copies):

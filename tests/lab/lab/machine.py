@@ -169,8 +169,8 @@ class Machine:
 
     def processes(self):
         """Of this machine, by the host's pid: {pid: (parent, program, arguments)}. `program` is the base name of
-        the executable file, or empty for kernel threads."""
-        found = {}
+        the executable file, or empty for kernel threads. The oldest stands first: pids begin anew every few minutes."""
+        found, born = {}, {}
         if not self.powered:
             return found
         ours = os.stat("/proc/%d/ns/pid" % self.init_pid).st_ino
@@ -189,11 +189,12 @@ class Machine:
                 continue
             if stat[0] != "Z" and int(entry) != self.init_pid:
                 found[int(entry)] = (int(stat[1]), program, arguments)
-        return found
+                born[int(entry)] = int(stat[19])
+        return dict(sorted(found.items(), key=lambda process: born[process[0]]))
 
     def pids(self, program):
-        """Pids of the running processes whose executable is called `program`."""
-        return sorted(pid for pid, (_, name, _) in self.processes().items() if name == program)
+        """Pids of the running processes whose executable is called `program`, the oldest first."""
+        return [pid for pid, (_, name, _) in self.processes().items() if name == program]
 
     def kill(self, pids, number=signal.SIGKILL):
         """Sends the signal to all of them at once; with SIGKILL, returns when they are gone: they stand still before

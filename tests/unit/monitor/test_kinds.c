@@ -8,6 +8,7 @@
 #include "monitor/icmp_socket.h"
 
 #include <dirent.h>
+#include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -388,14 +389,25 @@ static int look_pid(const struct stage *s)
         return found;
 }
 
-/* The kernel gives the files of a process that may not be looked into to root. */
-static bool is_closed_to_others(const struct stage *s, int arg)
+/* A server that answers nobody. */
+static int listen_somewhere(uint16_t *ret_port)
 {
-        struct stat st;
-        char path[40];
+        struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+        socklen_t size = sizeof(at);
+        int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
-        snprintf(path, sizeof(path), "/proc/%d/environ", look_pid(s));
-        return stat(path, &st) == 0 && st.st_uid == 0;
+        assert_int_equal(bind(fd, (struct sockaddr *)&at, size), 0);
+        assert_int_equal(listen(fd, 1), 0);
+        assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &size), 0);
+        *ret_port = ntohs(at.sin_port);
+        return fd;
+}
+
+static int listener;
+
+static bool is_called(const struct stage *s, int id)
+{
+        return poll(&(struct pollfd){.fd = listener, .events = POLLIN}, 1, 0) == 1;
 }
 
 /* Plugins and daemons run as the same user. */
@@ -404,6 +416,7 @@ static void test_the_password_of_a_database_is_for_nobody_else(void **state)
         enum check_kind kind = check_kind_is_built(CHECK_MYSQL) ? CHECK_MYSQL : CHECK_POSTGRESQL;
         struct config_check c;
         static char text[65536];
+        struct stat st;
         char path[40];
 
 #ifdef SANITIZED /* which looks into itself */
@@ -412,18 +425,23 @@ static void test_the_password_of_a_database_is_for_nobody_else(void **state)
         if (getuid() != 0 || !check_kind_is_built(kind))
                 skip();
         c = any_check(kind);
-        c.port = (uint16_t)hostile_port("silent");
+        listener = listen_somewhere(&c.port);
         c.interval = c.quick = c.timeout = span_s(9);
         c.sql.password = strdup("only-for-the-server");
         start(1, &c);
         check_done(&c);
-        stage_until(&stage, is_closed_to_others, 1, "a look that is closed to others");
+        /* by then it has the password; in the middle of its exec any process looks closed, and empty */
+        stage_until(&stage, is_called, 1, "a look that connects");
         for (int i = 0; i < 2; i++) {
                 snprintf(path, sizeof(path), "/proc/%d/%s", look_pid(&stage), i == 0 ? "environ" : "cmdline");
                 ssize_t n = file_read(path, text, sizeof(text));
                 assert_true(n > 0);
                 assert_null(memmem(text, (size_t)n, "only-for", 8));
+                /* the kernel gives the files of a process that may not be looked into to root */
+                assert_int_equal(stat(path, &st), 0);
+                assert_int_equal(st.st_uid, 0);
         }
+        close(listener);
 }
 
 /* A port of UDP that nobody has at the moment. */
