@@ -175,14 +175,16 @@ static void lives(const char *socket)
 /* systemd's own socket answers only to processes that it can see: these two run beside it. */
 static void inside(const char *test)
 {
-        char command[512], self[256];
-        ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
+        char command[512];
 
         if (stage.init <= 0)
                 skip();
-        self[n] = '\0';
-        snprintf(command, sizeof(command), "nsenter -t %d -m -p %s %s >&2", stage.init, self, test);
+        /* by a descriptor: the tree may lie in /tmp or /var, of which that machine has its own */
+        int self = open("/proc/self/exe", O_RDONLY);
+        snprintf(command, sizeof(command), "nsenter -t %d -m -p /proc/self/fd/%d %s >&2", stage.init, self,
+                 test);
         assert_int_equal(system(command), 0);
+        close(self);
 }
 
 static void a_unit_starts_is_mended_adopted_and_stopped_over_the_private_socket(void **state)
