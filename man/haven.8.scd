@@ -236,7 +236,8 @@ bytes at most; letters beyond ASCII take two to four.
 	files with passwords that it names, as far as they may be read. Of a good one it says in words what its groups and
 	watches do, what becomes of connections through its directors, and what may have been meant otherwise. With
 	*--print* it prints the configuration in full, with every default, and three asterisks for each password and what may
-	be one: to be shown to others. With *--secrets*, too, it prints a file that can be read back. Lines on standard error
+	be one: to be shown to others. With *--secrets*, too, it prints a file that can be read back; that
+	names *heartbeat* and *dead*, so they stay as they are unless it has *profile = auto*. Lines on standard error
 	that begin with *on this machine* name what the file wants and this machine lacks now: addresses, interfaces, units, files.
 
 *check* *--against-running* [*-n*|*--node* _NODE_] [_FILE_]

@@ -69,7 +69,10 @@ arbiter change while havend is stopped on all of them.
 
 *profile* = *default*|*fast*|*wan*|*auto*
 	Sets *heartbeat* and *dead* together where they are not given: *default* is 100ms and 500ms, *fast* 20ms and
-	100ms, *wan* 500ms and 5s. Default: default. For a new cluster in one building take *auto*.
+	100ms, *wan* 500ms and 5s. A new cluster whose file names none of *profile*, *heartbeat*, *dead* and *warn* has *auto*; not so
+	one that was founded with times, or by an earlier release. Default: default.
+
+	Such a new cluster, too, has 100ms and 500ms for as long as one node's file names these, or a node runs an earlier release.
 
 	With *auto* the cluster finds both by itself, from 170ms (*dead-least*) to 1s for *dead*; it begins with what is given, or the default.
 	Each node notes for eight days how late others are heard on each link, how late it wakes itself, and how late a

@@ -238,7 +238,72 @@ static void cheap_and_the_way_is_long(struct stage *s)
         expect(s, world_said_most(s->w) < 130, "%u messages in a second", world_said_most(s->w));
 }
 
+/* --- files that name no times --- */
+
+static void unasked_and_nodes_apart(struct stage *s)
+{
+        find_cheap(s);
+        for (uint8_t i = 0; i < 2; i++) {
+                stage_cut_way(s, i, 2, true);
+                stage_cut_way(s, 2, i, true);
+        }
+        stage_run(s, span_s(20));
+        for (uint8_t i = 0; i < 2; i++) {
+                stage_cut_way(s, i, 2, false);
+                stage_cut_way(s, 2, i, false);
+        }
+        for (int ms = 0; ms < 3000; ms += 10) {
+                stage_run(s, span_ms(10));
+                expect(s, cluster_pace(world_brain(s->w, 0)).chosen,
+                       "a silence counts as a node that takes no part");
+        }
+}
+
+static void unasked_and_upgraded(struct stage *s)
+{
+        for (uint8_t i = 0; i < 2; i++) {
+                world_later_release(s->w, i);
+                stage_run(s, span_s(2));
+        }
+        stage_run(s, span_s(20));
+        expect_dead(s, 500, 500);
+        expect(s, !cluster_pace(world_brain(s->w, 0)).chosen, "it says that it chooses");
+}
+
+static void unasked_and_an_earlier_release(struct stage *s)
+{
+        find_cheap(s);
+        uint8_t node = s->seed % 2;
+        world_power_off(s->w, node);
+        if (s->seed / 2 % 2)
+                world_lose_state(s->w, node);
+        world_older_release(s->w, node);
+        stage_run(s, span_s(2));
+        world_power_on(s->w, node);
+        stage_run(s, span_s(10));
+        expect_settles(s, span_s(5));
+        expect_dead(s, 500, 500);
+        world_reset_figures(s->w);
+        world_later_release(s->w, node);
+        stage_run(s, span_s(5));
+        find_cheap(s);
+}
+
+#define UNASKED .pace = {50000}, .pace_least = {170000}, .pace_unasked = true, .buffers = true
+
 const struct scenario scenarios_pace[] = {
+        {"no-times-and-a-new-cluster",
+         "it finds them, and goes on doing so after a node was away",
+         {.nodes = 3, UNASKED},
+         unasked_and_nodes_apart},
+        {"no-times-and-a-cluster-of-an-earlier-release",
+         "it keeps those that it has",
+         {.nodes = 2, .older = 3, UNASKED},
+         unasked_and_upgraded},
+        {"no-times-and-a-node-of-an-earlier-release",
+         "while it is there, times are as it reads the file",
+         {.nodes = 3, UNASKED},
+         unasked_and_an_earlier_release},
         {"cheap-heartbeats-over-a-long-way",
          "nodes do not answer each other for ever",
          {.nodes = 2, .pace = {50000}, .pace_least = {170000}, .buffers = true},

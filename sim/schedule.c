@@ -106,6 +106,7 @@ static struct world_config make_config(const struct schedule_options *o, uint64_
         if (kind / 37 % 4 == 0 && c.arbiter != &arbiter_fence) {
                 c.pace = span_ms(50); /* so that they change all the time */
                 c.pace_least = schedule_pace_least(&c);
+                c.pace_unasked = kind / 43 % 2;
                 /* In so little time they do not find out what a link loses; and a weak arbiter believes in silence. */
                 if (c.arbiter && c.arbiter->kind == CLUSTER_ARBITER_WEAK && c.loss > 0.02)
                         c.loss = 0.02;

@@ -25,8 +25,9 @@ struct world_config {
         span heartbeat, dead;
         span pace;       /* nodes choose both by how late things come: a round of it; 0: as their files say */
         span pace_least; /* `dead` is no shorter than this */
-        bool buffers;    /* a core that stood still finds what came meanwhile; else that is lost */
-        span arbiter_dead;         /* of the disk, if longer; 0: no */
+        bool pace_unasked; /* they do because their files name no times; an earlier release does not, then */
+        bool buffers;      /* a core that stood still finds what came meanwhile; else that is lost */
+        span arbiter_dead; /* of the disk, if longer; 0: no */
         span delay_min, delay_max; /* of a packet */
         double loss;               /* of a packet on a link, 0..1 */
         double duplicate;

@@ -65,6 +65,10 @@ static void settings_of_first_release(const struct world *w, struct cluster_sett
         struct cluster_group *unknown = &s->group[0];
 
         s->feature_level = 1;
+        if (s->pace_unasked) {
+                s->pace_unasked = false;
+                s->pace_round = SPAN_ZERO;
+        }
         if (!w->config.copies)
                 return;
         text_copy(unknown->name, sizeof(unknown->name), "another");
@@ -87,6 +91,7 @@ static void make_settings(const struct world *w, const struct machine *m, struct
                 .timing = world_file_timing(c, m->file),
                 .pace_round = c->pace,
                 .pace_least = c->pace_least,
+                .pace_unasked = c->pace_unasked,
                 .warn = span_us(c->dead.us * 6 / 10),
                 .start_wait = span_s(2),
                 .members = m->named == world_founders(w) ? 1 : 2 + (uint32_t)(m->named ^ m->named >> 32),

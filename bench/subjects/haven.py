@@ -3,7 +3,7 @@ import sys
 import time
 
 from lab import now
-from lab.haven import FAST, Cluster, haven_program, havend_program
+from lab.haven import FAST, OWN, Cluster, haven_program, havend_program
 from lab.tools import build
 
 from .subject import Subject
@@ -11,8 +11,8 @@ from .subject import Subject
 
 class Haven(Subject):
     name = "haven"
-    title = "haven, default (100/500 ms)"
-    timing = {}
+    title = "haven, 100/500 ms"
+    timing = OWN
 
     @classmethod
     def missing(cls):
@@ -79,7 +79,7 @@ class HavenAuto(HavenAddress):
     """It is left alone until it has found its own speed, once."""
     name = "haven-auto"
     title = "haven, its own speed, address only"
-    timing = {"profile": "auto"}
+    timing = {}  # a new cluster finds them
     calm = 600  # seconds
 
     def grow_fast(self):

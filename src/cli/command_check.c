@@ -183,10 +183,14 @@ static void print_takeover(const struct config *c)
 {
         if (c->node_count < 2 || c->group_count == 0)
                 return;
-        print_span("a node that dies is missed after ", c->pace ? config_dead_least(c) : c->dead);
-        if (c->pace) {
+        bool chosen = c->pace || c->no_times;
+        print_span("a node that dies is missed after ", chosen ? config_dead_least(c) : c->dead);
+        if (chosen) {
                 print_span(" to ", PACE_MOST);
                 print_span(", as short as the machines let it be (it begins with ", c->dead);
+                if (c->no_times)
+                        printf(", where a cluster stays that was founded with other times or by an earlier release, "
+                               "until profile = auto");
                 printf("; 'haven status' says how long it is)");
         } else if (c->dead.us <= PACE_MOST.us && config_dead_least(c).us < c->dead.us) {
                 printf(", or as soon as the machines permit with profile = auto");
@@ -344,6 +348,7 @@ enum cli_status command_check(const struct command *command, const struct argume
                 if (!c->pace) {
                         print_span("; heartbeat ", c->heartbeat);
                         print_span(", dead after ", c->dead);
+                        fputs(c->no_times ? " at first" : "", stdout);
                 }
                 putchar('\n');
                 fputs(c->notes ? c->notes : "", stdout);

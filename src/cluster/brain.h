@@ -123,6 +123,7 @@ struct peer {
         struct pace_view pace;
         instant stood_at; /* when it last said so, and for how long it had stood still before that */
         span stood;
+        span wordless;               /* for so long it has spoken since, and said nothing of that */
         instant pace_said, pace_due; /* by us to it: last, and next */
         struct fencing fencing;
 };
@@ -393,6 +394,8 @@ void pacing_arbiter(struct cluster *c, instant asked);
 void pacing_forget(struct peer *p);
 void pacing_say(struct cluster *c, instant now, uint8_t to, struct pace_word *w);
 void pacing_settle(struct cluster *c);
+/* Whether the cluster chooses heartbeat and dead; else the files' are wanted. */
+bool pacing_chooses(const struct cluster *c);
 /* The leader: begins, and chooses. */
 void pacing_begin(struct cluster *c);
 void pacing_govern(struct cluster *c);

@@ -71,7 +71,9 @@ struct cluster_settings {
         span pace_round; /* heartbeat and dead are chosen by how late things come (pace.h), `timing` is where
                               that begins, and the worst of so long counts: PACE_ROUND; 0: `timing` it is */
         span pace_least; /* then `dead` becomes no shorter than this */
-        span warn;       /* silence of a link worth a warning */
+        bool pace_unasked; /* the file names no times: they are chosen only in a cluster that was founded so, and while
+                              all nodes take part */
+        span warn;         /* silence of a link worth a warning */
         span ungated_wait; /* rule 29: an unproven owner may go on answering so long after its lease; 0: no */
         span start_wait;   /* weak arbiter: how long a starting node waits for the others */
         uint32_t members;  /* digest of the file's nodes: of the cluster, if this file founds it */

@@ -33,6 +33,7 @@ enum document_field {
         DOCUMENT_TIMING,          /* heartbeat u64, dead u64, lease_dead u64, microseconds */
         DOCUMENT_VOTERS,          /* voters u64, before u64 */
         DOCUMENT_SELDOM, /* the same, where an earlier release could not live with it: see is_seldom() */
+        DOCUMENT_PACES,  /* nothing */
         DOCUMENT_FIELDS
 };
 
@@ -349,6 +350,8 @@ static void put_document_fields(struct writer *w, const struct document *d)
                 put_voters(w, d);
         if (d->timing.heartbeat.us && is_seldom(&d->timing))
                 put_timing_as(w, DOCUMENT_SELDOM, d->timing.heartbeat, &d->timing);
+        if (d->paces)
+                part_end(w, field_begin(w, DOCUMENT_PACES));
 }
 
 int document_encode(const struct document *d, uint8_t *bytes, size_t size)
@@ -631,6 +634,7 @@ static void get_document_field(enum document_field tag, struct reader *r, struct
         case DOCUMENT_TIMING: get_timing(r, &d->timing); break;
         case DOCUMENT_VOTERS: get_voters(r, d); break;
         case DOCUMENT_SELDOM: get_seldom(r, &d->timing); break;
+        case DOCUMENT_PACES: d->paces = true; break;
         case DOCUMENT_FIELDS: break;
         }
 }

@@ -106,6 +106,7 @@ struct document {
                                   sides number the same nodes, whoever came or went since */
         uint8_t feature_level; /* what every member understands; raised by the leader, never lowered */
         struct document_timing timing;
+        bool paces; /* it was founded with a file that named no times: while files name none, it finds them (pace.h) */
         bool maintenance;
         span maintenance_left; /* 0: until revoked */
         /* Who votes: bit i, member i. While they change both majorities count, those before and those after

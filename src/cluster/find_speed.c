@@ -12,10 +12,23 @@ _Static_assert(PACE_LINKS == CLUSTER_LINKS_MAX, "each link is a source");
 #define SAY_EVERY span_s(1)
 #define CALM      6         /* rounds between two steps down */
 #define MEANWHILE span_s(2) /* so long others may still speak as seldom as before */
+#define WORDLESS  span_s(5) /* who speaks for so long, and not of what comes late, takes no part */
 
 static bool is_pacing(const struct cluster *c)
 {
-        return c->settings->pace_round.us != 0;
+        const struct document *d = &c->state.document;
+
+        return c->settings->pace_round.us && (!c->settings->pace_unasked || d->paces || d->version.n == 0);
+}
+
+/* A file without times has the digest of one that names the default ones, and an earlier release reads these in it. Such a
+ * node does not say how late it wakes, and has its way. */
+bool pacing_chooses(const struct cluster *c)
+{
+        for (uint8_t i = 0; c->settings->pace_unasked && i < c->settings->node_count; i++)
+                if (is_voter(c, i) && c->peer[i].wordless.us >= WORDLESS.us)
+                        return false;
+        return is_pacing(c);
 }
 
 static void late(struct cluster *c, uint8_t source, uint8_t node, span by)
@@ -91,6 +104,10 @@ void pacing_heard(struct cluster *c, const struct message *m, uint8_t link)
                 p->pace.when = instant_sub(c->now, w->ago);
                 p->paces = true;
                 p->repeats = w->repeats;
+                p->wordless = SPAN_ZERO;
+        } else { /* a silence counts as one heartbeat */
+                p->wordless = span_add(p->wordless,
+                                       span_min(span_between(p->heard_at_all, c->now), c->timing.heartbeat));
         }
         end_silence(c, m->from, link);
         /* an answer that was given at once: how long the way takes, there and back */
@@ -192,7 +209,7 @@ static bool all_repeat(const struct cluster *c)
 /* What all nodes have said, of which the worst counts. */
 static struct cluster_pace worst_of_all(const struct cluster *c)
 {
-        struct cluster_pace all = {.chosen = is_pacing(c),
+        struct cluster_pace all = {.chosen = pacing_chooses(c),
                                    .least = c->settings->pace_least,
                                    .at = c->settings->self,
                                    .worst = c->pacing.own};
@@ -262,7 +279,7 @@ void pacing_govern(struct cluster *c)
         const struct document_timing *t = &c->state.document.timing;
         char from[SPAN_TEXT], to[SPAN_TEXT], why[NOTE_TEXT];
 
-        if (!is_pacing(c)) {
+        if (!pacing_chooses(c)) {
                 g->dead = SPAN_ZERO;
                 return;
         }
@@ -288,6 +305,7 @@ void pacing_govern(struct cluster *c)
 
 struct timing timing_wanted(const struct cluster *c)
 {
-        return is_pacing(c) ? timing_derive(pace_heartbeat(c->pacing.dead, all_repeat(c)), c->pacing.dead)
-                            : c->settings->timing;
+        return pacing_chooses(c)
+                       ? timing_derive(pace_heartbeat(c->pacing.dead, all_repeat(c)), c->pacing.dead)
+                       : c->settings->timing;
 }

@@ -132,7 +132,7 @@ static bool only_more_often(const struct cluster *c, const struct timing *wanted
 {
         const struct document_timing *now = &c->state.document.timing;
 
-        return c->settings->pace_round.us && wanted->dead.us == now->dead.us &&
+        return pacing_chooses(c) && wanted->dead.us == now->dead.us &&
                wanted->dead.us == now->lease_dead.us && wanted->heartbeat.us < now->heartbeat.us;
 }
 
@@ -160,7 +160,7 @@ static void govern_timing(struct cluster *c)
         membership_apply(c);
         begin_step(c);
         bool last = next.dead.us == file->dead.us && next.lease_dead.us == file->dead.us;
-        if (c->settings->pace_round.us == 0) /* else it was said why */
+        if (!pacing_chooses(c)) /* else it was said why */
                 tell(c, &now, &next, last ? "timing in force" : "timing changes");
 }
 
@@ -184,8 +184,10 @@ void membership_found(struct cluster *c)
         struct document *d = &c->state.document;
         struct voters v = voters_of(c); /* of no document yet: the file's */
 
-        if (d->version.n == 0)
+        if (d->version.n == 0) {
                 d->members = c->settings->members;
+                d->paces = c->settings->pace_unasked;
+        }
         if (d->voters == 0)
                 d->voters = v.set[0];
         if (d->member_count < c->settings->node_count)

@@ -218,6 +218,8 @@ static void set_profile(const struct entry *cluster, struct config *c)
         const char *name = profile && profile->value_count == 1 ? profile->value[0].text : "default";
         bool fast = strcmp(name, "fast") == 0, wan = strcmp(name, "wan") == 0;
 
+        c->no_times = cluster && !profile && !entry_find(cluster, "heartbeat") &&
+                      !entry_find(cluster, "dead") && !entry_find(cluster, "warn");
         if (!cluster || !entry_find(cluster, "heartbeat"))
                 c->heartbeat = fast ? span_ms(20) : wan ? span_ms(500) : span_ms(100);
         if (!cluster || !entry_find(cluster, "dead"))

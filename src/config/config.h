@@ -398,6 +398,8 @@ struct config {
         char cluster[NAME_SIZE];
         char key_path[256];
         bool pace; /* the cluster finds heartbeat and dead by itself; these are where it begins */
+        bool no_times; /* neither a profile nor one of them is named: a cluster that was founded so finds them, too. The
+                          digest does not tell it from a file that names the defaults */
         span heartbeat;
         span dead;
         span dead_least; /* with `pace`, as written: `dead` becomes no shorter; 0: config_dead_least() knows */
@@ -452,9 +454,11 @@ struct config *config_load_at_start(const char *path, config_mistake_fn *on_mist
 struct config *config_parse(const char *text, const char *name, config_mistake_fn *on_mistake, void *user);
 void config_free(struct config *c);
 
-/* Writes the configuration in full, defaults included, in a form that config_load() reads back to the same.
- */
+/* Writes the configuration in full, defaults included, in a form that config_load() reads back to the same;
+ * but that names the times, also where `no_times` is set. */
 void config_print(const struct config *c, FILE *to);
+/* `text` without the times that the file does not name: read back, it is the same in that, too. To be freed. */
+char *config_text_as_meant(const struct config *c);
 /* The same with *** for each password, and what may be one: for other people's eyes. Nothing reads that back.
  */
 void config_print_for_all(const struct config *c, FILE *to);

@@ -354,11 +354,23 @@ static int compare_web(const struct config *a, const struct config *b, FILE *to)
         return a->web.present != b->web.present;
 }
 
+static bool same_times(const struct config *a, const struct config *b)
+{
+        return a->pace == b->pace && a->heartbeat.us == b->heartbeat.us && a->dead.us == b->dead.us &&
+               a->warn.us == b->warn.us;
+}
+
 int config_difference(const struct config *old, const struct config *fresh, FILE *to)
 {
         struct target x = target_of(old, old), y = target_of(fresh, fresh);
         int count = compare("cluster", NULL, &x, &y, "cluster", to);
 
+        if (old->no_times != fresh->no_times &&
+            same_times(old, fresh)) { /* else there is a line that says more */
+                fprintf(to, "cluster: heartbeat and dead are %s\n",
+                        fresh->no_times ? "no longer named" : "named now");
+                count++;
+        }
         if (strcmp(old->cluster, fresh->cluster) != 0) {
                 fprintf(to, "cluster: name %s -> %s\n", old->cluster, fresh->cluster);
                 count++;

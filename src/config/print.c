@@ -2,6 +2,9 @@
 #include "config/ocf.h"
 #include "config/print_inside.h"
 
+#include "base/text.h"
+
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -112,4 +115,20 @@ void config_print(const struct config *c, FILE *to)
                 fputs("\n", to);
                 print_section(c, "alert", kind, kind, &c->alert[i], to);
         }
+}
+
+char *config_text_as_meant(const struct config *c)
+{
+        static const char *const times[] = {"\n    heartbeat = ", "\n    dead = ", "\n    warn = "};
+        char *text = strdup(c->text);
+
+        if (!text)
+                abort();
+        for (size_t i = 0; c->no_times && i < COUNT(times); i++) {
+                char *line = strstr(text, times[i]); /* the cluster's section stands first */
+                assert(line);
+                const char *next = strchr(line + 1, '\n');
+                memmove(line, next, strlen(next) + 1);
+        }
+        return text;
 }

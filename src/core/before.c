@@ -71,11 +71,12 @@ void core_before_choose(struct core *core)
 
 void core_before_keep(struct core *core)
 {
-        char path[PATH_SIZE];
+        char path[PATH_SIZE], *text = config_text_as_meant(core->config);
         int error = path_join(core->options.run_dir, PATH_RUNNING, path);
 
         if (!error)
-                error = file_replace(path, core->config->text, strlen(core->config->text), 0600);
+                error = file_replace(path, text, strlen(text), 0600);
+        free(text);
         if (error)
                 log_warning("%s in %s: cannot be written: %s", PATH_RUNNING, core->options.run_dir,
                             strerror(-error));

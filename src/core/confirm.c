@@ -20,12 +20,11 @@
 
 static void keep(const struct core *core)
 {
-        char path[PATH_SIZE], *text = NULL;
+        char path[PATH_SIZE], *text = NULL, *before = config_text_as_meant(core->before);
         int error = path_join(core->options.run_dir, PATH_UNCONFIRMED, path);
-        int n = error ? -1
-                      : asprintf(&text, HEAD "%s", core->before_at.us, core->config->digest,
-                                 core->before->text);
+        int n = error ? -1 : asprintf(&text, HEAD "%s", core->before_at.us, core->config->digest, before);
 
+        free(before);
         if (!error)
                 error = n < 0 ? -ENOMEM : file_replace(path, text, (size_t)n, 0600);
         if (error)

@@ -21,7 +21,8 @@ void core_settings_make(const struct config *config, int self, struct cluster_se
         settings_groups(config, s);
         s->link_count = (uint8_t)config->link_count;
         s->timing = timing_derive(config->heartbeat, config->dead);
-        s->pace_round = config->pace ? PACE_ROUND : SPAN_ZERO;
+        s->pace_round = config->pace || config->no_times ? PACE_ROUND : SPAN_ZERO;
+        s->pace_unasked = config->no_times;
         s->pace_least = config_dead_least(config);
         s->warn = config->warn;
         s->start_wait = config->start_wait;

@@ -301,7 +301,8 @@ static void view_timing(struct core *core, struct view *v)
         struct timing t = cluster_timing(core->brain);
         span heartbeat = core->config->heartbeat, dead = core->config->dead;
         char h[SPAN_TEXT], d[SPAN_TEXT], file_h[SPAN_TEXT], file_d[SPAN_TEXT];
-        bool differs = !core->config->pace && (t.heartbeat.us != heartbeat.us || t.dead.us != dead.us);
+        bool differs =
+                !cluster_pace(core->brain).chosen && (t.heartbeat.us != heartbeat.us || t.dead.us != dead.us);
         int n = snprintf(v->timing, sizeof(v->timing), "heartbeat %s, dead %s", span_format(t.heartbeat, h),
                          span_format(t.dead, d));
 

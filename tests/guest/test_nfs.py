@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from lab import wait_for
+from lab.haven import CALM
 from lab.server import Servers
 from lab.switch import Switch
 from lab.tools import run
@@ -46,7 +47,7 @@ def pair(lab):
     """Two servers, started, that see one disk, each by a way of its own."""
     switch, devices = Switch(lab), []
     image = os.path.join(lab.directory, "array")
-    c = Servers(lab, groups=[GROUP], extra=switch.text())
+    c = Servers(lab, timing=CALM, groups=[GROUP], extra=switch.text())
     switch.cluster = c
     run("truncate", "-s", "32M", image)
     run("mkfs.ext4", "-q", "-O", "mmp", "-E", "mmp_update_interval=1", image)

@@ -8,7 +8,7 @@ import signal
 import pytest
 
 from lab import now, wait_for
-from lab.haven import haven_program
+from lab.haven import OWN, haven_program
 from lab.tools import run
 
 
@@ -73,7 +73,7 @@ def test_the_leader_of_a_split_that_dies_is_followed(cluster):
 
 
 def test_a_power_cut_moves_the_group(cluster, prober):
-    c = disk_pair(cluster, link=True, timing={})
+    c = disk_pair(cluster, link=True, timing=OWN)
     client = prober(c.address)
     client.wait_answer("alpha")
     cut = c.power_cut("alpha")

@@ -5,7 +5,7 @@ import socket
 import pytest
 
 from lab import now, wait_for
-from lab.haven import OWN, group_text, haven_program
+from lab.haven import CALM, OWN, Cluster, group_text, haven_program
 from lab.rtnl import socket_in
 from lab.tools import run
 
@@ -233,9 +233,8 @@ def test_the_firewall_lets_the_cluster_work_and_drops_a_stranger(cluster, prober
 
 
 def test_two_clusters_on_one_wire_leave_each_other_alone(lab, cluster):
-    from lab.haven import Cluster
     one = cluster(arbiter="none")
-    two = Cluster(lab, ["gamma", "delta"], arbiter="none", watch=False,
+    two = Cluster(lab, ["gamma", "delta"], timing=CALM, arbiter="none", watch=False,
                   groups=[group_text("mail", ["gamma", "delta"], "10.77.0.112")])
     two.key_path += ".two"
     two.text = two.text.replace(one.key_path, two.key_path)

@@ -41,3 +41,42 @@ def test_what_comes_late_makes_dead_longer(pair):
     wait_for(lambda: {s.get("dead_us") for s in speeds(c).values()} == {500000}, 15, lambda: "500 ms; now: %s" % speeds(c))
     assert not speeds(c)["beta"]["chosen"]
     assert "heartbeat 100ms, dead 500ms, as the configuration says" in c["beta"].haven("status").stdout
+
+
+def test_a_new_cluster_whose_file_names_no_times_finds_them(pair):
+    c = pair(timing={})
+    no_times = c.text
+
+    def wait_chosen(chosen):
+        wait_for(lambda: all(s.get("chosen") is chosen for s in speeds(c).values()), 30, lambda: "now: %s" % speeds(c))
+
+    def is_longer():
+        late(c, "beta", 0.25)
+        return all(s.get("dead_us", 0) > 500000 for s in speeds(c).values())
+
+    wait_chosen(True)
+    for node in c.nodes.values():
+        node.stop()
+    for node in c.nodes.values():
+        node.start()
+    c.wait_well()
+    wait_chosen(True)  # it is the same cluster
+    wait_for(is_longer, 30, lambda: "dead is longer; now: %s" % speeds(c), pause=0.3)
+
+    # one node that names them has its way, as one of an earlier release has
+    c.configure("beta", no_times.replace("cluster lab {\n", "cluster lab {\n    dead = 500ms\n", 1))
+    assert "heartbeat and dead are named now" in c["beta"].haven("reload").stdout
+    wait_chosen(False)
+    wait_for(lambda: {s.get("dead_us") for s in speeds(c).values()} == {500000}, 15, lambda: "500 ms; now: %s" % speeds(c))
+    c.configure("beta", no_times)
+    c["beta"].haven("reload")
+    wait_chosen(True)
+
+
+def test_a_cluster_that_was_founded_with_times_does_not_begin_by_itself(pair):
+    c = pair()
+    c.reconfigure(c.text.replace("    dead = 3s\n", ""))
+    for node in c.nodes.values():
+        node.haven("reload")
+    wait_for(lambda: {s.get("dead_us") for s in speeds(c).values()} == {500000}, 15, lambda: "500 ms; now: %s" % speeds(c))
+    assert "heartbeat 100ms, dead 500ms, as the configuration says" in c["beta"].haven("status").stdout

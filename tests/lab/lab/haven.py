@@ -25,7 +25,7 @@ from .watch import Guard, Watcher
 NAMES = ["alpha", "beta", "gamma", "delta", "epsilon", "zeta", "eta", "theta", "iota"]
 FAST = {"profile": "fast"}
 WAN = {"profile": "wan"}
-OWN = {}  # haven's own times, where speed is the matter: a machine that gets no processor for half a second is replaced
+OWN = {"profile": "default"}  # where speed is the matter: a machine that gets no processor for half a second is replaced
 CALM = {"dead": "3s"}  # what a test has that says nothing: such a machine keeps what it has
 NO_DEATH = {"dead": "10s"}  # where nobody dies, nor shall be taken for dead
 PATIENCE = 15  # seconds for an answer to a look
@@ -222,7 +222,7 @@ class Cluster:
         if groups is None:
             groups = [group_text("web", names, self.address, first=process_text() if service == "process" else "")]
         self.key_path = os.path.join(lab.directory, "key")
-        self.text = self.compose(timing or {}, arbiter, groups, extra)
+        self.text = self.compose(OWN if timing is None else timing, arbiter, groups, extra)
         self.watcher = self.guard = None
         if watch:
             self.watcher = Watcher(lab)

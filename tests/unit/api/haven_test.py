@@ -471,7 +471,7 @@ def test_check_tells_good_from_bad(good, tmp_path):
     assert fine.returncode == 0, fine.stderr
     assert "cluster shop, 2 nodes, 1 group" in fine.stdout
     assert "group web: alpha, then beta; it goes back by itself as soon as alpha is well" in fine.stdout
-    assert "a node that dies is missed after 500ms, or as soon as the machines permit with profile = auto" in fine.stdout
+    assert "a node that dies is missed after 170ms to 1s, as short as the machines let it be (it begins with 500ms, " in fine.stdout
     assert re.search(r"arbiter \w+ \(weak\): a network split can run both", fine.stdout)
     alone = tmp_path / "alone.conf"
     alone.write_text(re.sub(r"(?m)^arbiter .*\n", "", good.read_text()))

@@ -159,6 +159,24 @@ static void an_earlier_release_reads_a_shorter_heartbeat(void **state)
         assert_int_equal(back.timing.dead.us, 80000);
 }
 
+/* One empty field at the end, which an earlier release hands on. */
+static void it_says_that_the_cluster_was_founded_without_times(void **state)
+{
+        static struct document d, back;
+        uint8_t bytes[DOCUMENT_BYTES_MAX], with[DOCUMENT_BYTES_MAX];
+
+        sample_document(&d);
+        size_t n = (size_t)document_encode(&d, bytes, sizeof(bytes));
+        d.paces = true;
+        assert_int_equal(document_encode(&d, with, sizeof(with)), n + 3);
+        assert_memory_equal(with, bytes, n);
+        assert_memory_equal(with + n, "\7\0\0", 3);
+        assert_int_equal(document_decode(with, n + 3, &back), 0);
+        assert_true(back.paces);
+        assert_int_equal(document_decode(bytes, n, &back), 0);
+        assert_false(back.paces);
+}
+
 static void more_unknown_than_can_be_kept_is_refused(void **state)
 {
         static struct document back;
@@ -281,6 +299,7 @@ int main(void)
                 cmocka_unit_test(cut_short_or_longer_changes_nothing),
                 cmocka_unit_test(fields_of_a_later_release_are_handed_on),
                 cmocka_unit_test(an_earlier_release_reads_a_shorter_heartbeat),
+                cmocka_unit_test(it_says_that_the_cluster_was_founded_without_times),
                 cmocka_unit_test(more_unknown_than_can_be_kept_is_refused),
                 cmocka_unit_test(changed_bits_never_read_as_the_same),
                 cmocka_unit_test(random_bytes_are_read_as_they_are_or_not_at_all),

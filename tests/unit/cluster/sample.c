@@ -153,7 +153,7 @@ bool sample_documents_equal(const struct document *a, const struct document *b)
             a->maintenance_left.us != b->maintenance_left.us ||
             a->timing.heartbeat.us != b->timing.heartbeat.us || a->timing.dead.us != b->timing.dead.us ||
             a->timing.lease_dead.us != b->timing.lease_dead.us || a->member_count != b->member_count ||
-            a->group_count != b->group_count)
+            a->group_count != b->group_count || a->paces != b->paces)
                 return false;
         for (size_t i = 0; i < a->member_count; i++)
                 if (a->member[i].boot != b->member[i].boot || a->member[i].standby != b->member[i].standby ||

@@ -195,6 +195,50 @@ static void each_change_is_told_in_a_line(void **state)
         config_free(old);
 }
 
+/* An earlier release has one digest for all of these, so it is one. */
+static void naming_the_default_times_is_a_change(void **state)
+{
+        static const char *const named[] = {"profile = default", "heartbeat = 100ms", "dead = 500ms",
+                                            "warn = 300ms"};
+        struct config *old = parsed(ALL);
+        char text[1024];
+
+        assert_true(old->no_times);
+        for (size_t i = 0; i < COUNT(named); i++) {
+                text_format(text, sizeof(text), "cluster c { %s }" NODES GROUP CHECK "}" ALERT, named[i]);
+                struct config *fresh = parsed(text);
+                char *told = NULL;
+                size_t size = 0;
+                FILE *to = open_memstream(&told, &size);
+                assert_int_equal(config_difference(old, fresh, to), 1);
+                assert_int_equal(config_difference(fresh, old, to), 1);
+                fclose(to);
+                assert_string_equal(told, "cluster: heartbeat and dead are named now\n"
+                                          "cluster: heartbeat and dead are no longer named\n");
+                assert_true(fresh->digest == old->digest);
+                free(told);
+                config_free(fresh);
+        }
+        config_free(old);
+}
+
+static void what_is_kept_for_the_next_core_differs_in_nothing(void **state)
+{
+        static const char *const files[] = {ALL, "cluster c { profile = default }" NODES,
+                                            "cluster c { profile = auto }" NODES};
+
+        for (size_t i = 0; i < COUNT(files); i++) {
+                struct config *c = parsed(files[i]);
+                char *text = config_text_as_meant(c);
+                struct config *back = parsed(text);
+                assert_int_equal(config_difference(c, back, stderr), 0);
+                assert_true(back->digest == c->digest);
+                free(text);
+                config_free(back);
+                config_free(c);
+        }
+}
+
 static void what_a_running_cluster_cannot_take_is_refused(void **state)
 {
         struct config *old = parsed(ALL);
@@ -271,6 +315,8 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(each_change_is_told_in_a_line),
+                cmocka_unit_test(naming_the_default_times_is_a_change),
+                cmocka_unit_test(what_is_kept_for_the_next_core_differs_in_nothing),
                 cmocka_unit_test(what_a_running_cluster_cannot_take_is_refused),
                 cmocka_unit_test(secrets_are_told_to_nobody),
                 cmocka_unit_test(the_first_release_has_the_same_digests),
