@@ -118,6 +118,8 @@ static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
         if (!link)
                 return -ENOMEM;
         const struct link before = *link;
+        const struct nlattr *other_names = NULL; /* kernels differ in the order of attributes */
+        bool complete = false;
         mnl_attr_for_each(attribute, message, sizeof(*head))
         {
                 size_t size = mnl_attr_get_payload_len(attribute);
@@ -135,13 +137,16 @@ static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
                 case IFLA_OPERSTATE:
                         if (size == sizeof(link->operstate))
                                 memcpy(&link->operstate, value, size);
-                        /* this message is complete, and without a list of them there are none */
-                        memset(link->other_name, 0, sizeof(link->other_name));
+                        complete = true;
                         break;
-                case IFLA_PROP_LIST: read_other_names(link, attribute); break;
+                case IFLA_PROP_LIST: other_names = attribute; break;
                 default: break;
                 }
         }
+        if (complete || other_names) /* without a list of them there are none */
+                memset(link->other_name, 0, sizeof(link->other_name));
+        if (other_names)
+                read_other_names(link, other_names);
         link->speaks_arp = head->ifi_type == ARPHRD_ETHER && !(head->ifi_flags & IFF_NOARP);
         link->carrier = (head->ifi_flags & IFF_UP) && (head->ifi_flags & FLAG_LOWER_UP) &&
                         (link->operstate == OPERSTATE_UP || link->operstate == OPERSTATE_UNKNOWN);

@@ -172,6 +172,8 @@ static void what_a_message_does_not_name_stays(void **state)
         interfaces_free(&all);
 }
 
+static bool names_first; /* as Linux 7.3 sends them; 6.1 has the state first */
+
 static void alternative_names(struct interfaces *all, int index, const char *name, const char *const *others)
 {
         char buffer[512];
@@ -181,15 +183,18 @@ static void alternative_names(struct interfaces *all, int index, const char *nam
         m->nlmsg_type = RTM_NEWLINK;
         head->ifi_index = index;
         mnl_attr_put_strz(m, IFLA_IFNAME, name);
-        mnl_attr_put_u8(m, IFLA_OPERSTATE, 6);
+        if (!names_first)
+                mnl_attr_put_u8(m, IFLA_OPERSTATE, 6);
         struct nlattr *list = mnl_attr_nest_start(m, IFLA_PROP_LIST);
         for (; *others; others++)
                 mnl_attr_put_strz(m, IFLA_ALT_IFNAME, *others);
         mnl_attr_nest_end(m, list);
+        if (names_first)
+                mnl_attr_put_u8(m, IFLA_OPERSTATE, 6);
         assert_int_equal(interfaces_apply(all, m), 0);
 }
 
-static void an_interface_has_other_names(void **state)
+static void has_other_names(void)
 {
         struct interfaces all = {0};
 
@@ -206,6 +211,13 @@ static void an_interface_has_other_names(void **state)
         link_message(&all, RTM_NEWLINK, AF_UNSPEC, 2, "eth0", UP, 6);
         assert_null(interfaces_by_name(&all, "wan"));
         interfaces_free(&all);
+}
+
+static void an_interface_has_other_names(void **state)
+{
+        has_other_names();
+        names_first = true;
+        has_other_names();
 }
 
 int main(void)
