@@ -50,12 +50,12 @@ static pid_t recorded_guard(struct stage *s)
         return (pid_t)atoi(stage_read(s, "process.g.p"));
 }
 
-static void start_with_daemon(struct stage *s, const char *then)
+static void start_with_daemon(struct stage *s, const char *first, const char *then)
 {
         char text[1024];
 
         stage_init(s, true);
-        snprintf(text, sizeof(text), WITH_DAEMON "%s", then);
+        snprintf(text, sizeof(text), "%s" WITH_DAEMON "%s", first, then);
         stage_process(s, "p", text);
         stage_open(s);
         engine_start(s->engine, 0, epoch, ENGINE_ALL, false);
@@ -71,7 +71,7 @@ static void a_stop_takes_daemons_along(void **state)
 
         if (!is_root())
                 skip();
-        start_with_daemon(&s, "trap ': >asked; exit 0' USR2; while :; do sleep 0.01; done");
+        start_with_daemon(&s, "trap ': >asked; exit 0' USR2; ", "while :; do sleep 0.01; done");
         strcpy(s.resource[0].stop_signal, "USR2");
         stage_close(&s);
         stage_open(&s); /* the signal is another now; the process is adopted */
@@ -144,7 +144,7 @@ static void the_supervisors_death_ends_everything(void **state)
 
         if (!is_root())
                 skip();
-        start_with_daemon(&s, "sleep 1000");
+        start_with_daemon(&s, "", "sleep 1000");
         stage_close(&s); /* the core is gone too: the kernel and the guard are alone with it */
         close(s.life[1]);
         s.life[1] = -1;
@@ -158,7 +158,7 @@ static void a_killed_guard_takes_everything_along(void **state)
 
         if (!is_root())
                 skip();
-        start_with_daemon(&s, "sleep 1000");
+        start_with_daemon(&s, "", "sleep 1000");
         stage_close(&s);
         s.group.restart_max = 0; /* another one would hold the lock */
         stage_open(&s);
