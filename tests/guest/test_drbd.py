@@ -41,6 +41,8 @@ echo 'devices { types = ["ubd", 16]  use_devicesfile = 0 } activation { udev_syn
 vgs vg0 >/dev/null 2>&1 || { vgcreate -y vg0 /dev/ubda && lvcreate -y -Zn -Wn -n files -L 32M vg0; } >/dev/null
 vgchange -ay vg0 >/dev/null; vgmknodes >/dev/null"""
 
+WHO_WAITS = "ps -eLo pid,stat,wchan:30,args | awk '$2 ~ /^[DZT]/ || /haven/'; grep . /sys/block/ubd?/inflight; dmesg | tail -n 30"
+
 
 class Pair:
     """alpha and beta, each with a disk to be copied and one that keeps what haven remembers."""
@@ -101,8 +103,8 @@ class Pair:
         parts = []
         for name, g in self.guests.items():
             if g.powered:
-                parts.append(g.run("%s -s /run/haven/haven.sock status; cat /proc/drbd; tail -n 30 %s/havend.log" % (
-                    haven_program(), g.directory), check=False).stdout)
+                parts.append(g.run("%s -s /run/haven/haven.sock status; cat /proc/drbd; tail -n 30 %s/havend.log; %s" % (
+                    haven_program(), g.directory, WHO_WAITS), check=False).stdout)
         return "\n".join(parts)
 
     def wait_on(self, owner, seen_by=None, timeout=180):
