@@ -94,8 +94,11 @@ static void turn(struct supervisor *s)
         watchdog_turn(s, now);
         if (s->clearing)
                 release_clear(s, now);
-        if (s->handing_over && s->core && instant_reached(now, s->handover_until))
+        if (s->handing_over && s->core && instant_reached(now, s->handover_until)) {
                 kill(s->core, SIGKILL);
+                s->handover_until =
+                        INSTANT_NEVER; /* to die it needs a processor, and ours may be the only one */
+        }
         if (s->stopping && !s->done && instant_reached(now, s->stop_until))
                 core_stop(s, true, now);
         if (!s->core && !s->done && !s->clearing && instant_reached(now, s->restart_at))

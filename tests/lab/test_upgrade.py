@@ -150,6 +150,20 @@ def test_what_cannot_take_over_is_found_before(installed, prober):
     watched.nothing_happened()
 
 
+def test_a_core_that_does_not_end_is_followed_on_a_machine_of_one_processor(installed):
+    """It is killed, and needs that processor to die: its supervisor, whose priority is higher, has to leave it some."""
+    c = installed(nodes=2)
+    node = c["beta"]
+    one = {min(os.sched_getaffinity(0))}
+    for role in ("supervisor", "core"):
+        os.sched_setaffinity(node.pid(role), one)
+    install(node, "havend.next", release("havend"))
+    install(node, "havend", text='case "$*" in *--can-take-over*) exit 0;; esac\n'
+            'kill -STOP $(pidof haven-core); mv %s.next %s; exec %s "$@"\n' % ((node.program,) * 3))
+    restart(c, node)
+    assert re.search(r"restart: core pid \d+ killed by signal 9", node.log())
+
+
 def test_what_fails_after_the_trial_is_gone_back_from(installed, prober):
     c = installed(nodes=2)
     watched = Watched(c, prober)
