@@ -34,7 +34,11 @@ int ask(char text[static ANSWER_TEXT], char *const *words);
 bool copy_lost(const struct work *w);
 
 /* volume.c: the daemon, the pool and the volume. */
+#define OWN "/var/lib/glusterd" /* what glusterd remembers */
 void daemon_start(void);
+/* All volumes of a node share it: who ends it for a moment holds this meanwhile, and starts it by the second. Close it. */
+int daemon_lock(void);
+void daemon_start_locked(void);
 bool daemon_answers(void);
 /* Ends glusterd, which serves all volumes here: the copies go on. False: it takes more than ten seconds. */
 bool daemon_end(void);
@@ -56,7 +60,7 @@ bool place_known(void);
 /* Takes the place back, where that is certain; else waits, or ends with what a person does. False: nobody has the volume,
  * and all others have answered. */
 bool place_take(const struct work *w);
-/* Has the others fill this node's copy, where place_take() has found it empty. */
+/* Has the others fill this node's copy, at the first start of this volume after place_take() of any, if it is empty. */
 void place_fill(const struct work *w);
 
 /* heal.c: who has copies, and whether all are there and have everything. */

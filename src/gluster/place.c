@@ -15,7 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define OWN       "/var/lib/glusterd" /* what glusterd remembers */
+#define ANEW      OWN "/haven-anew" /* this node has taken its place again */
 #define UUID_TEXT 37
 #define PAUSE     500000 /* us between questions */
 #define ENDS      6      /* tries */
@@ -133,12 +133,6 @@ static void put(const char *path, const char *text)
                 fail(AGENT_FAILED, "cannot write %s: %s", path, strerror(-error));
 }
 
-/* While it is there, this node's copy has to be declared new. */
-static void name_mark(const struct work *w, char path[static 128])
-{
-        text_format(path, 128, OWN "/haven-new-%s", w->volume);
-}
-
 static int version(void)
 {
         static char text[ANSWER_TEXT];
@@ -163,12 +157,8 @@ static void take(const struct work *w, const struct place *p)
         if (!end_daemon())
                 fail(AGENT_FAILED,
                      "was installed anew, and others start glusterd: type 'systemctl disable --now glusterd'");
-        (void)mkdir(OWN, 0755);
         (void)mkdir(OWN "/peers", 0755);
-        if (w->self < COPIES) {
-                name_mark(w, path);
-                put(path, "");
-        }
+        put(ANEW, "");
         text_format(text, sizeof(text), "UUID=%s\noperating-version=%d\n", p->self, version());
         put(OWN "/glusterd.info", text);
         for (size_t i = 0; i < COPIES; i++)
@@ -179,7 +169,23 @@ static void take(const struct work *w, const struct place *p)
                         put(path, text);
                 }
         tell("was on this node before it was installed anew: it is let in again");
-        daemon_start();
+        daemon_start_locked();
+}
+
+/* Of several volumes the first one does. */
+static void take_once(const struct work *w, const struct place *p)
+{
+        int lock = daemon_lock();
+
+        if (!place_known())
+                take(w, p);
+        close(lock);
+}
+
+static void fail_for_files(const struct work *w)
+{
+        fail(AGENT_FAILED,
+             "was installed anew, and %s has files: move them elsewhere, and the others fill it", w->brick);
 }
 
 static bool is_self(const char *uuid)
@@ -189,17 +195,6 @@ static bool is_self(const char *uuid)
 
         text[n > 0 ? n : 0] = '\0';
         return uuid[0] && strstr(text, uuid);
-}
-
-/* Another volume may have taken the place, and this copy is new all the same; but for one that is just being made. */
-static void await_told(const struct work *w)
-{
-        char path[128];
-
-        name_mark(w, path);
-        if (w->self < COPIES && is_empty(w->brick) && access(path, F_OK) == -1)
-                put(path, "");
-        progress("waits until the others have told it of %s", w->volume);
 }
 
 bool place_known(void)
@@ -219,7 +214,7 @@ bool place_take(const struct work *w)
         if (p.having == 0)
                 progress("waits for glusterd on %s", p.silent);
         else if (known && is_self(p.self))
-                await_told(w);
+                progress("waits until the others have told it of %s", w->volume);
         else if (known && ++foreign < SURE) /* but for its UUID, a moment longer */
                 progress("looks whose pool glusterd is in");
         else if (known)
@@ -236,34 +231,43 @@ bool place_take(const struct work *w)
                      "was installed anew, and most others know no copy at %s:%s: compare 'gluster volume info %s' there",
                      w->address[w->self], w->brick, w->volume);
         else if (w->self < COPIES && !is_empty(w->brick))
-                fail(AGENT_FAILED,
-                     "was installed anew, and %s has files: move them elsewhere, and the others fill it",
-                     w->brick);
+                fail_for_files(w);
         else
-                take(w, &p);
+                take_once(w, &p);
         return true;
 }
 
 /* glusterd looks for the directories of copies only when it begins, and refuses before. */
-void place_fill(const struct work *w)
+static void declare_new(const struct work *w)
 {
         static char text[ANSWER_TEXT];
-        char mark[128], copy[640], *volume = (char *)w->volume;
+        char copy[640], *volume = (char *)w->volume;
+        int lock = daemon_lock();
 
-        name_mark(w, mark);
-        if (w->self >= COPIES || access(mark, F_OK) == -1)
-                return;
         text_format(copy, sizeof(copy), "%s:%s", w->address[w->self], w->brick);
-        for (bool new = copy_lost(w); new;) {
+        do {
                 progress("its copy is new, and the others fill it");
                 (void)end_daemon();
-                daemon_start();
+                daemon_start_locked();
                 while (pool_connected() * 2 <= w->count)
                         usleep(PAUSE);
                 (void)ASK(text, "volume", "reset-brick", volume, copy,
                           "start"); /* may have been done before */
-                new = ASK(text, "volume", "reset-brick", volume, copy, copy, "commit", "force") != 0;
-        }
-        if (unlink(mark) == -1)
-                fail(AGENT_FAILED, "cannot remove %s: %s", mark, strerror(errno));
+        } while (ASK(text, "volume", "reset-brick", volume, copy, copy, "commit", "force") != 0);
+        close(lock);
+}
+
+/* Once for each volume: a directory that is empty later may be that of a disk which is not mounted. */
+void place_fill(const struct work *w)
+{
+        char done[128];
+
+        text_format(done, sizeof(done), ANEW "-%s", w->volume);
+        if (w->self >= COPIES || access(ANEW, F_OK) == -1 || access(done, F_OK) == 0)
+                return;
+        if (copy_lost(w) && !is_empty(w->brick))
+                fail_for_files(w);
+        if (copy_lost(w))
+                declare_new(w);
+        put(done, "");
 }

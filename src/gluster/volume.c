@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -31,11 +32,33 @@ bool daemon_answers(void)
         return ASK(text, "pool", "list") == 0;
 }
 
-/* One that somebody else has started is used as it is. */
+int daemon_lock(void)
+{
+        (void)mkdir(OWN, 0755);
+        int fd = open(OWN "/haven-lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+
+        if (fd == -1)
+                fail(AGENT_FAILED, "cannot open " OWN "/haven-lock: %s", strerror(errno));
+        while (flock(fd, LOCK_EX | LOCK_NB) == -1 && errno == EWOULDBLOCK) {
+                progress("waits for another volume, which starts glusterd");
+                usleep(PAUSE);
+        }
+        return fd;
+}
+
 void daemon_start(void)
 {
-        static const char *const own[] = {"/var/lib/glusterd", "/var/log/glusterfs", "/var/run",
-                                          "/var/run/gluster"};
+        if (daemon_answers())
+                return;
+        int lock = daemon_lock();
+        daemon_start_locked();
+        close(lock);
+}
+
+/* One that somebody else has started is used as it is. */
+void daemon_start_locked(void)
+{
+        static const char *const own[] = {"/var/log/glusterfs", "/var/run", "/var/run/gluster"};
         static char text[ANSWER_TEXT];
         int tries = 0;
 
@@ -43,7 +66,7 @@ void daemon_start(void)
                 return;
         for (size_t i = 0; i < COUNT(own); i++)
                 (void)mkdir(own[i], 0755);
-        /* where another volume starts it, too, one of them is refused */
+        /* where systemd starts it, too, one of them is refused */
         bool began = run((char *[]){DAEMON, NULL}, span_s(60), text) == 0;
         while (!daemon_answers()) {
                 if (!began && tries++ == SECOND)

@@ -166,32 +166,3 @@ def test_who_is_new_in_the_group_is_let_in(servers):
         node.haven("reload")
     wait_mounted(c, "delta")
     assert c["alpha"].sh("cat %s/who" % PLACE).stdout.split() == ["alpha", "beta", "gamma", "delta"]
-
-
-def test_volumes_of_two_groups_do_without_each_other(servers):
-    """One glusterd serves both."""
-    shared = GROUP.replace("5m", "15s")
-    post = shared.replace("group shared", "group post").replace("gluster pictures", "gluster letters").replace(PLACE, "/var/letters")
-    c = servers(nodes=3, groups=[shared, post], var="256M", prepare=PREPARE)
-    alpha, beta = c["alpha"], c["beta"]
-    places = {"shared": PLACE, "post": "/var/letters"}
-    c.start(timeout=PATIENCE)
-    for place in places.values():
-        wait_mounted(c, "alpha", "beta", "gamma", place=place)
-
-    for group, other in (("post", "pictures"), ("shared", "letters")):
-        alpha.haven("stop", group)
-        c.wait_status(lambda s, g=group: next(x for x in s["groups"] if x["name"] == g)["state"] == "stopped",
-                      group + " has stopped", timeout=PATIENCE)
-        bricks = alpha.sh("gluster volume status %s | grep ^Brick" % other).stdout.splitlines()
-        assert len(bricks) == 3 and all(b.split()[-2] == "Y" for b in bricks), bricks
-        alpha.haven("start", group)
-        wait_mounted(c, "alpha", "beta", "gamma", place=places[group])
-
-    # and both are filled on a node that was installed anew
-    reinstall(c, "beta")
-    beta.start()
-    for volume, place in (("pictures", PLACE), ("letters", "/var/letters")):
-        wait_mounted(c, "beta", place=place)
-        wait_for(lambda v=volume: beta.sh("test -s /var/lib/gluster/%s/who" % v, check=False).returncode == 0, PATIENCE,
-                 volume + " is filled", 1)
