@@ -457,11 +457,11 @@ void config_free(struct config *c);
 /* Writes the configuration in full, defaults included, in a form that config_load() reads back to the same;
  * but that names the times, also where `no_times` is set. */
 void config_print(const struct config *c, FILE *to);
-/* `text` without the times that the file does not name: read back, it is the same in that, too. To be freed. */
-char *config_text_as_meant(const struct config *c);
 /* The same with *** for each password, and what may be one: for other people's eyes. Nothing reads that back.
  */
 void config_print_for_all(const struct config *c, FILE *to);
+/* `text` without the times that the file does not name: read back, it is the same in that, too. To be freed. */
+char *config_text_as_meant(const struct config *c);
 
 /* "FILE:LINE: TEXT" and a newline; line 0 is the file as a whole and left out. */
 void config_print_mistake(FILE *to, const char *file, int line, const char *text);
