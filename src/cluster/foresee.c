@@ -2,6 +2,14 @@
  * somebody answers for its addresses, so that nothing is left to wait for when they may be taken. */
 #include "cluster/brain.h"
 
+/* An answer grows old: where `dead` is long, the question is put so long before its end. */
+#define AHEAD span_s(1)
+
+static span asks_after(const struct cluster *c)
+{
+        return span_max(c->timing.election, span_sub(c->timing.dead, AHEAD));
+}
+
 /* Where the group would go if its owner were gone. */
 static bool would_be_ours(const struct cluster *c, uint8_t g, uint8_t owner)
 {
@@ -35,7 +43,7 @@ void foresee(struct cluster *c)
                 const struct assignment *a = may_be_taken(c, g);
                 if (!a)
                         continue;
-                if (peer_heard_within(c, a->owner, c->timing.election)) {
+                if (peer_heard_within(c, a->owner, asks_after(c))) {
                         c->care[g].foreseen = (struct epoch){0}; /* its next silence is asked about anew */
                 } else if (!epoch_equal(c->care[g].foreseen, a->epoch) && would_be_ours(c, g, a->owner)) {
                         c->care[g].foreseen = a->epoch;
@@ -54,7 +62,7 @@ instant foresee_due(const struct cluster *c)
                 const struct assignment *a = may_be_taken(c, g);
                 if (!a)
                         continue;
-                instant silent = instant_add(c->peer[a->owner].heard, c->timing.election);
+                instant silent = instant_add(c->peer[a->owner].heard, asks_after(c));
                 if (instant_before(c->stepped, silent))
                         due = instant_min(due, silent);
         }

@@ -16,13 +16,16 @@
 /* Whoever wants all has what the buffer holds, which is the answers for thousands of addresses. */
 #define PACKETS_MOST 8192
 #define BUFFER       (4 << 20)
+#define BUCKET_BITS  8
+#define BUCKETS      (1U << BUCKET_BITS)
 
 struct ears {
         struct ears *next, **all;
         uv_poll_t poll;
         int fd;
         unsigned ifindex;
-        struct ear *first, *cursor; /* the next to be told */
+        struct ear *bucket[BUCKETS]; /* by address: a packet concerns two of a thousand at most */
+        struct ear *cursor;          /* the next to be told */
         bool telling;
         size_t count;
         size_t attentive, asking; /* of them: not deaf, and with WIRE_ALL */
@@ -33,6 +36,12 @@ static uint32_t number(const struct ip *ip)
 {
         return (uint32_t)ip->bytes[0] << 24 | (uint32_t)ip->bytes[1] << 16 | (uint32_t)ip->bytes[2] << 8 |
                ip->bytes[3];
+}
+
+/* Fibonacci hashing (Knuth 6.4): neighbouring addresses lie far apart. */
+static struct ear **bucket_of(struct ears *ears, const struct ip *ip)
+{
+        return &ears->bucket[number(ip) * 2654435769U >> (32 - BUCKET_BITS)];
 }
 
 /* A filter too narrow costs a proof, one too wide some wake-ups: neither is worth failing for. */
@@ -46,12 +55,13 @@ static void tune(const struct ears *ears)
                                            ears->asking > 0);
                 return;
         }
-        for (const struct ear *e = ears->first; e; e = e->next) {
-                if (e->attention != WIRE_DEAF)
-                        sender[senders++] = number(&e->ip);
-                if (e->attention == WIRE_ALL)
-                        target[targets++] = number(&e->ip);
-        }
+        for (size_t i = 0; i < BUCKETS; i++)
+                for (const struct ear *e = ears->bucket[i]; e; e = e->next) {
+                        if (e->attention != WIRE_DEAF)
+                                sender[senders++] = number(&e->ip);
+                        if (e->attention == WIRE_ALL)
+                                target[targets++] = number(&e->ip);
+                }
         (void)filter_set_arp(ears->fd, sender, senders, target, targets);
 }
 
@@ -61,13 +71,22 @@ static bool concerns(const struct ear *e, const struct arp *arp)
                (e->attention == WIRE_ALL && ip_equal(&arp->target_ip, &e->ip));
 }
 
-static void tell(struct ears *ears, const struct arp *arp, bool to_us)
+static void tell_those(struct ears *ears, struct ear *first, const struct arp *arp, bool to_us)
 {
-        for (struct ear *e = ears->first; e; e = ears->cursor) {
+        for (struct ear *e = first; e; e = ears->cursor) {
                 ears->cursor = e->next;
                 if (concerns(e, arp))
                         e->on_arp(e->user, arp, to_us);
         }
+}
+
+static void tell(struct ears *ears, const struct arp *arp, bool to_us)
+{
+        struct ear **sender = bucket_of(ears, &arp->sender_ip), **target = bucket_of(ears, &arp->target_ip);
+
+        tell_those(ears, *sender, arp, to_us);
+        if (target != sender)
+                tell_those(ears, *target, arp, to_us);
 }
 
 static void hear(struct ears *ears, int most)
@@ -187,8 +206,8 @@ int ears_join(uv_loop_t *loop, struct ears **all, unsigned ifindex, struct ear *
         ears->highest = ip > ears->highest ? ip : ears->highest;
         e->ears = ears;
         e->attention = WIRE_DEAF;
-        e->next = ears->first;
-        ears->first = e;
+        e->next = *bucket_of(ears, &e->ip);
+        *bucket_of(ears, &e->ip) = e;
         ears->count++;
         if (ears->count == FILTER_ARP_MOST + 1 ||
             (ears->count > FILTER_ARP_MOST && wider && ears->attentive > 0))
@@ -215,7 +234,7 @@ void ears_listen(struct ear *e, enum wire_attention attention)
 void ears_leave(struct ear *e)
 {
         struct ears *ears = e->ears;
-        struct ear **at = &ears->first;
+        struct ear **at = bucket_of(ears, &e->ip);
 
         ears_listen(e, WIRE_DEAF);
         while (*at != e)
