@@ -29,12 +29,23 @@ static void ledger_write(struct core *core)
                 memcpy(l->lock[g - l->group], t->lock, sizeof(t->lock));
                 ledger_group_seal(g, t->sealed);
         }
-        if (p->lease_end.us != ledger_lease_end(l).us) {
-                inheritance_renew(&core->inherited, p->lease_end);
-                takeover_lease(core->takeover, p->lease_end);
-                engine_lease(core->engine, p->lease_end);
-        }
-        core_page_write(core);
+}
+
+/* The gate has one deadline for all addresses. What is left of a lease that has ended is shut for good before that moves. */
+static void lease_pass_on(struct core *core)
+{
+        struct ledger *l = core->inherited.ledger;
+        instant before = ledger_lease_end(l), end = cluster_promise(core->brain)->lease_end;
+
+        if (end.us == before.us)
+                return;
+        bool ended = instant_reached(instant_now(), before);
+        for (size_t i = 0; ended && i < core->config->group_count; i++)
+                if (ledger_state(&ledger_group(l, core->config->group[i].id)->state) == LEDGER_RELEASING)
+                        engine_lapse(core->engine, (int)i);
+        inheritance_renew(&core->inherited, end);
+        takeover_lease(core->takeover, end);
+        engine_lease(core->engine, end);
 }
 
 static bool group_named(const struct core *core, uint32_t group)
@@ -143,6 +154,8 @@ static void do_todo(struct core *core)
         ledger_write(core);
         for (uint8_t i = 0; i < todo->action_count; i++)
                 core_act_begins(core, &todo->action[i]);
+        lease_pass_on(core);
+        core_page_write(core);
         for (uint8_t i = 0; i < todo->note_count; i++)
                 core_note(core, &todo->note[i]);
         core_copies_turn(core);

@@ -163,6 +163,11 @@ static void lease(struct resource *r)
         address_renew(of(r)->address, r->world->lease_end);
 }
 
+static void lapse(struct resource *r)
+{
+        address_lapse(of(r)->address);
+}
+
 static void announce(struct resource *r)
 {
         address_announce(of(r)->address);
@@ -192,6 +197,7 @@ const struct kind kind_address = {
         .expired = expired,
         .renew = renew,
         .lease = lease,
+        .lapse = lapse,
         .announce = announce,
         .shown = shown,
 };

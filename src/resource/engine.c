@@ -131,6 +131,11 @@ void engine_lease(struct engine *e, instant lease_end)
                 group_run_lease(e->group[i]);
 }
 
+void engine_lapse(struct engine *e, int group)
+{
+        group_run_lapse(group_at(e, group));
+}
+
 void engine_check_failed(struct engine *e, int group, const char *text)
 {
         if (!e->world.maintenance)

@@ -116,6 +116,9 @@ void engine_adopt(struct engine *e, int group, struct engine_epoch epoch);
 /* The lease of this node now ends then: passed on to the kernel (valid_lft of all held addresses). To be
  * called before the first start or adoption; until then addresses are taken without an end. */
 void engine_lease(struct engine *e, instant lease_end);
+/* The lease has ended before the group had stopped, and another node may have it by now. To be called before the next
+ * lease is passed on, which would else open the gate for its addresses again. */
+void engine_lapse(struct engine *e, int group);
 /* A group's checks (src/monitor) say that it does not work although it runs: mend in place, then FAILED. */
 void engine_check_failed(struct engine *e, int group, const char *text);
 /* The group may have to be started soon, with `probe`: asks already whether somebody answers for its

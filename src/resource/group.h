@@ -21,6 +21,7 @@ void group_run_stop(struct group_run *g);
 void group_run_adopt(struct group_run *g, struct engine_epoch epoch);
 void group_run_check_failed(struct group_run *g, const char *text);
 void group_run_lease(struct group_run *g);
+void group_run_lapse(struct group_run *g);
 /* Begins what may begin before the start itself. */
 void group_run_ask(struct group_run *g);
 /* Maintenance is over: mends what broke meanwhile. */

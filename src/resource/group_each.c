@@ -8,6 +8,20 @@ void group_run_lease(struct group_run *g)
                         g->resource[i]->kind->lease(g->resource[i]);
 }
 
+static void lapse(struct resource *r)
+{
+        if (r->kind->lapse)
+                r->kind->lapse(r);
+}
+
+void group_run_lapse(struct group_run *g)
+{
+        for (size_t i = 0; i < g->count; i++)
+                lapse(g->resource[i]);
+        for (size_t i = 0; i < g->leaving_count; i++)
+                lapse(g->leaving[i]);
+}
+
 void group_run_ask(struct group_run *g)
 {
         for (size_t i = 0; i < g->count; i++)

@@ -103,6 +103,7 @@ struct kind {
          * nodes of the group; may be NULL. */
         void (*follow)(struct resource *r, int owner, struct engine_epoch epoch);
         void (*lease)(struct resource *r);    /* world->lease_end moved; may be NULL */
+        void (*lapse)(struct resource *r);    /* engine_lapse(); may be NULL */
         void (*announce)(struct resource *r); /* may be NULL */
         /* The state as people see it where it differs from resource_state_name(); may be NULL, return NULL.
          */

@@ -253,9 +253,22 @@ void address_free(struct address *a)
 
 void address_renew(struct address *a, instant lease_end)
 {
+        if (a->lapsed)
+                return;
         a->lease_end = instant_max(a->lease_end, lease_end);
         if (address_is_held(a))
                 lease_refresh(a, instant_now());
+}
+
+void address_lapse(struct address *a)
+{
+        a->lapsed = true;
+        a->lease_end = INSTANT_LONG_AGO;
+        a->taking = a->probe_early = false;
+        if (address_is_held(a))
+                takeover_gate_guard(a->takeover, &a->ip, a->prefix, false);
+        else if (a->state == ADDRESS_PROBING)
+                address_gone(a, ADDRESS_ABSENT, "not here, its lease is over");
 }
 
 void address_announce(struct address *a)

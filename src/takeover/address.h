@@ -75,6 +75,7 @@ struct address {
         instant half_at;    /* when half of the lifetime that the kernel was told is over, ... */
         instant kernel_end; /* ... and until when it surely keeps the address */
         bool has_turn;      /* DUE_REFRESH is set for the writing itself */
+        bool lapsed;        /* address_lapse() */
 
         bool taking;    /* ordered, and not held yet: goes on when what is missing comes */
         bool take_asks; /* not before the network has been asked */

@@ -145,7 +145,7 @@ static void settle(struct address *a)
  * is no taking. */
 static void vanished(struct address *a)
 {
-        if (address_is_held(a)) {
+        if (address_is_held(a) && !a->lapsed) {
                 a->taking = true;
                 a->take_asks = false;
         }

@@ -101,6 +101,7 @@ void take_go_on(struct address *a)
 void address_take(struct address *a, bool probe, instant lease_end)
 {
         a->lease_end = lease_end;
+        a->lapsed = false;
         a->taking = true;
         a->take_asks = probe || a->foreign;
         take_go_on(a);
@@ -127,6 +128,7 @@ void address_adopt(struct address *a, instant lease_end)
                 return;
         }
         a->lease_end = lease_end;
+        a->lapsed = false;
         int r = lease_over(a, now) ? -ETIME : takeover_gate_guard(a->takeover, &a->ip, a->prefix, true);
         if (r == 0)
                 r = lease_write(a, now);

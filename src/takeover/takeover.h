@@ -105,6 +105,9 @@ void address_set_routes(struct address *a, const struct address_routes *routes);
 void address_clear_routes(struct address *a);
 /* Extends the kernel's lifetime (cheap: does nothing if the kernel still has more than half of it). */
 void address_renew(struct address *a, instant lease_end);
+/* Its lease has ended while it was still to be given back: no later one is its. It answers nobody and is not taken, until
+ * address_take(). */
+void address_lapse(struct address *a);
 /* Announces again, the whole schedule: after a healed split, a conflict, a carrier that came back. */
 void address_announce(struct address *a);
 /* Ends the TCP connections to it, so that clients are told, for some milliseconds at most; removes it from

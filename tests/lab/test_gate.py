@@ -132,6 +132,38 @@ def test_a_node_that_stands_still_answers_nobody_once_another_has_started(pair, 
     assert not c.machine("alpha").holds(c.address)
 
 
+def test_a_new_lease_is_none_for_what_was_left_of_the_old(pair, lab):
+    """alpha wakes and is a member again before its address is gone: a service that stands behind it is slow to stop, and the
+    supervisor, with a thousand others to remove, may be as far from it as one that stands still."""
+    stopping, may_end = (os.path.join(lab.directory, name) for name in ("stopping", "may-end"))
+    slow = os.path.join(lab.directory, "slow")
+    with open(slow, "w", encoding="ascii") as f:
+        f.write("#!/bin/sh\ntrap 'touch %s; until [ -e %s ]; do sleep 0.05; done; exit' TERM\nwhile :; do sleep 0.05; done\n" % (
+            stopping, may_end))
+    os.chmod(slow, 0o755)
+    c = pair(nodes=3, timing=DEAD, groups=[group_text("web", ("alpha", "beta"), "10.77.0.111", failback="manual", body=(
+        'address %s/64 { device = front }\nprocess slow { command = "%s"  stop-timeout = 5m }' % (ADDRESS6, slow)))])
+    needs_gate(c)
+    c.guard.allow(120, SHUT[1])
+    crowd = Crowd(c, lab)
+    supervisor, core = c["alpha"].pid("supervisor"), c["alpha"].pid("core")
+    still = c.machine("alpha").kill([supervisor, core], signal.SIGSTOP)
+    crowd.front.wait_answer("beta", after=still)
+    first = crowd.front.first("beta", after=still)
+    c["alpha"].thaw(core)
+    wait_for(lambda: os.path.exists(stopping), 30, "alpha stops the service")
+    c.wait_status(lambda s: s["quorum"]["held"] and all(n["state"] == "online" for n in s["nodes"]), "all online again")
+    back = now()
+    crowd.front.wait_answer("beta", after=back + 1)  # ten heartbeats, each with a lease
+    claims = crowd.claims_of_alpha(first)
+    open(may_end, "w", encoding="ascii").close()
+    c["alpha"].thaw(supervisor)
+    assert not claims, "alpha has answered %d times beside beta" % len(claims)
+    c.wait_group("web", "beta")
+    c.haven("move", "web", "alpha")
+    crowd.front.wait_answer("alpha", after=now())
+
+
 def test_without_a_gate_both_answer(pair, lab):
     """The same without one: what the test before would show."""
     c = pair(groups=both_families(), timing={"gate": "off"})

@@ -76,6 +76,11 @@ void address_renew(struct address *a, instant lease_end)
         note("renew");
 }
 
+void address_lapse(struct address *a)
+{
+        note("lapse");
+}
+
 void address_ask(struct address *a)
 {
 }
