@@ -343,7 +343,7 @@ static void do_action(struct world *w, struct machine *m, const struct cluster_a
 {
         struct held *h = &m->held[a->group];
 
-        if (a->kind == ACTION_ANNOUNCE || a->kind == ACTION_ASK)
+        if (a->kind == ACTION_ANNOUNCE || a->kind == ACTION_ASK || a->kind == ACTION_ASK_NO_MORE)
                 return; /* nothing of it changes hands */
         if (a->kind == ACTION_FENCE) {
                 machine_fence(w, m, a->node);
@@ -372,6 +372,7 @@ static void do_action(struct world *w, struct machine *m, const struct cluster_a
         case ACTION_STOP: stop_group(w, m, a); break;
         case ACTION_ANNOUNCE:
         case ACTION_ASK:
+        case ACTION_ASK_NO_MORE:
         case ACTION_FENCE: break;
         }
 }

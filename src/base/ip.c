@@ -92,11 +92,6 @@ size_t ip_size(const struct ip *ip)
         return ip->family == AF_INET6 ? 16 : 4;
 }
 
-bool ip_equal(const struct ip *a, const struct ip *b)
-{
-        return a->family == b->family && memcmp(a->bytes, b->bytes, ip_size(a)) == 0;
-}
-
 bool ip_same_network(const struct ip *a, const struct ip *b, uint8_t bits)
 {
         size_t whole = bits / 8;

@@ -217,8 +217,9 @@ enum cluster_action_kind {
         ACTION_STOP,
         ACTION_ADOPT,
         ACTION_ANNOUNCE,
-        ACTION_ASK,  /* whether somebody answers for its addresses: it may have to be taken soon */
-        ACTION_FENCE /* power `node` off, and make sure; its end is CLUSTER_EV_FENCED */
+        ACTION_ASK,         /* whether somebody answers for its addresses: it may have to be taken soon */
+        ACTION_ASK_NO_MORE, /* its owner is heard again */
+        ACTION_FENCE        /* power `node` off, and make sure; its end is CLUSTER_EV_FENCED */
 };
 
 struct cluster_action {
@@ -266,7 +267,7 @@ struct note {
 };
 
 #define TODO_NOTES_MAX   48
-#define TODO_ACTIONS_MAX (2 * CLUSTER_GROUPS_MAX + CLUSTER_NODES_MAX)
+#define TODO_ACTIONS_MAX (3 * CLUSTER_GROUPS_MAX + CLUSTER_NODES_MAX)
 #define TODO_ORDERS_MAX  4
 
 enum order_error {

@@ -44,6 +44,8 @@ void foresee(struct cluster *c)
                 if (!a)
                         continue;
                 if (peer_heard_within(c, a->owner, asks_after(c))) {
+                        if (epoch_equal(c->care[g].foreseen, a->epoch))
+                                act(c, ACTION_ASK_NO_MORE, g, a->epoch, false);
                         c->care[g].foreseen = (struct epoch){0}; /* its next silence is asked about anew */
                 } else if (!epoch_equal(c->care[g].foreseen, a->epoch) && would_be_ours(c, g, a->owner)) {
                         c->care[g].foreseen = a->epoch;

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "takeover/remove.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -172,6 +173,7 @@ void core_act(struct core *core, const struct cluster_action *a)
         case ACTION_STOP: core_runs_stop(core, a->group); break;
         case ACTION_ANNOUNCE: engine_announce(core->engine, a->group); break;
         case ACTION_ASK: engine_ask(core->engine, a->group); break;
+        case ACTION_ASK_NO_MORE: engine_ask_no_more(core->engine, a->group); break;
         case ACTION_FENCE: core_fence(core, a->node); break;
         }
 }
@@ -435,17 +437,19 @@ void core_report(void *user, const struct engine_report *r)
 void core_clear_leftovers(struct core *core)
 {
         const struct config *config = core->config;
+        struct removal removal = {0};
 
         takeover_gate_clear_left(core->takeover, core_gate_instance(core));
-        for (size_t g = 0; g < config->group_count; g++)
-                for (size_t i = 0; i < config->group[g].resource_count; i++) {
-                        const struct config_resource *r = &config->group[g].resource[i];
+        for (size_t g = config->group_count; g > 0; g--)
+                for (size_t i = config->group[g - 1].resource_count; i > 0; i--) {
+                        const struct config_resource *r = &config->group[g - 1].resource[i - 1];
                         if (r->kind != RESOURCE_ADDRESS)
                                 continue;
-                        int error = address_remove_now(&r->ip, r->prefix, 0);
+                        int error = removal_do(&removal, &r->ip, r->prefix, 0);
                         if (error)
                                 log_warning("address %s: an earlier havend left it here, and it cannot be "
                                             "removed: %s",
                                             r->name, strerror(-error));
                 }
+        removal_end(&removal);
 }

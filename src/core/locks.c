@@ -509,6 +509,7 @@ void core_locks_act(struct core *core, const struct cluster_action *a)
         case ACTION_STOP: stop(core->locks, a); break;
         case ACTION_ANNOUNCE:
         case ACTION_ASK:
+        case ACTION_ASK_NO_MORE:
         case ACTION_FENCE: break;
         }
 }

@@ -2,10 +2,7 @@
 #include "resource/kind.h"
 
 #include <errno.h>
-#include <ifaddrs.h>
 #include <string.h>
-
-#define ADDRESSES_FRESH span_ms(10)
 
 struct address_resource {
         struct resource r;
@@ -98,40 +95,9 @@ static void stop(struct resource *r)
                 resource_say(r, RESOURCE_EV_STOPPED, "%s", "");
 }
 
-/* Of thousands that look at the same time, so the answer is good for a moment. NULL: it cannot be read. */
-static const struct ifaddrs *addresses_now(struct resource_world *w)
-{
-        instant now = instant_now();
-
-        if (w->addresses && instant_before(now, instant_add(w->addresses_at, ADDRESSES_FRESH)))
-                return w->addresses;
-        if (w->addresses)
-                freeifaddrs(w->addresses);
-        w->addresses_at = now;
-        if (getifaddrs(&w->addresses) == -1)
-                w->addresses = NULL;
-        return w->addresses;
-}
-
-/* On loopback it is a real server's (realserver.c), not what floats. */
-static bool in_kernel(struct resource_world *w, const struct ip *ip, const char *device)
-{
-        bool found = false;
-
-        for (const struct ifaddrs *i = addresses_now(w); i && !found; i = i->ifa_next) {
-                struct ip have = {0};
-                if (!i->ifa_addr || i->ifa_addr->sa_family != ip->family ||
-                    (strcmp(i->ifa_name, "lo") == 0 && strcmp(device, "lo") != 0))
-                        continue;
-                ip_from_sockaddr(i->ifa_addr, &have);
-                found = ip_equal(&have, ip);
-        }
-        return found;
-}
-
 static void look(struct resource *r)
 {
-        if (!in_kernel(r->world, &r->config.ip, r->config.device)) {
+        if (!address_in_kernel(of(r)->address)) {
                 address_clear_routes(of(r)->address);
                 resource_say(r, RESOURCE_EV_ABSENT, "is on no interface");
                 return;

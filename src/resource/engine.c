@@ -11,7 +11,6 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <ifaddrs.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -97,8 +96,6 @@ void engine_free(struct engine *e)
                 copy_process_free(p);
         }
         bus_free(e->world.bus);
-        if (e->world.addresses)
-                freeifaddrs(e->world.addresses);
         loop_timer_free(e->made);
         free(e);
 }
@@ -154,6 +151,17 @@ void engine_maintenance(struct engine *e, bool on)
 void engine_ask(struct engine *e, int group)
 {
         group_run_ask(group_at(e, group));
+}
+
+void engine_ask_no_more(struct engine *e, int group)
+{
+        const struct group_run *g = group_at(e, group);
+
+        for (size_t i = 0; i < group_run_count(g); i++) {
+                struct address *a = resource_address(group_run_resource(g, i));
+                if (a)
+                        address_ask_no_more(a);
+        }
 }
 
 void engine_ready(struct engine *e, int group, bool ready, bool held)

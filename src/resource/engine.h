@@ -124,6 +124,8 @@ void engine_check_failed(struct engine *e, int group, const char *text);
 /* The group may have to be started soon, with `probe`: asks already whether somebody answers for its
  * addresses. */
 void engine_ask(struct engine *e, int group);
+/* It stays where it is: that somebody answers is no news, and says nothing about a later silence. */
+void engine_ask_no_more(struct engine *e, int group);
 /* While it is on, what breaks is left as it is, and said; when it goes off, it is mended. */
 void engine_maintenance(struct engine *e, bool on);
 /* Whether the group may have to be started here any time: what can be made ready beforehand is. `held`: this

@@ -62,8 +62,6 @@ struct resource_world {
         void *ended_user;
         struct tools *tools;        /* what agents ask and say; NULL until one is promotable (tools.h) */
         struct last_stop *stopping; /* promotable agents whose resources are gone (last_stop.h) */
-        struct ifaddrs *addresses;  /* the machine's, read at that time (address.c); NULL: not yet */
-        instant addresses_at;
 };
 
 typedef void resource_event_fn(void *user, struct resource *r, enum resource_event event, const char *text);

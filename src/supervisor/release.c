@@ -4,7 +4,7 @@
 #include "base/text.h"
 #include "supervisor/cgroup.h"
 #include "takeover/gate.h"
-#include "takeover/takeover.h"
+#include "takeover/remove.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -28,15 +28,16 @@
 static unsigned addresses_remove(struct ledger *l, bool all, unsigned *removed)
 {
         char text[IP_TEXT];
+        struct removal removal = {0};
         unsigned left = 0;
 
-        for (size_t i = 0; i < ledger_addresses(l); i++) {
-                struct ledger_address *a = ledger_address(l, i);
+        for (size_t i = ledger_addresses(l); i > 0; i--) {
+                struct ledger_address *a = ledger_address(l, i - 1);
                 if (all)
                         ledger_address_release_begin(a);
                 if (ledger_state(&a->state) != LEDGER_RELEASING)
                         continue;
-                int error = address_remove_now(&a->ip, a->prefix, a->ifindex);
+                int error = removal_do(&removal, &a->ip, a->prefix, a->ifindex);
                 if (error) {
                         log_error("address %s: cannot remove it: %s, trying again in 1 s",
                                   ip_format(&a->ip, text), strerror(-error));
@@ -46,6 +47,7 @@ static unsigned addresses_remove(struct ledger *l, bool all, unsigned *removed)
                 ledger_address_free(a);
                 ++*removed;
         }
+        removal_end(&removal);
         return left;
 }
 

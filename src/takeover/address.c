@@ -83,14 +83,21 @@ void address_gone(struct address *a, enum address_state state, const char *why)
 
 static void on_timer(uv_timer_t *timer);
 
-static void arm(struct address *a)
+static instant next_due(const struct address *a)
 {
         instant next = INSTANT_NEVER;
 
-        if (a->freed)
-                return;
         for (size_t i = 0; i < DUE_COUNT; i++)
                 next = instant_min(next, a->due[i]);
+        return next;
+}
+
+static void arm(struct address *a)
+{
+        instant next = next_due(a);
+
+        if (a->freed)
+                return;
         if (next.us == INSTANT_NEVER.us)
                 uv_timer_stop(&a->timer);
         else
@@ -123,34 +130,28 @@ static void on_due(struct address *a, enum due due, instant now)
         }
 }
 
-/* In one turn of the loop: taking and giving back, and all else, which waits for these. */
-#define WORK_MS  10
-#define OTHER_MS 3
-#define REST_MS  1
-
-static bool has_worked(struct takeover *t, instant now, int64_t ms)
+/* It comes or goes, or would go by itself if it waited. */
+static bool is_urgent(const struct address *a, instant now)
 {
-        if (t->works_since.us == INSTANT_LONG_AGO.us)
-                t->works_since = now;
-        return instant_reached(now, instant_add(t->works_since, span_ms(ms)));
-}
-
-bool takeover_rests(struct takeover *t)
-{
-        return has_worked(t, instant_now(), WORK_MS);
+        return instant_reached(now, a->due[DUE_SYNC]) || instant_reached(now, a->due[DUE_TAKE]) ||
+               instant_reached(now, a->due[DUE_PROBE]) || instant_reached(now, a->due[DUE_REFRESH]);
 }
 
 static void on_timer(uv_timer_t *timer)
 {
         struct address *a = timer->data;
         instant now = instant_now();
-        bool takes = instant_reached(now, a->due[DUE_SYNC]) || instant_reached(now, a->due[DUE_TAKE]) ||
-                     instant_reached(now, a->due[DUE_PROBE]);
 
-        if (has_worked(a->takeover, now, takes ? WORK_MS : OTHER_MS)) {
-                uv_timer_start(timer, on_timer, REST_MS, 0);
-                return;
-        }
+        if (instant_reached(now, next_due(a)))
+                share_work(a, is_urgent(a, now));
+        else /* the loop has counted from the beginning of a long turn */
+                arm(a);
+}
+
+void address_work(struct address *a)
+{
+        instant now = instant_now();
+
         for (enum due due = 0; due < DUE_COUNT && !a->freed; due++) {
                 if (!instant_reached(now, a->due[due]))
                         continue;
@@ -215,11 +216,12 @@ int address_new(struct takeover *t, const struct address_want *want, address_eve
         for (size_t i = 0; i < DUE_COUNT; i++)
                 a->due[i] = INSTANT_NEVER;
         a->burst_at = a->moved_at = INSTANT_LONG_AGO;
-        int r = uv_timer_init(t->loop, &a->timer);
+        int r = locals_put(&t->floating, &(struct local_address){.ip = a->ip});
         if (r < 0) {
                 free(a);
                 return r;
         }
+        uv_timer_init(t->loop, &a->timer);
         a->timer.data = a;
         t->first = a;
         own_forget(t);
@@ -244,6 +246,8 @@ void address_free(struct address *a)
                 assert(*at);
         *at = a->next; /* a->next stays: somebody may be walking the list right here */
         a->freed = true;
+        share_leave(a);
+        locals_remove(&a->takeover->floating, locals_find(&a->takeover->floating, &a->ip, NULL));
         own_forget(a->takeover);
         wire_free(a->wire);
         a->wire = NULL;

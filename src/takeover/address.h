@@ -13,6 +13,7 @@
 #include "takeover/watch.h"
 #include "takeover/wire.h"
 
+#include <sys/queue.h>
 #include <uv.h>
 
 /* The gateway, the user's list and some whom the kernel knows: one answer is proof, eight questions are still
@@ -70,6 +71,8 @@ struct address {
 
         uv_timer_t timer;
         instant due[DUE_COUNT];
+        struct share_queue *queue; /* share.c: where it waits with what is due; NULL: nowhere */
+        TAILQ_ENTRY(address) queued;
 
         instant lease_end;
         instant half_at;    /* when half of the lifetime that the kernel was told is over, ... */
@@ -111,6 +114,13 @@ struct neighbours {
         size_t count;
 };
 
+/* place.c: what an interface has said a moment ago. */
+struct promotion {
+        unsigned ifindex; /* 0: none has */
+        instant read_at;
+        bool promotes;
+};
+
 struct takeover {
         uv_loop_t *loop;
         struct netlink requests;
@@ -119,15 +129,16 @@ struct takeover {
         int sender;
         struct ears *ears; /* of its interfaces, for IPv4 */
         struct address *first;
+        struct locals floating; /* the same, to be found by their numbers */
+        struct promotion promotion;
         struct gate *gate;        /* NULL: off, or not possible */
         struct gate_ahead *ahead; /* NULL: nobody looks */
         bool gated;               /* it hangs on every interface */
         bool gate_required;
         struct neighbours neighbours[2]; /* IPv4, IPv6 */
         instant write_at;                /* lease.c: when the next lifetime may be written */
-        uv_prepare_t *turn;              /* before the loop waits */
-        instant works_since;             /* on addresses, in this turn; LONG_AGO: not yet */
-        struct local_address *own;       /* own.c: the machine's own addresses, */
+        struct share *share;
+        struct local_address *own; /* own.c: the machine's own addresses, */
         size_t own_count;
         uint64_t own_seen;     /* as of this state of the tables; 0: none */
         instant telling_since; /* clients of addresses that leave */
@@ -149,6 +160,8 @@ void address_refuse(struct address *a, enum address_state state, const char *for
 void address_gone(struct address *a, enum address_state state, const char *why);
 void address_on_heard(void *address, const struct heard *heard);
 void address_due(struct address *a, enum due due, instant at);
+/* Does what is due. */
+void address_work(struct address *a);
 /* It is in the kernel no more. */
 void address_leave_gate(const struct address *a);
 /* place.c: the address's interface, its carrier and the address itself, compared with the tables. */
@@ -164,11 +177,21 @@ void take_now(struct address *a, instant now);
 /* Not now, and nobody's fault: looked at again soon. */
 void take_wait(struct address *a, instant now, const char *why);
 
+/* share.c */
+int share_new(uv_loop_t *loop, struct share **ret_share);
+/* NULL is fine. */
+void share_free(struct share *s);
+/* address_work(), now or when it has its turn. */
+void share_work(struct address *a, bool urgent);
+void share_leave(struct address *a);
+
 /* gate_keep.c: hangs it where it does not hang yet. To be called when interfaces have changed. */
 void gate_keep(struct takeover *t);
 
 /* lease.c: how long the kernel keeps it. */
 int lease_write(struct address *a, instant now);
+/* The same for what the core before has left there; of many, it may be done later. */
+int lease_adopt(struct address *a, instant now);
 void lease_refresh(struct address *a, instant now);
 bool lease_over(const struct address *a, instant now);
 

@@ -3,6 +3,7 @@
 #include "takeover/address.h"
 #include "takeover/gate.h"
 #include "takeover/gate_ahead.h"
+#include "takeover/remove.h"
 
 #include "base/log.h"
 
@@ -132,7 +133,7 @@ void takeover_gate_close(struct takeover *t, uint32_t instance)
 static void remove_left(void *user, const struct ip *ip, uint8_t prefix)
 {
         char text[IP_TEXT];
-        int r = address_remove_now(ip, prefix, 0);
+        int r = removal_do(user, ip, prefix, 0);
 
         if (r < 0)
                 log_warning("address %s: an earlier havend left it here, and it cannot be removed: %s",
@@ -141,8 +142,10 @@ static void remove_left(void *user, const struct ip *ip, uint8_t prefix)
 
 void takeover_gate_clear_left(struct takeover *t, uint32_t instance)
 {
-        int r = each_left(t, instance, remove_left, NULL);
+        struct removal removal = {0};
+        int r = each_left(t, instance, remove_left, &removal);
 
+        removal_end(&removal);
         if (r < 0)
                 log_warning("gate: which addresses an earlier run left cannot be read: %s; those of the "
                             "configuration are removed",

@@ -327,7 +327,8 @@ const struct link *interfaces_covering(const struct interfaces *all, const struc
 
         for (size_t i = 0; i < all->addresses.count; i++) {
                 const struct local_address *a = &all->addresses.list[i];
-                if (!ip_same_network(&a->ip, ip, a->prefix) || ignore(user, &a->ip))
+                bool no_better = best && a->ifindex == best->index && a->prefix <= best_prefix;
+                if (no_better || !ip_same_network(&a->ip, ip, a->prefix) || ignore(user, &a->ip))
                         continue;
                 const struct link *link = link_find(all, a->ifindex);
                 if (!link)

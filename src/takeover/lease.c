@@ -81,6 +81,17 @@ static instant next_turn(struct takeover *t, instant now)
         return t->write_at;
 }
 
+/* No heartbeat leaves before all is adopted. Behind a gate the kernel's lifetime has half a second to spare, at least. */
+int lease_adopt(struct address *a, instant now)
+{
+        if (!a->takeover->gated || a->table || a->route_count || !takeover_rests(a->takeover))
+                return lease_write(a, now);
+        a->half_at = a->kernel_end = now;
+        a->has_turn = true;
+        address_due(a, DUE_REFRESH, next_turn(a->takeover, now));
+        return 0;
+}
+
 /* Half of the lifetime is left as room for a stalled process. Between two renewals a lease may reach beyond
  * the kernel's lifetime; then a timer sees to it, in case no further renewal comes. */
 void lease_refresh(struct address *a, instant now)

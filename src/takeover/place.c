@@ -40,6 +40,20 @@ static bool promote_secondaries(const struct link *link)
         return value != '0';
 }
 
+/* A thousand addresses may come to one interface together. */
+#define PROMOTION_FRESH span_ms(100)
+
+static bool promotes(struct takeover *t, const struct link *link)
+{
+        struct promotion *p = &t->promotion;
+        instant now = instant_now();
+
+        if (p->ifindex != link->index || instant_reached(now, instant_add(p->read_at, PROMOTION_FRESH)))
+                *p = (struct promotion){
+                        .ifindex = link->index, .read_at = now, .promotes = promote_secondaries(link)};
+        return p->promotes;
+}
+
 static void leave(struct address *a)
 {
         wire_free(a->wire);
@@ -66,7 +80,7 @@ static void enter(struct address *a, const struct link *link)
         int r = 0;
 
         if (a->ip.family == AF_INET)
-                a->promotes = promote_secondaries(link);
+                a->promotes = promotes(a->takeover, link);
         if (link->speaks_arp)
                 r = wire_new(a->takeover->loop, a->takeover->sender, &a->takeover->ears, &place, &a->ip,
                              address_on_heard, a, &a->wire);

@@ -1,39 +1,46 @@
 /* A file of its own: the supervisor takes it from the archive, and with it no event loop. */
-#include "takeover/interfaces.h"
-#include "takeover/netlink.h"
-#include "takeover/takeover.h"
+#include "takeover/remove.h"
 
 #include <errno.h>
 #include <linux/rtnetlink.h>
 
-static int remove_everywhere(struct netlink *requests, const struct ip *ip, uint8_t prefix)
+static bool is_absent(int error)
 {
-        struct interfaces all = {0};
-        int r = netlink_dump(requests, RTM_GETADDR, interfaces_collect, &all);
-
-        for (size_t i = 0; i < all.addresses.count; i++) {
-                const struct local_address *a = &all.addresses.list[i];
-                if (!ip_equal(&a->ip, ip) || a->prefix != prefix)
-                        continue;
-                int failed = netlink_address_remove(requests, ip, prefix, a->ifindex);
-                if (failed < 0 && failed != -EADDRNOTAVAIL)
-                        r = failed; /* go on: what can be removed shall be */
-        }
-        interfaces_free(&all);
-        return r;
+        return error == -EADDRNOTAVAIL || error == -ENODEV;
 }
 
-int address_remove_now(const struct ip *ip, uint8_t prefix, unsigned ifindex)
+static int remove_everywhere(struct removal *r, const struct ip *ip, uint8_t prefix)
 {
-        struct netlink requests;
-        int r = netlink_open(&requests);
+        const struct local_address *a = NULL;
 
-        if (r < 0)
-                return r;
-        r = ifindex ? netlink_address_remove(&requests, ip, prefix, ifindex) : -ENODEV;
+        if (!r->read)
+                r->read_error = netlink_dump(&r->requests, RTM_GETADDR, interfaces_collect, &r->all);
+        r->read = true;
+        int error = r->read_error;
+        while ((a = locals_find(&r->all.addresses, ip, a)) != NULL) {
+                int failed = a->prefix == prefix
+                                     ? netlink_address_remove(&r->requests, ip, prefix, a->ifindex)
+                                     : 0;
+                if (failed < 0 && !is_absent(failed))
+                        error = failed; /* go on: what can be removed shall be */
+        }
+        return error;
+}
+
+int removal_do(struct removal *r, const struct ip *ip, uint8_t prefix, unsigned ifindex)
+{
+        int error = r->requests.socket ? 0 : netlink_open(&r->requests);
+
+        if (error < 0)
+                return error;
+        error = ifindex ? netlink_address_remove(&r->requests, ip, prefix, ifindex) : -ENODEV;
         /* the interface may be another since: a bridge made anew, a driver loaded again */
-        if (r == -EADDRNOTAVAIL || r == -ENODEV)
-                r = remove_everywhere(&requests, ip, prefix);
-        netlink_close(&requests);
-        return r == -EADDRNOTAVAIL || r == -ENODEV ? 0 : r;
+        return is_absent(error) ? remove_everywhere(r, ip, prefix) : error;
+}
+
+void removal_end(struct removal *r)
+{
+        netlink_close(&r->requests);
+        interfaces_free(&r->all);
+        *r = (struct removal){0};
 }

@@ -117,6 +117,29 @@ void address_ask(struct address *a)
         probe_begin_early(a, now);
 }
 
+void address_ask_no_more(struct address *a)
+{
+        bool refused_early = a->state == ADDRESS_FOREIGN && !a->foreign;
+
+        a->probed_at = INSTANT_LONG_AGO;
+        if ((a->state == ADDRESS_PROBING && a->probe_early) || refused_early) {
+                a->probe_early = false;
+                address_gone(a, ADDRESS_ABSENT, "not here");
+        }
+}
+
+bool address_in_kernel(const struct address *a)
+{
+        const struct interfaces *all = &a->takeover->interfaces;
+        const struct link *lo = strcmp(a->wanted_device, "lo") == 0 ? NULL : interfaces_by_name(all, "lo");
+        const struct local_address *here = NULL;
+
+        while ((here = locals_find(&all->addresses, &a->ip, here)) != NULL)
+                if (!lo || here->ifindex != lo->index)
+                        return true;
+        return false;
+}
+
 void address_adopt(struct address *a, instant lease_end)
 {
         char ip[IP_TEXT];
@@ -131,7 +154,7 @@ void address_adopt(struct address *a, instant lease_end)
         a->lapsed = false;
         int r = lease_over(a, now) ? -ETIME : takeover_gate_guard(a->takeover, &a->ip, a->prefix, true);
         if (r == 0)
-                r = lease_write(a, now);
+                r = lease_adopt(a, now);
         if (r < 0) {
                 address_refuse(a, ADDRESS_ABSENT, "cannot keep %s on %s: %s", ip_format(&a->ip, ip),
                                a->device, r == -ETIME ? "its lease is over" : error_text(a, r));

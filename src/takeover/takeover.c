@@ -15,10 +15,7 @@ bool takeover_floats(void *takeover, const struct ip *ip)
 {
         const struct takeover *t = takeover;
 
-        for (const struct address *a = t->first; a; a = a->next)
-                if (ip_equal(&a->ip, ip))
-                        return true;
-        return false;
+        return locals_find(&t->floating, ip, NULL) != NULL;
 }
 
 /* An owner that is told something may free any address: its memory, and its place in the list, stay until the
@@ -33,30 +30,6 @@ static void on_change(void *user)
                         address_sync(a);
 }
 
-static void on_turn(uv_prepare_t *turn)
-{
-        struct takeover *t = turn->data;
-
-        t->works_since = INSTANT_LONG_AGO;
-}
-
-static void on_turn_closed(uv_handle_t *handle)
-{
-        free(handle);
-}
-
-static int count_turns(struct takeover *t)
-{
-        t->turn = calloc(1, sizeof(*t->turn));
-        if (!t->turn)
-                return -ENOMEM;
-        uv_prepare_init(t->loop, t->turn);
-        t->turn->data = t;
-        uv_prepare_start(t->turn, on_turn);
-        uv_unref((uv_handle_t *)t->turn);
-        return 0;
-}
-
 int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover)
 {
         struct takeover *t = calloc(1, sizeof(*t));
@@ -65,13 +38,13 @@ int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover)
         if (!t)
                 return -ENOMEM;
         t->loop = loop;
-        t->lease_end = t->telling_since = t->works_since = INSTANT_LONG_AGO;
+        t->lease_end = t->telling_since = INSTANT_LONG_AGO;
         t->sender = wire_sender_open();
         r = t->sender < 0 ? t->sender : netlink_open(&t->requests);
         if (r == 0)
                 r = watch_new(loop, &t->requests, &t->interfaces, on_change, t, &t->watch);
         if (r == 0)
-                r = count_turns(t);
+                r = share_new(loop, &t->share);
         if (r < 0) {
                 takeover_free(t);
                 return r;
@@ -91,8 +64,7 @@ void takeover_free(struct takeover *t)
         if (!t)
                 return;
         assert(!t->first);
-        if (t->turn)
-                uv_close((uv_handle_t *)t->turn, on_turn_closed);
+        share_free(t->share);
         watch_free(t->watch);
         gate_ahead_free(t->ahead);
         gate_free(t->gate);
@@ -100,6 +72,7 @@ void takeover_free(struct takeover *t)
         if (t->sender >= 0)
                 close(t->sender);
         interfaces_free(&t->interfaces);
+        locals_free(&t->floating);
         free(t->own);
         free(t);
 }

@@ -96,6 +96,10 @@ void address_take(struct address *a, bool probe, instant lease_end);
 /* Puts the question of `probe` already now, while what is to be started before the address starts.
  * address_take() with `probe` then goes by the answer if it is fresh. Says nothing by itself. */
 void address_ask(struct address *a);
+/* Ends that question, and forgets its answer. */
+void address_ask_no_more(struct address *a);
+/* On some interface, by whomever. On loopback it is a real server's, and counts only where that is its device. */
+bool address_in_kernel(const struct address *a);
 /* It is in the kernel already, from the core before this one: hold it as if taken, without an announcement.
  */
 void address_adopt(struct address *a, instant lease_end);
@@ -149,8 +153,3 @@ void takeover_lease(struct takeover *t, instant end);
 /* Whether it is in force. With it: on how many interfaces. Without: where it does not hang; untouched when it
  * is not open at all. */
 bool takeover_gate_text(const struct takeover *t, char text[static TAKEOVER_REASON]);
-
-/* Without a loop, for the supervisor and for clearing up at start: removes the address from the interface (0,
- * or it is not there: from every interface that has it). 0 also if it was not there; else the kernel's
- * negative errno. */
-int address_remove_now(const struct ip *ip, uint8_t prefix, unsigned ifindex);

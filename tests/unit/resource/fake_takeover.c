@@ -65,6 +65,11 @@ void address_take(struct address *a, bool probe, instant lease_end)
                 fake_event(a, ADDRESS_EV_TAKEN, "");
 }
 
+bool address_in_kernel(const struct address *a)
+{
+        return false;
+}
+
 void address_adopt(struct address *a, instant lease_end)
 {
         note("adopt");
@@ -82,6 +87,10 @@ void address_lapse(struct address *a)
 }
 
 void address_ask(struct address *a)
+{
+}
+
+void address_ask_no_more(struct address *a)
 {
 }
 

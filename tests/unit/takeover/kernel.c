@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "lab.h"
+#include "takeover/remove.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -582,19 +583,28 @@ static void releasing_leaves_the_hosts_own_address(void **state)
         assert_true(here_is("ip addr show dev v0 | grep -q 10.9.0.1/24"));
 }
 
+static int remove_now(const struct ip *ip, uint8_t prefix, unsigned ifindex)
+{
+        struct removal removal = {0};
+        int error = removal_do(&removal, ip, prefix, ifindex);
+
+        removal_end(&removal);
+        return error;
+}
+
 static void the_supervisor_removes_without_a_loop(void **state)
 {
         struct ip ip;
 
         assert_int_equal(ip_parse("10.9.0.111", &ip), 0);
         here("ip addr add 10.9.0.111/24 dev v0 && ip addr add 10.9.0.111/24 dev lo");
-        assert_int_equal(address_remove_now(&ip, 24, 0), 0);
+        assert_int_equal(remove_now(&ip, 24, 0), 0);
         assert_false(here_is("ip addr | grep -q 10.9.0.111"));
-        assert_int_equal(address_remove_now(&ip, 24, 0), 0);
-        assert_int_equal(address_remove_now(&ip, 24, 4711), 0);
+        assert_int_equal(remove_now(&ip, 24, 0), 0);
+        assert_int_equal(remove_now(&ip, 24, 4711), 0);
         here("ip addr add fd09::111/64 dev v0");
         assert_int_equal(ip_parse("fd09::111", &ip), 0);
-        assert_int_equal(address_remove_now(&ip, 64, 0), 0);
+        assert_int_equal(remove_now(&ip, 64, 0), 0);
         assert_false(here_is("ip addr | grep -q fd09::111"));
 }
 
