@@ -127,7 +127,7 @@ struct takeover {
         struct interfaces interfaces;
         struct watch *watch;
         int sender;
-        struct ears *ears; /* of its interfaces, for IPv4 */
+        struct ears *ears; /* of its interfaces */
         struct address *first;
         struct locals floating; /* the same, to be found by their numbers */
         struct promotion promotion;

@@ -4,26 +4,27 @@
 #include "takeover/filter.h"
 
 #include <errno.h>
-#include <linux/if_packet.h>
-#include <net/ethernet.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#define PACKET_ROOM 64
 /* So many packets are looked at in one turn; a storm waits for the next, behind everybody else. */
 #define PACKETS_PER_TURN 256
 /* Whoever wants all has what the buffer holds, which is the answers for thousands of addresses. */
 #define PACKETS_MOST 8192
-#define BUFFER       (4 << 20)
-#define BUCKET_BITS  8
-#define BUCKETS      (1U << BUCKET_BITS)
+/* A socket has room for 300 groups or more (net.core.optmem_max). */
+#define ASKERS_SOCKETS 8
+#define BUCKET_BITS    8
+#define BUCKETS        (1U << BUCKET_BITS)
 
 struct ears {
         struct ears *next, **all;
         uv_poll_t poll;
         int fd;
         unsigned ifindex;
+        sa_family_t family;
+        int askers[ASKERS_SOCKETS]; /* they are in groups, and hear nothing */
+        size_t askers_count;
         struct ear *bucket[BUCKETS]; /* by address: a packet concerns two of a thousand at most */
         struct ear *cursor;          /* the next to be told */
         bool telling;
@@ -32,79 +33,68 @@ struct ears {
         uint32_t lowest, highest; /* of the addresses that there have been */
 };
 
-static uint32_t number(const struct ip *ip)
-{
-        return (uint32_t)ip->bytes[0] << 24 | (uint32_t)ip->bytes[1] << 16 | (uint32_t)ip->bytes[2] << 8 |
-               ip->bytes[3];
-}
-
 /* Fibonacci hashing (Knuth 6.4): neighbouring addresses lie far apart. */
 static struct ear **bucket_of(struct ears *ears, const struct ip *ip)
 {
-        return &ears->bucket[number(ip) * 2654435769U >> (32 - BUCKET_BITS)];
+        return &ears->bucket[filter_number(ip) * 2654435769U >> (32 - BUCKET_BITS)];
 }
 
 /* A filter too narrow costs a proof, one too wide some wake-ups: neither is worth failing for. */
 static void tune(const struct ears *ears)
 {
-        uint32_t sender[FILTER_ARP_MOST], target[FILTER_ARP_MOST];
-        size_t senders = 0, targets = 0;
+        struct filter_set claimed = {.lowest = ears->lowest, .highest = ears->highest}, asking = claimed;
+        bool many = ears->count > FILTER_MOST;
 
-        if (ears->count > FILTER_ARP_MOST) {
-                (void)filter_set_arp_range(ears->fd, ears->lowest, ears->highest, ears->attentive > 0,
-                                           ears->asking > 0);
-                return;
-        }
-        for (size_t i = 0; i < BUCKETS; i++)
+        claimed.count = many && ears->attentive > 0 ? ears->count : 0;
+        asking.count = many && ears->asking > 0 ? ears->count : 0;
+        for (size_t i = 0; !many && i < BUCKETS; i++)
                 for (const struct ear *e = ears->bucket[i]; e; e = e->next) {
                         if (e->attention != WIRE_DEAF)
-                                sender[senders++] = number(&e->ip);
+                                claimed.one[claimed.count++] = filter_number(&e->ip);
                         if (e->attention == WIRE_ALL)
-                                target[targets++] = number(&e->ip);
+                                asking.one[asking.count++] = filter_number(&e->ip);
                 }
-        (void)filter_set_arp(ears->fd, sender, senders, target, targets);
+        (void)filter_attach(ears->fd, ears->family, &claimed, &asking);
 }
 
-static bool concerns(const struct ear *e, const struct arp *arp)
+static bool concerns(const struct ear *e, const struct said *said)
 {
-        return (e->attention != WIRE_DEAF && ip_equal(&arp->sender_ip, &e->ip)) ||
-               (e->attention == WIRE_ALL && ip_equal(&arp->target_ip, &e->ip));
+        if (e->attention == WIRE_ALL)
+                return ip_equal(&said->of, &e->ip) || ip_equal(&said->to, &e->ip);
+        return e->attention == WIRE_CLAIMS && ip_equal(&said->of, &e->ip);
 }
 
-static void tell_those(struct ears *ears, struct ear *first, const struct arp *arp, bool to_us)
+static void tell_those(struct ears *ears, struct ear *first, const struct said *said)
 {
         for (struct ear *e = first; e; e = ears->cursor) {
                 ears->cursor = e->next;
-                if (concerns(e, arp))
-                        e->on_arp(e->user, arp, to_us);
+                if (concerns(e, said))
+                        e->on_said(e->user, said);
         }
 }
 
-static void tell(struct ears *ears, const struct arp *arp, bool to_us)
+static void tell(struct ears *ears, const struct said *said)
 {
-        struct ear **sender = bucket_of(ears, &arp->sender_ip), **target = bucket_of(ears, &arp->target_ip);
+        struct ear **of = bucket_of(ears, &said->of), **to = bucket_of(ears, &said->to);
 
-        tell_those(ears, *sender, arp, to_us);
-        if (target != sender)
-                tell_those(ears, *target, arp, to_us);
+        tell_those(ears, *of, said);
+        if (to != of)
+                tell_those(ears, *to, said);
 }
 
 static void hear(struct ears *ears, int most)
 {
-        uint8_t packet[PACKET_ROOM];
-        struct arp arp;
+        struct said said;
 
         if (ears->telling)
                 return;
         ears->telling = true;
         for (int i = 0; i < most && ears->fd != -1; i++) {
-                struct sockaddr_ll from = {0};
-                socklen_t size = sizeof(from);
-                ssize_t n = recvfrom(ears->fd, packet, sizeof(packet), 0, (struct sockaddr *)&from, &size);
-                if (n == -1 && errno == EAGAIN)
+                int r = said_receive(ears->fd, ears->family, &said);
+                if (r == -EAGAIN)
                         break;
-                if (n >= 0 && from.sll_pkttype != PACKET_OUTGOING && arp_decode(packet, (size_t)n, &arp) == 0)
-                        tell(ears, &arp, from.sll_pkttype == PACKET_HOST);
+                if (r == 1)
+                        tell(ears, &said);
         }
         ears->telling = false;
 }
@@ -135,39 +125,20 @@ static void close_ears(struct ears *ears)
         uv_poll_stop(&ears->poll);
         close(ears->fd);
         ears->fd = -1;
+        while (ears->askers_count > 0)
+                close(ears->askers[--ears->askers_count]);
         uv_close((uv_handle_t *)&ears->poll, on_closed);
 }
 
-static int open_socket(unsigned ifindex)
-{
-        struct sockaddr_ll here = {
-                .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ARP), .sll_ifindex = (int)ifindex};
-        const int room = BUFFER, on = 1;
-        int fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-
-        if (fd == -1)
-                return -errno;
-        setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &room, sizeof(room));
-        /* what we say for a thousand addresses would leave the answers no room; hear() passes it by where this is unknown */
-        setsockopt(fd, SOL_PACKET, PACKET_IGNORE_OUTGOING, &on, sizeof(on));
-        int error = filter_set_arp(fd, NULL, 0, NULL, 0);
-        if (error == 0 && bind(fd, (struct sockaddr *)&here, sizeof(here)) == -1)
-                error = -errno;
-        if (error < 0) {
-                close(fd);
-                return error;
-        }
-        return fd;
-}
-
-static int open_ears(uv_loop_t *loop, struct ears **all, unsigned ifindex)
+static int open_ears(uv_loop_t *loop, struct ears **all, unsigned ifindex, sa_family_t family)
 {
         struct ears *ears = calloc(1, sizeof(*ears));
 
         if (!ears)
                 return -ENOMEM;
-        *ears = (struct ears){.next = *all, .all = all, .ifindex = ifindex, .lowest = UINT32_MAX};
-        ears->fd = open_socket(ifindex);
+        *ears = (struct ears){
+                .next = *all, .all = all, .ifindex = ifindex, .family = family, .lowest = UINT32_MAX};
+        ears->fd = said_open(family, ifindex);
         int r = ears->fd < 0 ? ears->fd : uv_poll_init(loop, &ears->poll, ears->fd);
         if (r < 0) {
                 if (ears->fd >= 0)
@@ -183,20 +154,20 @@ static int open_ears(uv_loop_t *loop, struct ears **all, unsigned ifindex)
         return r;
 }
 
-static struct ears *find(struct ears *all, unsigned ifindex)
+static struct ears *find(struct ears *all, unsigned ifindex, sa_family_t family)
 {
-        while (all && all->ifindex != ifindex)
+        while (all && (all->ifindex != ifindex || all->family != family))
                 all = all->next;
         return all;
 }
 
 int ears_join(uv_loop_t *loop, struct ears **all, unsigned ifindex, struct ear *e)
 {
-        struct ears *ears = find(*all, ifindex);
-        uint32_t ip = number(&e->ip);
+        struct ears *ears = find(*all, ifindex, e->ip.family);
+        uint32_t ip = filter_number(&e->ip);
 
         if (!ears) {
-                int r = open_ears(loop, all, ifindex);
+                int r = open_ears(loop, all, ifindex, e->ip.family);
                 if (r < 0)
                         return r;
                 ears = *all;
@@ -206,13 +177,40 @@ int ears_join(uv_loop_t *loop, struct ears **all, unsigned ifindex, struct ear *
         ears->highest = ip > ears->highest ? ip : ears->highest;
         e->ears = ears;
         e->attention = WIRE_DEAF;
+        e->askers = -1;
         e->next = *bucket_of(ears, &e->ip);
         *bucket_of(ears, &e->ip) = e;
         ears->count++;
-        if (ears->count == FILTER_ARP_MOST + 1 ||
-            (ears->count > FILTER_ARP_MOST && wider && ears->attentive > 0))
+        if (ears->count == FILTER_MOST + 1 || (ears->count > FILTER_MOST && wider && ears->attentive > 0))
                 tune(ears);
         return 0;
+}
+
+static bool be_among_askers(const struct ear *e, int fd, int option)
+{
+        struct ip group = ndp_solicited_node(&e->ip);
+        struct ipv6_mreq request = {.ipv6mr_interface = e->ears->ifindex};
+
+        memcpy(&request.ipv6mr_multiaddr, group.bytes, sizeof(request.ipv6mr_multiaddr));
+        return setsockopt(fd, IPPROTO_IPV6, option, &request, sizeof(request)) == 0;
+}
+
+/* A socket that is full, or in that group for another address, refuses. Without any the answer still comes, to all nodes; only
+ * a second asker goes unheard. */
+void ears_join_askers(struct ear *e)
+{
+        struct ears *ears = e->ears;
+
+        for (size_t i = 0; e->askers == -1 && i < ASKERS_SOCKETS; i++) {
+                if (i == ears->askers_count) {
+                        ears->askers[i] = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+                        if (ears->askers[i] == -1)
+                                return;
+                        ears->askers_count++;
+                }
+                if (be_among_askers(e, ears->askers[i], IPV6_JOIN_GROUP))
+                        e->askers = ears->askers[i];
+        }
 }
 
 void ears_listen(struct ear *e, enum wire_attention attention)
@@ -222,12 +220,16 @@ void ears_listen(struct ear *e, enum wire_attention attention)
 
         if (e->attention == attention)
                 return;
+        if (e->askers != -1) {
+                be_among_askers(e, e->askers, IPV6_LEAVE_GROUP);
+                e->askers = -1;
+        }
         ears->attentive -= e->attention != WIRE_DEAF;
         ears->asking -= e->attention == WIRE_ALL;
         e->attention = attention;
         ears->attentive += attention != WIRE_DEAF;
         ears->asking += attention == WIRE_ALL;
-        if (ears->count <= FILTER_ARP_MOST || any != (ears->attentive > 0) || all != (ears->asking > 0))
+        if (ears->count <= FILTER_MOST || any != (ears->attentive > 0) || all != (ears->asking > 0))
                 tune(ears);
 }
 
@@ -245,6 +247,6 @@ void ears_leave(struct ear *e)
         ears->count--;
         if (ears->count == 0)
                 close_ears(ears);
-        else if (ears->count == FILTER_ARP_MOST)
+        else if (ears->count == FILTER_MOST)
                 tune(ears);
 }

@@ -1,18 +1,22 @@
-/* filter.h - which packets about a floating address the kernel hands to us (classic BPF, socket(7)). */
+/* filter.h - which packets about floating addresses the kernel hands to us (classic BPF, socket(7)). */
 #pragma once
 
 #include "base/ip.h"
-#include "takeover/wire.h"
 
 /* Addresses that are told apart one by one. */
-#define FILTER_ARP_MOST 32
+#define FILTER_MOST 32
 
-/* These replace the filter before, and return 0 or a negative errno. */
+/* Addresses, by their last four bytes: what passes by mistake costs a wake-up. */
+struct filter_set {
+        size_t count; /* above FILTER_MOST: all from `lowest` to `highest` */
+        uint32_t one[FILTER_MOST];
+        uint32_t lowest, highest;
+};
 
-/* `fd` delivers ARP from its first byte: what these addresses say, and what those are asked or told. As many of each as
- * FILTER_ARP_MOST, as numbers in the host's order. */
-int filter_set_arp(int fd, const uint32_t *sender, size_t senders, const uint32_t *target, size_t targets);
-/* The same for all addresses from `lowest` to `highest`. */
-int filter_set_arp_range(int fd, uint32_t lowest, uint32_t highest, bool senders, bool targets);
-/* `fd` delivers ICMPv6 from its first byte. */
-int filter_set_ndp(int fd, const struct ip *ip, enum wire_attention attention);
+/* Those four bytes, as a number in the host's order. */
+uint32_t filter_number(const struct ip *ip);
+
+/* Passes what claims an address of `claimed`, and all else that is asked about one of `asking`, or said to it; `claimed` has
+ * those, too. `fd` delivers ARP (AF_INET) or ICMPv6 from its first byte. Replaces the filter before. 0 or a negative errno. */
+int filter_attach(int fd, sa_family_t family, const struct filter_set *claimed,
+                  const struct filter_set *asking);

@@ -18,7 +18,7 @@ gate_skeleton = custom_target('gate.skel.h', input: gate_object, output: 'gate.s
 
 takeover_lib = static_library('takeover', 'address.c', 'announce.c', 'arp.c', 'connections.c', 'ears.c', 'filter.c', 'gate.c', 'gate_ahead.c', 'gate_hook.c', 'gate_keep.c',
                               'gate_sweep.c', gate_skeleton, 'heard.c', 'interfaces.c',
-                              'lease.c', 'locals.c', 'ndp.c', 'netlink.c', 'netlink_route.c', 'own.c', 'place.c', 'probe.c', 'remove.c', 'restore.c', 'routes.c', 'schedule.c', 'share.c', 'take.c', 'takeover.c', 'tcx.c',
+                              'lease.c', 'locals.c', 'ndp.c', 'netlink.c', 'netlink_route.c', 'own.c', 'place.c', 'probe.c', 'remove.c', 'restore.c', 'routes.c', 'said.c', 'schedule.c', 'share.c', 'take.c', 'takeover.c', 'tcx.c',
                               'verify.c', 'watch.c', 'wire.c',
                               dependencies: [base, bpf, mnl, uv])
 takeover = declare_dependency(link_with: takeover_lib, dependencies: [base, bpf, mnl, uv], include_directories: inc)

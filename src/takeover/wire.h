@@ -1,7 +1,7 @@
 /* wire.h - what is said and heard on one interface about one floating address, ARP and IPv6 alike.
  *
- * Sends through one packet socket that all wires share and that receives nothing; listens on a socket of its
- * own (IPv6), or of its interface (IPv4, ears.h), behind a filter in the kernel, so that the network's ordinary traffic never wakes the process. The
+ * Sends through one packet socket that all wires share and that receives nothing; listens on that of its
+ * interface (ears.h), behind a filter in the kernel, so that the network's ordinary traffic never wakes the process. The
  * sockets are open before the address is taken: taking it only sends. */
 #pragma once
 
