@@ -137,6 +137,8 @@ struct takeover {
         bool gate_required;
         struct neighbours neighbours[2]; /* IPv4, IPv6 */
         instant write_at;                /* lease.c: when the next lifetime may be written */
+        uint8_t part;                    /* lease.c: counts round */
+        instant began;
         struct share *share;
         struct local_address *own; /* own.c: the machine's own addresses, */
         size_t own_count;
@@ -192,6 +194,8 @@ void gate_keep(struct takeover *t);
 int lease_write(struct address *a, instant now);
 /* The same for what the core before has left there; of many, it may be done later. */
 int lease_adopt(struct address *a, instant now);
+/* The gate is gone: all lifetimes are written anew with the next lease. */
+void lease_shorten(struct takeover *t);
 void lease_refresh(struct address *a, instant now);
 bool lease_over(const struct address *a, instant now);
 

@@ -51,6 +51,8 @@ void gate_keep(struct takeover *t)
                 }
                 complete = complete && link->hook_error == 0;
         }
+        if (t->gated && !complete)
+                lease_shorten(t);
         t->gated = complete;
         if (t->ahead && hung)
                 keep_ahead(t);

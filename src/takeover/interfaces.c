@@ -176,6 +176,7 @@ int interfaces_note(struct interfaces *all, const struct local_address *a, bool 
         if (known) {
                 all->changes += known->no_route != a->no_route;
                 known->no_route = a->no_route;
+                known->valid_s = a->valid_s;
                 return 0;
         }
         all->changes++;
@@ -200,6 +201,10 @@ static int apply_address(struct interfaces *all, const struct nlmsghdr *message)
                 uint16_t type = mnl_attr_get_type(attribute);
                 if (type == IFA_FLAGS && mnl_attr_validate(attribute, MNL_TYPE_U32) == 0)
                         address.no_route = mnl_attr_get_u32(attribute) & IFA_F_NOPREFIXROUTE;
+                if (type == IFA_CACHEINFO &&
+                    mnl_attr_get_payload_len(attribute) >= sizeof(struct ifa_cacheinfo))
+                        address.valid_s =
+                                ((const struct ifa_cacheinfo *)mnl_attr_get_payload(attribute))->ifa_valid;
                 if ((type != IFA_LOCAL && (type != IFA_ADDRESS || has_local)) ||
                     mnl_attr_get_payload_len(attribute) != ip_size(&address.ip))
                         continue;

@@ -14,6 +14,26 @@ bool lease_over(const struct address *a, instant now)
         return instant_reached(now, a->lease_end);
 }
 
+/* Linux goes through all addresses of an interface to write one: half a millisecond with a thousand of IPv6. So behind a gate
+ * they live a second longer for each so many. Not those with routes, which are set again with each lifetime. */
+#define MANY 32
+
+static bool may_rest(const struct address *a)
+{
+        return a->takeover->gated && !a->table && !a->route_count;
+}
+
+static span longer(const struct address *a)
+{
+        return span_s(may_rest(a) ? (int64_t)(a->takeover->floating.count / MANY) : 0);
+}
+
+/* Another part of it for each who asks: what was written together is not due together. */
+static span part_of(struct takeover *t, span whole)
+{
+        return span_us(whole.us / 256 * t->part++);
+}
+
 /* Whole seconds, rounded up: it may live a little longer than the lease, never less. Behind a gate, which
  * ends it to the microsecond, the lifetime only clears up after us: twice the lease and more, so that a
  * process that was late by a whole lease finds the address where it left it. */
@@ -22,7 +42,7 @@ static uint32_t seconds_left(const struct address *a, instant now)
         int64_t us = span_between(now, a->lease_end).us;
 
         if (a->takeover->gated && us > 0)
-                us = us > INT64_MAX / 4 ? us : 2 * us + 1000000;
+                us = us > INT64_MAX / 4 ? us : 2 * us + 1000000 + longer(a).us;
         int64_t s = us <= 0 ? 1 : (us - 1) / 1000000 + 1;
 
         return s >= NETLINK_FOREVER ? NETLINK_FOREVER : (uint32_t)s;
@@ -66,7 +86,7 @@ int lease_write(struct address *a, instant now)
                 return 0;
         }
         span life = span_s(wanted.valid_s);
-        a->half_at = instant_add(now, span_us(life.us / 2));
+        a->half_at = instant_add(now, span_us(life.us / 2 - part_of(t, longer(a)).us / 4));
         a->kernel_end = instant_add(now, span_sub(life, span_ms(KERNEL_EARLY_MS)));
         return 0;
 }
@@ -79,17 +99,6 @@ static instant next_turn(struct takeover *t, instant now)
 {
         t->write_at = instant_max(now, instant_add(t->write_at, span_us(1000 / WRITES_A_MS)));
         return t->write_at;
-}
-
-/* No heartbeat leaves before all is adopted. Behind a gate the kernel's lifetime has half a second to spare, at least. */
-int lease_adopt(struct address *a, instant now)
-{
-        if (!a->takeover->gated || a->table || a->route_count || !takeover_rests(a->takeover))
-                return lease_write(a, now);
-        a->half_at = a->kernel_end = now;
-        a->has_turn = true;
-        address_due(a, DUE_REFRESH, next_turn(a->takeover, now));
-        return 0;
 }
 
 /* Half of the lifetime is left as room for a stalled process. Between two renewals a lease may reach beyond
@@ -108,7 +117,7 @@ void lease_refresh(struct address *a, instant now)
         if (!a->has_turn) {
                 instant turn = next_turn(a->takeover, now);
                 a->has_turn = true;
-                if (instant_before(instant_add(now, span_ms(1)), turn)) {
+                if (instant_before(instant_add(now, span_ms(1)), turn) || takeover_rests(a->takeover)) {
                         address_due(a, DUE_REFRESH, turn);
                         return;
                 }
@@ -120,4 +129,27 @@ void lease_refresh(struct address *a, instant now)
          * interface is gone is told by the watch. */
         address_due(a, DUE_REFRESH, INSTANT_NEVER);
         lease_write(a, now);
+}
+
+/* No heartbeat leaves before all is adopted. What the kernel has said of the lifetime, it has said since `began`; behind a
+ * gate there is half a second to spare in any case. */
+int lease_adopt(struct address *a, instant now)
+{
+        struct takeover *t = a->takeover;
+        const struct local_address *here = interfaces_find(&t->interfaces, a->ifindex, &a->ip);
+
+        if (!may_rest(a) || !here || here->valid_s == NETLINK_FOREVER || !takeover_rests(t))
+                return lease_write(a, now);
+        a->kernel_end = instant_max(now, instant_add(t->began, span_s((int64_t)here->valid_s - 1)));
+        a->half_at = instant_add(now, span_us(part_of(t, span_between(now, a->kernel_end)).us / 2));
+        lease_refresh(a, now);
+        return 0;
+}
+
+void lease_shorten(struct takeover *t)
+{
+        instant now = instant_now();
+
+        for (struct address *a = t->first; a; a = a->next)
+                a->half_at = instant_min(a->half_at, now);
 }

@@ -9,10 +9,11 @@ struct local_address {
         unsigned ifindex;
         struct ip ip;
         uint8_t prefix;
-        bool no_route;  /* its network's route is another address's business */
-        bool floats;    /* known to be no address of the machine's own */
-        uint64_t since; /* the smaller one came before; set by locals_put() */
-        uint32_t next;  /* in the same bucket, counted from 1; for locals.c */
+        bool no_route;    /* its network's route is another address's business */
+        bool floats;      /* known to be no address of the machine's own */
+        uint32_t valid_s; /* what was left of its lifetime when the kernel last told; 0: it has not */
+        uint64_t since;   /* the smaller one came before; set by locals_put() */
+        uint32_t next;    /* in the same bucket, counted from 1; for locals.c */
 };
 
 struct locals {

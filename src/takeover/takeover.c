@@ -38,6 +38,7 @@ int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover)
         if (!t)
                 return -ENOMEM;
         t->loop = loop;
+        t->began = instant_now();
         t->lease_end = t->telling_since = INSTANT_LONG_AGO;
         t->sender = wire_sender_open();
         r = t->sender < 0 ? t->sender : netlink_open(&t->requests);
