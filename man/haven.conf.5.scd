@@ -96,7 +96,8 @@ arbiter change while havend is stopped on all of them.
 *dead-least* = _TIME_
 	With *profile = auto*: how short *dead* may become, from 30ms on, and not below 500ms where *auto* stays there. A *dead* of
 	30ms wants more than a hundred heartbeats a second, 80ms as many as *fast*. 0s stands for 170ms, for which ten a second are
-	enough. 0s to 1s. Default: 0s.
+	enough; with more than some 170 addresses for more, up to 500ms, so that a restarted core adopts them in time. 0s to 1s.
+	Default: 0s.
 
 *warn* = _TIME_
 	Silence of one link that is warned of, between *heartbeat* and *dead*. 1ms to 5m. Default: 60% of *dead*.

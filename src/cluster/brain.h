@@ -178,7 +178,8 @@ struct care {
         bool blocked_told;
         struct epoch owed_epoch; /* ours, for which somebody has not been proven to have let go; */
         instant owed_since;      /* since when we know */
-        struct epoch foreseen;   /* of a silent owner, for whose taking all was asked already */
+        struct epoch foreseen;   /* of a silent owner, whose end has been thought of; */
+        bool asked;              /* then it would come here, and the network is asked */
         struct epoch ended;      /* newest epoch that ended with its engine, */
         uint8_t ended_node;      /* there, */
         instant ended_at;        /* then; */

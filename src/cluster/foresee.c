@@ -10,17 +10,9 @@ static span asks_after(const struct cluster *c)
         return span_max(c->timing.election, span_sub(c->timing.dead, AHEAD));
 }
 
-/* Where the group would go if its owner were gone. */
-static bool would_be_ours(const struct cluster *c, uint8_t g, uint8_t owner)
+static bool is_silent(const struct cluster *c, uint8_t node)
 {
-        struct placement_query q;
-        struct placement p[CLUSTER_GROUPS_MAX];
-
-        placement_ask(c, &q);
-        for (uint8_t i = 0; i < c->settings->group_count; i++)
-                q.place[i][owner] = PLACE_OFFLINE;
-        placement_compute(&q, p);
-        return is_self(c, p[g].to);
+        return !is_self(c, node) && !peer_heard_within(c, node, asks_after(c));
 }
 
 /* Asked by whoever would take it, leader or not: a follower that has to be elected first has no time left
@@ -35,31 +27,56 @@ static const struct assignment *may_be_taken(const struct cluster *c, uint8_t g)
         return a;
 }
 
-void foresee(struct cluster *c)
+/* For the groups that would come here if all who are silent were gone. */
+static void ask(struct cluster *c)
 {
-        if (arbiter_kind(c) != CLUSTER_ARBITER_WEAK || c->state.document.maintenance)
-                return; /* what a strong one lets us take needs no asking */
+        struct placement_query q;
+        struct placement p[CLUSTER_GROUPS_MAX];
+
+        placement_ask(c, &q);
+        for (uint8_t node = 0; node < c->settings->node_count; node++)
+                for (uint8_t g = 0; is_silent(c, node) && g < c->settings->group_count; g++)
+                        q.place[g][node] = PLACE_OFFLINE;
+        placement_compute(&q, p);
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct assignment *a = may_be_taken(c, g);
-                if (!a)
+                if (!a || !is_silent(c, a->owner) || c->care[g].asked || !is_self(c, p[g].to))
                         continue;
-                if (peer_heard_within(c, a->owner, asks_after(c))) {
-                        if (epoch_equal(c->care[g].foreseen, a->epoch))
-                                act(c, ACTION_ASK_NO_MORE, g, a->epoch, false);
-                        c->care[g].foreseen = (struct epoch){0}; /* its next silence is asked about anew */
-                } else if (!epoch_equal(c->care[g].foreseen, a->epoch) && would_be_ours(c, g, a->owner)) {
-                        c->care[g].foreseen = a->epoch;
-                        act(c, ACTION_ASK, g, a->epoch, false);
-                }
+                c->care[g].asked = true;
+                act(c, ACTION_ASK, g, a->epoch, false);
         }
+}
+
+void foresee(struct cluster *c)
+{
+        bool news = false;
+
+        if (c->state.document.maintenance)
+                return;
+        for (uint8_t g = 0; g < c->settings->group_count; g++) {
+                const struct assignment *a = may_be_taken(c, g);
+                struct care *care = &c->care[g];
+                if (a && is_silent(c, a->owner)) {
+                        if (!epoch_equal(care->foreseen, a->epoch)) {
+                                care->foreseen = a->epoch;
+                                care->asked = false;
+                                news = true;
+                        }
+                        continue;
+                }
+                if (a && care->asked)
+                        act(c, ACTION_ASK_NO_MORE, g, a->epoch, false);
+                care->foreseen = (struct epoch){0}; /* the next silence is asked about anew */
+                care->asked = false;
+        }
+        if (news)
+                ask(c);
 }
 
 instant foresee_due(const struct cluster *c)
 {
         instant due = INSTANT_NEVER;
 
-        if (arbiter_kind(c) != CLUSTER_ARBITER_WEAK)
-                return due;
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct assignment *a = may_be_taken(c, g);
                 if (!a)

@@ -134,6 +134,17 @@ static span reload_holds(const struct config *c)
         return span_us((int64_t)rows * 8);
 }
 
+/* A core that follows another has no lease of its own before it has adopted all addresses: measured, 150 ms for a thousand. */
+static span restart_holds(const struct config *c)
+{
+        int64_t addresses = 0;
+
+        for (size_t g = 0; g < c->group_count; g++)
+                for (size_t r = 0; r < c->group[g].resource_count; r++)
+                        addresses += c->group[g].resource[r].kind == RESOURCE_ADDRESS;
+        return span_us(addresses * 150);
+}
+
 /* Below that heartbeats would have to come more often than with 100/500 ms: that is somebody's wish, not a default. Where a
  * death that was none costs more than a moment, or where each vote is a write to somebody's disk, half a second is not too
  * long to be sure. */
@@ -145,7 +156,11 @@ span config_dead_least(const struct config *c)
 
         for (size_t i = 0; i < c->group_count; i++)
                 slow |= !!config_copy(&c->group[i]); /* a database that pauses is no copy that is gone */
-        return slow ? span_max(cheap, span_ms(500)) : pace_shortest(reload_holds(c), cheap, PACE_MOST, true);
+        if (slow)
+                return span_max(cheap, span_ms(500));
+        /* who names the bound may know that the nodes are faster */
+        span holds = c->dead_least.us > 0 ? reload_holds(c) : span_max(reload_holds(c), restart_holds(c));
+        return pace_shortest(holds, cheap, PACE_MOST, true);
 }
 
 int config_find_node(const struct config *c, const char *name)

@@ -222,6 +222,7 @@ struct ledger_address *ledger_address_hold(struct ledger *l, const struct ip *ip
 
         if (a)
                 return ledger_state(&a->state) == LEDGER_HELD ? a : NULL;
+        bool watched = ledger_holds(l);
         for (size_t i = 0; i < ledger_addresses(l); i++) {
                 a = ledger_address(l, i);
                 if (ledger_state(&a->state) != LEDGER_FREE)
@@ -231,7 +232,8 @@ struct ledger_address *ledger_address_hold(struct ledger *l, const struct ip *ip
                 a->ifindex = ifindex;
                 if (!change(&a->state, LEDGER_FREE, LEDGER_HELD))
                         continue;
-                wake_supervisor(l);
+                if (!watched)
+                        wake_supervisor(l);
                 return a;
         }
         return NULL;

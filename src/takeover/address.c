@@ -131,10 +131,17 @@ static void on_due(struct address *a, enum due due, instant now)
 }
 
 /* It comes or goes, or would go by itself if it waited. */
-static bool is_urgent(const struct address *a, instant now)
+static bool is_urgent(enum due due)
 {
-        return instant_reached(now, a->due[DUE_SYNC]) || instant_reached(now, a->due[DUE_TAKE]) ||
-               instant_reached(now, a->due[DUE_PROBE]) || instant_reached(now, a->due[DUE_REFRESH]);
+        return due == DUE_SYNC || due == DUE_TAKE || due == DUE_PROBE || due == DUE_REFRESH;
+}
+
+static bool has_urgent(const struct address *a, instant now)
+{
+        for (enum due due = 0; due < DUE_COUNT; due++)
+                if (is_urgent(due) && instant_reached(now, a->due[due]))
+                        return true;
+        return false;
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -143,7 +150,7 @@ static void on_timer(uv_timer_t *timer)
         instant now = instant_now();
 
         if (instant_reached(now, next_due(a)))
-                share_work(a, is_urgent(a, now));
+                share_work(a, has_urgent(a, now));
         else /* the loop has counted from the beginning of a long turn */
                 arm(a);
 }
@@ -151,9 +158,10 @@ static void on_timer(uv_timer_t *timer)
 void address_work(struct address *a)
 {
         instant now = instant_now();
+        bool urgent = has_urgent(a, now);
 
         for (enum due due = 0; due < DUE_COUNT && !a->freed; due++) {
-                if (!instant_reached(now, a->due[due]))
+                if (!instant_reached(now, a->due[due]) || is_urgent(due) != urgent)
                         continue;
                 a->due[due] = INSTANT_NEVER;
                 on_due(a, due, now);

@@ -162,7 +162,7 @@ void address_refuse(struct address *a, enum address_state state, const char *for
 void address_gone(struct address *a, enum address_state state, const char *why);
 void address_on_heard(void *address, const struct heard *heard);
 void address_due(struct address *a, enum due due, instant at);
-/* Does what is due. */
+/* Does what is due: if some of it is urgent, that alone. */
 void address_work(struct address *a);
 /* It is in the kernel no more. */
 void address_leave_gate(const struct address *a);

@@ -12,10 +12,12 @@
 #define PACKETS_PER_TURN 256
 /* Whoever wants all has what the buffer holds, which is the answers for thousands of addresses. */
 #define PACKETS_MOST 8192
-/* A socket has room for 300 groups or more (net.core.optmem_max). */
-#define ASKERS_SOCKETS 8
-#define BUCKET_BITS    8
-#define BUCKETS        (1U << BUCKET_BITS)
+/* Addresses that end in the same three bytes have one group, which a socket joins once. */
+#define ASKERS_SOCKETS 4
+/* For each address that it adds, Linux compares all groups with all that were left in the last seconds. */
+#define ASKERS_EARLY 32
+#define BUCKET_BITS  8
+#define BUCKETS      (1U << BUCKET_BITS)
 
 struct ears {
         struct ears *next, **all;
@@ -24,7 +26,7 @@ struct ears {
         unsigned ifindex;
         sa_family_t family;
         int askers[ASKERS_SOCKETS]; /* they are in groups, and hear nothing */
-        size_t askers_count;
+        size_t askers_count, joined;
         struct ear *bucket[BUCKETS]; /* by address: a packet concerns two of a thousand at most */
         struct ear *cursor;          /* the next to be told */
         bool telling;
@@ -195,12 +197,14 @@ static bool be_among_askers(const struct ear *e, int fd, int option)
         return setsockopt(fd, IPPROTO_IPV6, option, &request, sizeof(request)) == 0;
 }
 
-/* A socket that is full, or in that group for another address, refuses. Without any the answer still comes, to all nodes; only
+/* Without it the answer still comes, to all nodes; only
  * a second asker goes unheard. */
-void ears_join_askers(struct ear *e)
+void ears_join_askers(struct ear *e, bool early)
 {
         struct ears *ears = e->ears;
 
+        if (early && ears->joined >= ASKERS_EARLY)
+                return;
         for (size_t i = 0; e->askers == -1 && i < ASKERS_SOCKETS; i++) {
                 if (i == ears->askers_count) {
                         ears->askers[i] = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -208,8 +212,10 @@ void ears_join_askers(struct ear *e)
                                 return;
                         ears->askers_count++;
                 }
-                if (be_among_askers(e, ears->askers[i], IPV6_JOIN_GROUP))
+                if (be_among_askers(e, ears->askers[i], IPV6_JOIN_GROUP)) {
                         e->askers = ears->askers[i];
+                        ears->joined++;
+                }
         }
 }
 
@@ -222,6 +228,7 @@ void ears_listen(struct ear *e, enum wire_attention attention)
                 return;
         if (e->askers != -1) {
                 be_among_askers(e, e->askers, IPV6_LEAVE_GROUP);
+                ears->joined--;
                 e->askers = -1;
         }
         ears->attentive -= e->attention != WIRE_DEAF;

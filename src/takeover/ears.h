@@ -28,7 +28,8 @@ struct ear {
 int ears_join(uv_loop_t *loop, struct ears **all, unsigned ifindex, struct ear *e);
 void ears_leave(struct ear *e);
 void ears_listen(struct ear *e, enum wire_attention attention);
-/* IPv6: as long as it has WIRE_ALL, it also hears a second one who asks for its address (RFC 4862 5.4.2). */
-void ears_join_askers(struct ear *e);
+/* IPv6: as long as it has WIRE_ALL, it also hears a second one who asks for its address (RFC 4862 5.4.2). Of those
+ * that ask `early`, some do: one address of a group is enough for one of two nodes to give way. */
+void ears_join_askers(struct ear *e, bool early);
 /* What has arrived already. */
 void ears_hear(struct ears *ears);

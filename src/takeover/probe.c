@@ -45,7 +45,7 @@ void probe_begin_early(struct address *a, instant now)
 void probe_step(struct address *a, instant now)
 {
         if (a->probes_sent < PROBE_COUNT) {
-                int r = wire_probe(a->wire);
+                int r = wire_probe(a->wire, a->probe_early);
                 if (r < 0)
                         a->probe_error = r;
                 a->probes_sent++;

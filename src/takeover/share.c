@@ -9,10 +9,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define URGENT_SPELL span_ms(10)
-#define OTHER_SPELL  span_ms(3)
-/* The loop counts in whole milliseconds: a rest of one may be none. */
-#define URGENT_REST_MS 2
+#define URGENT_SPELL   span_ms(10)
+#define OTHER_SPELL    span_ms(3)
+#define URGENT_REST_MS 1
 #define OTHER_REST_MS  5
 
 TAILQ_HEAD(share_queue, address);
@@ -23,6 +22,7 @@ struct share {
         int handles;         /* not closed yet */
         instant works_since; /* in this turn; LONG_AGO: not yet */
         instant pressed_at;  /* when something urgent last had to wait */
+        instant rests_until; /* after a spell of that */
         struct share_queue urgent, other;
 };
 
@@ -35,6 +35,8 @@ static bool has_worked(struct share *s, instant now, span spell)
 
 static bool urgent_waits(struct share *s, instant now)
 {
+        if (instant_before(now, s->rests_until))
+                return true;
         if (!has_worked(s, now, URGENT_SPELL))
                 return false;
         s->pressed_at = now;
@@ -43,7 +45,7 @@ static bool urgent_waits(struct share *s, instant now)
 
 static bool other_waits(struct share *s, instant now)
 {
-        return has_worked(s, now, OTHER_SPELL) ||
+        return has_worked(s, now, OTHER_SPELL) || instant_before(now, s->rests_until) ||
                instant_before(now, instant_add(s->pressed_at, OTHER_SPELL));
 }
 
@@ -100,6 +102,8 @@ static void on_turn(uv_prepare_t *turn)
         struct share *s = turn->data;
         bool urgent = !TAILQ_EMPTY(&s->urgent);
 
+        if (s->works_since.us != INSTANT_LONG_AGO.us && instant_before(s->works_since, s->pressed_at))
+                s->rests_until = instant_add(instant_now(), span_ms(URGENT_REST_MS));
         s->works_since = INSTANT_LONG_AGO;
         if (!urgent && TAILQ_EMPTY(&s->other))
                 return;
@@ -116,7 +120,7 @@ int share_new(uv_loop_t *loop, struct share **ret_share)
         if (!s)
                 return -ENOMEM;
         s->handles = 2;
-        s->works_since = s->pressed_at = INSTANT_LONG_AGO;
+        s->works_since = s->pressed_at = s->rests_until = INSTANT_LONG_AGO;
         TAILQ_INIT(&s->urgent);
         TAILQ_INIT(&s->other);
         uv_timer_init(loop, &s->rest);

@@ -81,7 +81,9 @@ void take_go_on(struct address *a)
                 address_due(a, DUE_PROBE, INSTANT_NEVER);
                 take_now(a, now);
         } else if (a->state == ADDRESS_PROBING) {
-                a->probe_early = false; /* asked already: the answer now is for us */
+                a->probe_early = false;  /* asked already: the answer now is for us */
+                if (a->probes_sent == 0) /* somebody did answer, whose lease is over by now */
+                        address_due(a, DUE_PROBE, now);
         } else if (probe_is_answered(a, now)) {
                 a->probed_at = INSTANT_LONG_AGO;
                 if (a->state == ADDRESS_FOREIGN) {

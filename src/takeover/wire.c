@@ -156,12 +156,12 @@ int wire_announce(struct wire *w)
         return r < 0 ? r : second;
 }
 
-int wire_probe(struct wire *w)
+int wire_probe(struct wire *w, bool early)
 {
         uint8_t packet[NDP_PACKET_SIZE];
 
         if (w->ip.family == AF_INET6) {
-                ears_join_askers(&w->ear);
+                ears_join_askers(&w->ear, early);
                 struct ip group = ndp_probe(&w->ip, w->own, packet);
                 return send_ndp(w, group, packet);
         }

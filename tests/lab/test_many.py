@@ -1,9 +1,10 @@
 """Many nodes: they form, survive their leader, cost little, and those that are off do not silence the others."""
+import ipaddress
 import os
 import re
 
 from lab import now, wait_for
-from lab.haven import group_text
+from lab.haven import group_text, haven_program
 from lab.tools import run
 
 NODES = ["node%02d" % i for i in range(1, 17)]
@@ -156,3 +157,31 @@ def test_a_thousand_addresses_go_and_come_back(cluster):
     held = c["beta"].status()["speed"]["held_us"] / 1e6 - c.lab.late.between(back, now())
     print("beta's core worked for %.3f s on end" % held)
     assert held < 3 / 2, "the other nearly took it for dead"
+
+
+def test_a_thousand_addresses_of_ipv6_that_name_no_interface(cluster):
+    """A service has a thousand descriptors, and each address is looked for among all that the node has."""
+    groups = ["group g%d {\n    nodes = {alpha, beta}\n%s}\n" % (g, "".join(
+        "    address fd77::%d:%d/64 { }\n" % (1 + g, i) for i in range(16))) for g in range(64)]
+    c = cluster(service=None, arbiter="none", groups=groups)
+    addresses = [str(ipaddress.ip_address(a)) for a in re.findall(r"address (\S+)/64", "".join(groups))]
+    for node in c.nodes.values():
+        node.wrap = ["prlimit", "--nofile=1024:"]
+        node.machine.run("ip", "-6", "route", "add", "default", "via", "fd77::254")  # somebody to ask for a proof
+    c.start(timeout=120)
+    c["alpha"].kill("core")
+    c.wait_status(lambda s: all(r["text"].startswith("verified") for g in s["groups"] for r in g["resources"]),
+                  "all adopted, and proven", ["alpha"], 90)
+    assert [a for a in addresses if len(c.watcher.tenures("alpha", a)) != 1] == [], "they were away"
+    c.power_cut("alpha")
+    c.wait_status(lambda s: all(g["state"] == "started" and g["node"] == "beta" for g in s["groups"]), "all on beta", timeout=90)
+    assert [a for a in addresses if c.watcher.holders(a) != ["beta"]] == []
+
+
+def test_a_cluster_with_many_addresses_chooses_times_in_which_they_are_adopted(cluster):
+    nodes = ["alpha", "beta"]
+    for count, words, least in ((1, {}, "170ms"), (64, {}, "500ms"), (64, {"profile": "auto", "dead-least": "80ms"}, "80ms")):
+        c = cluster(service=None, arbiter="none", watch=False, timing=words, groups=[full_group(i, nodes) for i in range(count)])
+        if not os.path.exists(c.key_path):
+            run(haven_program(), "keygen", c.key_path)
+        assert "missed after " + least in c["alpha"].haven("check", c.config_path("alpha")).stdout

@@ -49,6 +49,7 @@ struct bench *bench_new(uint8_t nodes)
 void bench_take_settings(struct bench *b)
 {
         b->c->own = b->settings;
+        b->c->timing = b->settings.timing;
 }
 
 void bench_free(struct bench *b)

@@ -306,23 +306,36 @@ static void hear_that_beta_leads_and_owns(struct bench *b)
         hear(b, m);
 }
 
-/* A follower has to be elected before it may take: what it would take is asked about as early as a campaign
- * may begin, so that the answer is there in time; once in each silence. */
-static void a_follower_asks_about_its_silent_leader_s_address_in_time(void **state)
+static int actions(const struct bench *b, enum cluster_action_kind kind)
+{
+        int count = 0;
+
+        for (uint8_t i = 0; i < b->todo.action_count; i++)
+                count += b->todo.action[i].kind == kind;
+        return count;
+}
+
+static struct bench *follower_of_beta(enum cluster_arbiter arbiter, span dead)
 {
         struct bench *b = bench_new(2);
-        int asked = 0;
 
-        b->settings.arbiter = CLUSTER_ARBITER_WEAK;
+        b->settings.arbiter = arbiter;
+        b->settings.timing = timing_derive(span_ms(100), dead);
         bench_take_settings(b);
         step(b, (struct cluster_event){.kind = CLUSTER_EV_STOPPED}); /* what an earlier boot may have left */
         hear_that_beta_leads_and_owns(b);
+        return b;
+}
+
+/* Nothing is heard for so long. It asks once, at that time. */
+static void be_silent(struct bench *b, span length, span asks_after)
+{
         instant silent = b->now;
-        while (span_between(silent, b->now).us < b->settings.timing.dead.us) {
-                bool due = span_between(silent, b->now).us >= b->settings.timing.election.us;
-                for (uint8_t i = 0; i < b->todo.action_count; i++)
-                        asked += b->todo.action[i].kind == ACTION_ASK;
-                assert_int_equal(asked, due);
+        int asked = 0;
+
+        while (span_between(silent, b->now).us < length.us) {
+                asked += actions(b, ACTION_ASK);
+                assert_int_equal(asked, span_between(silent, b->now).us >= asks_after.us);
                 if (b->todo.speak_to)
                         say(b, BETA);
                 if (b->todo.save)
@@ -330,6 +343,41 @@ static void a_follower_asks_about_its_silent_leader_s_address_in_time(void **sta
                 b->now = cluster_deadline(b->c);
                 step(b, (struct cluster_event){.kind = CLUSTER_EV_TIME});
         }
+        assert_int_equal(asked, 1);
+}
+
+/* A follower has to be elected before it may take: what it would take is asked about as early as a campaign
+ * may begin, so that the answer is there in time; whatever the arbiter, for each taking asks. */
+static void a_follower_asks_about_its_silent_leader_s_address_in_time(void **state)
+{
+        static const enum cluster_arbiter arbiters[] = {CLUSTER_ARBITER_WEAK, CLUSTER_ARBITER_STRONG};
+
+        for (size_t i = 0; i < COUNT(arbiters); i++) {
+                struct bench *b = follower_of_beta(arbiters[i], span_ms(500));
+                be_silent(b, span_ms(500), b->settings.timing.election);
+                bench_free(b);
+        }
+}
+
+static void in_a_long_silence_it_asks_so_late_that_the_answer_is_fresh(void **state)
+{
+        struct bench *b = follower_of_beta(CLUSTER_ARBITER_WEAK, span_s(5));
+
+        be_silent(b, span_s(5), span_s(4));
+        bench_free(b);
+}
+
+/* The owner answers for its address, of course: kept, that would refuse it when the owner dies a moment later. */
+static void it_asks_no_more_when_the_owner_is_heard_again(void **state)
+{
+        struct bench *b = follower_of_beta(CLUSTER_ARBITER_WEAK, span_ms(500));
+
+        be_silent(b, span_ms(300), b->settings.timing.election);
+        say(b, BETA);
+        hear(b, message_from(b, BETA));
+        assert_int_equal(actions(b, ACTION_ASK_NO_MORE), 1);
+        pass(b, span_ms(1));
+        assert_int_equal(actions(b, ACTION_ASK_NO_MORE), 0);
         bench_free(b);
 }
 
@@ -567,6 +615,8 @@ int main(void)
                 cmocka_unit_test(what_has_an_owner_is_not_run_everywhere),
                 cmocka_unit_test(a_strong_arbiter_founds_no_cluster),
                 cmocka_unit_test(a_follower_asks_about_its_silent_leader_s_address_in_time),
+                cmocka_unit_test(in_a_long_silence_it_asks_so_late_that_the_answer_is_fresh),
+                cmocka_unit_test(it_asks_no_more_when_the_owner_is_heard_again),
                 cmocka_unit_test(a_core_goes_on_from_the_ledger_s_term_and_saves_it),
                 cmocka_unit_test(a_node_alone_leads_and_runs_everything),
                 cmocka_unit_test(what_broke_and_runs_everywhere_is_stopped_beside_who_comes_after_it),

@@ -132,7 +132,10 @@ static void a_hold_wakes_the_supervisor(void **state)
         assert_true(ledger_group_hold(l, ledger_group(l, 42), (struct epoch){1, 1}));
         assert_int_equal(eventfd_read(l->watch_fd, &count), 0);
         assert_int_equal(ip_parse("::1", &ip), 0);
-        assert_non_null(ledger_address_hold(l, &ip, 128, 1));
+        struct ledger_address *a = ledger_address_hold(l, &ip, 128, 1);
+        assert_int_equal(eventfd_read(l->watch_fd, &count), -1); /* it watches already */
+        assert_true(ledger_group_release_begin(ledger_group(l, 42)) && ledger_address_release_begin(a));
+        assert_non_null(ledger_address_hold(l, &ip, 128, 2));
         assert_int_equal(eventfd_read(l->watch_fd, &count), 0);
         close(l->watch_fd);
         ledger_unmap(l);
