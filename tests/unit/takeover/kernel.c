@@ -2,128 +2,15 @@
  *
  * Each test waits for the event it is about, never for time to pass. */
 
-#include "base/text.h"
-#include "lab.h"
+#include "owner.h"
 #include "takeover/remove.h"
 
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
-
-#include <cmocka.h>
-
-#define EVENTS (ADDRESS_EV_CARRIER_BACK + 1)
-/* Longer than anything here lasts, even with sanitizers on a busy machine. */
-#define PATIENCE_MS 30000
-
-struct lab {
-        uv_loop_t loop;
-        uv_timer_t patience, renewal;
-        bool out_of_patience;
-        struct takeover *takeover;
-        struct address *address;
-        unsigned seen[EVENTS];
-        char text[EVENTS][256];
-};
-
-static void on_event(void *user, struct address *a, enum address_event event, const char *text)
-{
-        struct lab *lab = user;
-
-        lab->seen[event]++;
-        text_copy(lab->text[event], sizeof(lab->text[event]), text);
-}
-
-static instant in_s(int64_t s)
-{
-        return instant_add(instant_now(), span_s(s));
-}
-
-static void on_patience(uv_timer_t *timer)
-{
-        ((struct lab *)timer->data)->out_of_patience = true;
-}
-
-static bool awaited(struct lab *lab, enum address_event event, unsigned times, uint64_t ms)
-{
-        lab->out_of_patience = false;
-        uv_timer_start(&lab->patience, on_patience, ms, 0);
-        while (lab->seen[event] < times && !lab->out_of_patience)
-                uv_run(&lab->loop, UV_RUN_ONCE);
-        uv_timer_stop(&lab->patience);
-        return lab->seen[event] >= times;
-}
-
-static void await(struct lab *lab, enum address_event event, unsigned times)
-{
-        if (!awaited(lab, event, times, PATIENCE_MS))
-                fail_msg("event %d did not come %u times; the address: %s", event, times,
-                         address_text(lab->address));
-}
-
-static void await_true(struct lab *lab, bool (*is_true)(void *))
-{
-        lab->out_of_patience = false;
-        uv_timer_start(&lab->patience, on_patience, PATIENCE_MS, 0);
-        while (!is_true(lab) && !lab->out_of_patience)
-                uv_run(&lab->loop, UV_RUN_ONCE);
-        uv_timer_stop(&lab->patience);
-        assert_true(is_true(lab));
-}
-
-static bool is_proven(void *user)
-{
-        return address_state(((struct lab *)user)->address) == ADDRESS_VERIFIED;
-}
-
-static void assert_said(struct lab *lab, enum address_event event, const char *part)
-{
-        if (!strstr(lab->text[event], part))
-                fail_msg("'%s' does not say '%s'", lab->text[event], part);
-}
-
-static void want(struct lab *lab, const char *text, const char *device)
-{
-        struct address_want w = {.device = device};
-
-        assert_int_equal(ip_parse_prefix(text, &w.ip, &w.prefix), 0);
-        assert_int_equal(address_new(lab->takeover, &w, on_event, lab, &lab->address), 0);
-}
-
-static int setup(void **state)
-{
-        struct lab *lab = calloc(1, sizeof(*lab));
-
-        lab_plug();
-        uv_loop_init(&lab->loop);
-        uv_timer_init(&lab->loop, &lab->patience);
-        uv_timer_init(&lab->loop, &lab->renewal);
-        lab->patience.data = lab->renewal.data = lab;
-        int r = takeover_new(&lab->loop, &lab->takeover);
-        *state = lab;
-        return r;
-}
-
-static int teardown(void **state)
-{
-        struct lab *lab = *state;
-
-        address_free(lab->address);
-        takeover_free(lab->takeover);
-        uv_close((uv_handle_t *)&lab->patience, NULL);
-        uv_close((uv_handle_t *)&lab->renewal, NULL);
-        uv_run(&lab->loop, UV_RUN_DEFAULT);
-        int r = uv_loop_close(&lab->loop);
-        free(lab);
-        lab_unplug();
-        return r;
-}
 
 static void taking_tells_the_peer_and_is_proven(void **state)
 {
@@ -170,125 +57,6 @@ static void an_ipv6_address_is_usable_at_once_and_proven(void **state)
         assert_false(here_is("ip -6 route show fd09::/64 dev v0 | grep -q expires"));
         assert_int_equal(address_release(lab->address), 0);
         assert_true(here_is("ip -6 route show fd09::/64 dev v0 | grep -q fd09"));
-}
-
-static void a_question_before_taking_costs_40_ms(void **state)
-{
-        struct lab *lab = *state;
-        instant start = instant_now();
-
-        want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, true, in_s(60));
-        assert_int_equal(address_state(lab->address), ADDRESS_PROBING);
-        assert_false(here_is("ip addr show dev v0 | grep -q 10.9.0.111"));
-        await(lab, ADDRESS_EV_TAKEN, 1);
-        assert_true(span_between(start, instant_now()).us >= 40000);
-        assert_true(here_is("ip addr show dev v0 | grep -q 10.9.0.111"));
-}
-
-static void refused_by_a_stranger(struct lab *lab, const char *text)
-{
-        FILE *f;
-        char mac[32] = "";
-
-        want(lab, text, "v0");
-        address_take(lab->address, true, in_s(60));
-        await(lab, ADDRESS_EV_REFUSED, 1);
-        assert_said(lab, ADDRESS_EV_REFUSED, LAB_PEER_MAC);
-        assert_int_equal(address_state(lab->address), ADDRESS_FOREIGN);
-        assert_int_equal(lab->seen[ADDRESS_EV_TAKEN], 0);
-        f = popen("ip -o addr show dev v0 | grep -c 111/", "r");
-        assert_non_null(fgets(mac, sizeof(mac), f));
-        pclose(f);
-        assert_string_equal(mac, "0\n");
-}
-
-static bool is_foreign(void *user)
-{
-        return address_state(((struct lab *)user)->address) == ADDRESS_FOREIGN;
-}
-
-static void an_answer_to_a_question_that_was_withdrawn_refuses_nothing(void **state)
-{
-        struct lab *lab = *state;
-
-        peer("ip addr add 10.9.0.111/24 dev v1");
-        want(lab, "10.9.0.111/24", "v0");
-        address_ask(lab->address);
-        await_true(lab, is_foreign);
-        address_ask_no_more(lab->address);
-        assert_int_equal(address_state(lab->address), ADDRESS_ABSENT);
-        peer("ip addr del 10.9.0.111/24 dev v1");
-        address_take(lab->address, true, in_s(60));
-        assert_int_equal(address_state(lab->address), ADDRESS_PROBING);
-        await(lab, ADDRESS_EV_TAKEN, 1);
-}
-
-/* What was being asked about when the lease ended is not taken under the next. */
-static void a_lapsed_address_is_not_taken(void **state)
-{
-        struct lab *lab = *state;
-
-        want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, true, in_s(60));
-        address_lapse(lab->address);
-        takeover_lease(lab->takeover, in_s(60));
-        assert_false(awaited(lab, ADDRESS_EV_TAKEN, 1, 200));
-        address_take(lab->address, true, in_s(60));
-        await(lab, ADDRESS_EV_TAKEN, 1);
-}
-
-/* So many that the kernel's filter takes them for a range. */
-#define CROWD 300
-
-static void on_crowd(void *user, struct address *a, enum address_event event, const char *text)
-{
-        ((unsigned *)user)[event]++;
-}
-
-static void one_stranger_is_heard_in_a_crowd(struct lab *lab, const char *first, const char *stranger)
-{
-        struct address *crowd[CROWD];
-        unsigned seen[EVENTS] = {0};
-        struct address_want w = {.device = "v0"};
-
-        assert_int_equal(ip_parse_prefix(first, &w.ip, &w.prefix), 0);
-        for (size_t i = 0; i < CROWD; i++) {
-                w.ip.bytes[ip_size(&w.ip) - 2] = (uint8_t)(i / 100);
-                w.ip.bytes[ip_size(&w.ip) - 1] = (uint8_t)(i % 100 + 10);
-                assert_int_equal(address_new(lab->takeover, &w, on_crowd, seen, &crowd[i]), 0);
-                address_take(crowd[i], true, in_s(60));
-        }
-        refused_by_a_stranger(lab, stranger);
-        while (seen[ADDRESS_EV_TAKEN] + seen[ADDRESS_EV_REFUSED] < CROWD)
-                uv_run(&lab->loop, UV_RUN_ONCE);
-        assert_int_equal(seen[ADDRESS_EV_TAKEN], CROWD);
-        for (size_t i = 0; i < CROWD; i++)
-                address_free(crowd[i]);
-}
-
-static void a_stranger_is_heard_in_a_crowd(void **state)
-{
-        peer("ip addr add 10.9.0.111/24 dev v1");
-        one_stranger_is_heard_in_a_crowd(*state, "10.9.0.0/16", "10.9.0.111/24");
-}
-
-static void an_ipv6_stranger_is_heard_in_a_crowd(void **state)
-{
-        peer("ip addr add fd09::1:111/64 dev v1 nodad");
-        one_stranger_is_heard_in_a_crowd(*state, "fd09::/64", "fd09::1:111/64");
-}
-
-static void a_stranger_is_refused_by_its_mac(void **state)
-{
-        peer("ip addr add 10.9.0.111/24 dev v1");
-        refused_by_a_stranger(*state, "10.9.0.111/24");
-}
-
-static void an_ipv6_stranger_is_refused_by_its_mac(void **state)
-{
-        peer("ip addr add fd09::111/64 dev v1 nodad");
-        refused_by_a_stranger(*state, "fd09::111/64");
 }
 
 static void what_others_remove_is_restored_until_it_is_a_fight(void **state)
@@ -742,17 +510,9 @@ static void taking_while_being_told_is_no_removal(void **state)
 
 int main(void)
 {
-#define LAB_TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
         const struct CMUnitTest tests[] = {
                 LAB_TEST(taking_tells_the_peer_and_is_proven),
                 LAB_TEST(an_ipv6_address_is_usable_at_once_and_proven),
-                LAB_TEST(a_question_before_taking_costs_40_ms),
-                LAB_TEST(a_stranger_is_refused_by_its_mac),
-                LAB_TEST(an_ipv6_stranger_is_refused_by_its_mac),
-                LAB_TEST(a_stranger_is_heard_in_a_crowd),
-                LAB_TEST(an_ipv6_stranger_is_heard_in_a_crowd),
-                LAB_TEST(an_answer_to_a_question_that_was_withdrawn_refuses_nothing),
-                LAB_TEST(a_lapsed_address_is_not_taken),
                 LAB_TEST(what_others_remove_is_restored_until_it_is_a_fight),
                 LAB_TEST(a_restart_of_the_network_is_one_removal_and_changes_no_order),
                 LAB_TEST(beside_a_wider_network_of_its_own_it_brings_no_route),

@@ -1,0 +1,146 @@
+/* The question whether somebody answers for an address, in a real kernel. Needs root; skipped otherwise. */
+
+#include "owner.h"
+
+#include <stdio.h>
+
+static void a_question_before_taking_costs_40_ms(void **state)
+{
+        struct lab *lab = *state;
+        instant start = instant_now();
+
+        want(lab, "10.9.0.111/24", "v0");
+        address_take(lab->address, true, in_s(60));
+        assert_int_equal(address_state(lab->address), ADDRESS_PROBING);
+        assert_false(here_is("ip addr show dev v0 | grep -q 10.9.0.111"));
+        await(lab, ADDRESS_EV_TAKEN, 1);
+        assert_true(span_between(start, instant_now()).us >= 40000);
+        assert_true(here_is("ip addr show dev v0 | grep -q 10.9.0.111"));
+}
+
+static void refused_by_a_stranger(struct lab *lab, const char *text)
+{
+        FILE *f;
+        char mac[32] = "";
+
+        want(lab, text, "v0");
+        address_take(lab->address, true, in_s(60));
+        await(lab, ADDRESS_EV_REFUSED, 1);
+        assert_said(lab, ADDRESS_EV_REFUSED, LAB_PEER_MAC);
+        assert_int_equal(address_state(lab->address), ADDRESS_FOREIGN);
+        assert_int_equal(lab->seen[ADDRESS_EV_TAKEN], 0);
+        f = popen("ip -o addr show dev v0 | grep -c 111/", "r");
+        assert_non_null(fgets(mac, sizeof(mac), f));
+        pclose(f);
+        assert_string_equal(mac, "0\n");
+}
+
+static bool is_foreign(void *user)
+{
+        return address_state(((struct lab *)user)->address) == ADDRESS_FOREIGN;
+}
+
+static void an_answer_to_a_question_that_was_withdrawn_refuses_nothing(void **state)
+{
+        struct lab *lab = *state;
+
+        peer("ip addr add 10.9.0.111/24 dev v1");
+        want(lab, "10.9.0.111/24", "v0");
+        address_ask(lab->address);
+        await_true(lab, is_foreign);
+        address_ask_no_more(lab->address);
+        assert_int_equal(address_state(lab->address), ADDRESS_ABSENT);
+        peer("ip addr del 10.9.0.111/24 dev v1");
+        address_take(lab->address, true, in_s(60));
+        assert_int_equal(address_state(lab->address), ADDRESS_PROBING);
+        await(lab, ADDRESS_EV_TAKEN, 1);
+}
+
+/* What was being asked about when the lease ended is not taken under the next. */
+static void a_lapsed_address_is_not_taken(void **state)
+{
+        struct lab *lab = *state;
+
+        want(lab, "10.9.0.111/24", "v0");
+        address_take(lab->address, true, in_s(60));
+        address_lapse(lab->address);
+        takeover_lease(lab->takeover, in_s(60));
+        assert_false(awaited(lab, ADDRESS_EV_TAKEN, 1, 200));
+        address_take(lab->address, true, in_s(60));
+        await(lab, ADDRESS_EV_TAKEN, 1);
+}
+
+/* So many that the kernel's filter takes them for a range. */
+#define CROWD 300
+
+static void on_crowd(void *user, struct address *a, enum address_event event, const char *text)
+{
+        ((unsigned *)user)[event]++;
+}
+
+static void one_stranger_is_heard_in_a_crowd(struct lab *lab, const char *first, const char *stranger)
+{
+        struct address *crowd[CROWD];
+        unsigned seen[EVENTS] = {0};
+        struct address_want w = {.device = "v0"};
+
+        assert_int_equal(ip_parse_prefix(first, &w.ip, &w.prefix), 0);
+        for (size_t i = 0; i < CROWD; i++) {
+                w.ip.bytes[ip_size(&w.ip) - 2] = (uint8_t)(i / 100);
+                w.ip.bytes[ip_size(&w.ip) - 1] = (uint8_t)(i % 100 + 10);
+                assert_int_equal(address_new(lab->takeover, &w, on_crowd, seen, &crowd[i]), 0);
+                address_take(crowd[i], true, in_s(60));
+        }
+        refused_by_a_stranger(lab, stranger);
+        while (seen[ADDRESS_EV_TAKEN] + seen[ADDRESS_EV_REFUSED] < CROWD)
+                uv_run(&lab->loop, UV_RUN_ONCE);
+        assert_int_equal(seen[ADDRESS_EV_TAKEN], CROWD);
+        for (size_t i = 0; i < CROWD; i++)
+                address_free(crowd[i]);
+}
+
+static void a_stranger_is_heard_in_a_crowd(void **state)
+{
+        peer("ip addr add 10.9.0.111/24 dev v1");
+        one_stranger_is_heard_in_a_crowd(*state, "10.9.0.0/16", "10.9.0.111/24");
+}
+
+static void an_ipv6_stranger_is_heard_in_a_crowd(void **state)
+{
+        peer("ip addr add fd09::1:111/64 dev v1 nodad");
+        one_stranger_is_heard_in_a_crowd(*state, "fd09::/64", "fd09::1:111/64");
+}
+
+static void a_stranger_is_refused_by_its_mac(void **state)
+{
+        peer("ip addr add 10.9.0.111/24 dev v1");
+        refused_by_a_stranger(*state, "10.9.0.111/24");
+}
+
+static void an_ipv6_stranger_is_refused_by_its_mac(void **state)
+{
+        peer("ip addr add fd09::111/64 dev v1 nodad");
+        refused_by_a_stranger(*state, "fd09::111/64");
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                LAB_TEST(a_question_before_taking_costs_40_ms),
+                LAB_TEST(a_stranger_is_refused_by_its_mac),
+                LAB_TEST(an_ipv6_stranger_is_refused_by_its_mac),
+                LAB_TEST(a_stranger_is_heard_in_a_crowd),
+                LAB_TEST(an_ipv6_stranger_is_heard_in_a_crowd),
+                LAB_TEST(an_answer_to_a_question_that_was_withdrawn_refuses_nothing),
+                LAB_TEST(a_lapsed_address_is_not_taken),
+        };
+        const char *why;
+
+        if (!lab_open(&why)) {
+                printf("skipped: %s\n", why);
+                return 77; /* what Meson calls skipped */
+        }
+        int r = cmocka_run_group_tests(tests, NULL, NULL);
+        lab_close();
+        return r;
+}
