@@ -20,19 +20,13 @@ static void a_question_before_taking_costs_40_ms(void **state)
 
 static void refused_by_a_stranger(struct lab *lab, const char *text)
 {
-        FILE *f;
-        char mac[32] = "";
-
         want(lab, text, "v0");
         address_take(lab->address, true, in_s(60));
         await(lab, ADDRESS_EV_REFUSED, 1);
         assert_said(lab, ADDRESS_EV_REFUSED, LAB_PEER_MAC);
         assert_int_equal(address_state(lab->address), ADDRESS_FOREIGN);
         assert_int_equal(lab->seen[ADDRESS_EV_TAKEN], 0);
-        f = popen("ip -o addr show dev v0 | grep -c 111/", "r");
-        assert_non_null(fgets(mac, sizeof(mac), f));
-        pclose(f);
-        assert_string_equal(mac, "0\n");
+        assert_false(here_is("ip -o addr show dev v0 | grep -qF %s", text));
 }
 
 static bool is_foreign(void *user)
