@@ -25,12 +25,14 @@ int ip_parse_prefix(const char *text, struct ip *ret_ip, uint8_t *ret_bits);
 int ip_parse_endpoint(const char *text, struct ip *ret_ip, uint16_t *ret_port);
 
 const char *ip_format(const struct ip *ip, char text[static IP_TEXT]);
+
 /* Here, and with sizes that the compiler knows: lists of a thousand are searched by it. */
 static inline bool ip_equal(const struct ip *a, const struct ip *b)
 {
         return a->family == b->family && memcmp(a->bytes, b->bytes, 4) == 0 &&
                (a->family != AF_INET6 || memcmp(a->bytes + 4, b->bytes + 4, 12) == 0);
 }
+
 /* Bytes of an address of this family: 4 or 16. */
 size_t ip_size(const struct ip *ip);
 /* Whether both lie in one network of `bits`. */

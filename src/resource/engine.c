@@ -155,13 +155,7 @@ void engine_ask(struct engine *e, int group)
 
 void engine_ask_no_more(struct engine *e, int group)
 {
-        const struct group_run *g = group_at(e, group);
-
-        for (size_t i = 0; i < group_run_count(g); i++) {
-                struct address *a = resource_address(group_run_resource(g, i));
-                if (a)
-                        address_ask_no_more(a);
-        }
+        group_run_ask_no_more(group_at(e, group));
 }
 
 void engine_ready(struct engine *e, int group, bool ready, bool held)

@@ -24,6 +24,7 @@ void group_run_lease(struct group_run *g);
 void group_run_lapse(struct group_run *g);
 /* Begins what may begin before the start itself. */
 void group_run_ask(struct group_run *g);
+void group_run_ask_no_more(struct group_run *g);
 /* Maintenance is over: mends what broke meanwhile. */
 void group_run_resume(struct group_run *g);
 void group_run_announce(struct group_run *g);

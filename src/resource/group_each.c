@@ -29,6 +29,15 @@ void group_run_ask(struct group_run *g)
                         g->resource[i]->kind->prepare(g->resource[i]);
 }
 
+void group_run_ask_no_more(struct group_run *g)
+{
+        for (size_t i = 0; i < g->count; i++) {
+                struct address *a = resource_address(g->resource[i]);
+                if (a)
+                        address_ask_no_more(a);
+        }
+}
+
 void group_run_announce(struct group_run *g)
 {
         for (size_t i = 0; i < g->count; i++)

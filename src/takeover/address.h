@@ -138,7 +138,7 @@ struct takeover {
         struct neighbours neighbours[2]; /* IPv4, IPv6 */
         instant write_at;                /* lease.c: when the next lifetime may be written */
         uint8_t part;                    /* lease.c: counts round */
-        instant began;
+        instant began;                   /* nothing in `interfaces` was told before */
         struct share *share;
         struct local_address *own; /* own.c: the machine's own addresses, */
         size_t own_count;

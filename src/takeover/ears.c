@@ -197,8 +197,7 @@ static bool be_among_askers(const struct ear *e, int fd, int option)
         return setsockopt(fd, IPPROTO_IPV6, option, &request, sizeof(request)) == 0;
 }
 
-/* Without it the answer still comes, to all nodes; only
- * a second asker goes unheard. */
+/* Without it the answer still comes, to all nodes; only a second asker goes unheard. */
 void ears_join_askers(struct ear *e, bool early)
 {
         struct ears *ears = e->ears;

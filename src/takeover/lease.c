@@ -14,18 +14,18 @@ bool lease_over(const struct address *a, instant now)
         return instant_reached(now, a->lease_end);
 }
 
-/* Linux goes through all addresses of an interface to write one: half a millisecond with a thousand of IPv6. So behind a gate
+/* The more addresses an interface has, the longer Linux takes to write one: half a millisecond with a thousand of IPv6. So behind a gate
  * they live a second longer for each so many. Not those with routes, which are set again with each lifetime. */
 #define MANY 32
 
-static bool may_rest(const struct address *a)
+static bool may_live_longer(const struct address *a)
 {
         return a->takeover->gated && !a->table && !a->route_count;
 }
 
 static span longer(const struct address *a)
 {
-        return span_s(may_rest(a) ? (int64_t)(a->takeover->floating.count / MANY) : 0);
+        return span_s(may_live_longer(a) ? (int64_t)(a->takeover->floating.count / MANY) : 0);
 }
 
 /* Another part of it for each who asks: what was written together is not due together. */
@@ -138,7 +138,7 @@ int lease_adopt(struct address *a, instant now)
         struct takeover *t = a->takeover;
         const struct local_address *here = interfaces_find(&t->interfaces, a->ifindex, &a->ip);
 
-        if (!may_rest(a) || !here || here->valid_s == NETLINK_FOREVER || !takeover_rests(t))
+        if (!may_live_longer(a) || !here || here->valid_s == NETLINK_FOREVER || !takeover_rests(t))
                 return lease_write(a, now);
         a->kernel_end = instant_max(now, instant_add(t->began, span_s((int64_t)here->valid_s - 1)));
         a->half_at = instant_add(now, span_us(part_of(t, span_between(now, a->kernel_end)).us / 2));
