@@ -267,7 +267,7 @@ struct note {
 };
 
 #define TODO_NOTES_MAX   48
-#define TODO_ACTIONS_MAX (3 * CLUSTER_GROUPS_MAX + CLUSTER_NODES_MAX)
+#define TODO_ACTIONS_MAX (2 * CLUSTER_GROUPS_MAX + CLUSTER_NODES_MAX)
 #define TODO_ORDERS_MAX  4
 
 enum order_error {
