@@ -20,8 +20,9 @@
 #include <unistd.h>
 
 #define RETRY_MS 1000
-/* Packets taken per turn of the loop and link, so that a flood does not starve the timers. */
-#define TURN_MAX 64
+/* Taken from a socket in one turn of the loop, so that a flood does not starve the timers. */
+#define ERRORS_A_TURN  64
+#define PACKETS_A_TURN 8
 
 struct peer {
         struct ip ip; /* family 0: has no such link */
@@ -139,14 +140,15 @@ static void read_errors(const struct door *d)
         int pending;
         socklen_t size = sizeof(pending);
 
-        for (int i = 0; i < TURN_MAX && !d->closed && read_error(d); i++)
+        for (int i = 0; i < ERRORS_A_TURN && !d->closed && read_error(d); i++)
                 ;
         /* reading it clears it; left standing it would wake us for ever */
         if (!d->closed)
                 getsockopt(d->fd, SOL_SOCKET, SO_ERROR, &pending, &size);
 }
 
-static void read_packet(const struct door *d)
+/* False when there was none. */
+static bool read_packet(const struct door *d)
 {
         struct link *l = d->link;
         struct udp_links *u = l->links;
@@ -156,7 +158,7 @@ static void read_packet(const struct door *d)
 
         ssize_t n = recvfrom(d->fd, u->buffer, u->hooks.most + 1, 0, (struct sockaddr *)&from, &from_size);
         if (n == -1)
-                return;
+                return false;
         instant received = instant_now();
         ip_from_sockaddr((struct sockaddr *)&from, &ip);
         int node = find_peer(l, &ip);
@@ -164,25 +166,26 @@ static void read_packet(const struct door *d)
                 if (u->hooks.on_refused)
                         u->hooks.on_refused(u->hooks.user, MEDIUM_NODE_NONE, l->index, PACKET_STRANGER, &ip,
                                             received);
-                return;
+                return true;
         }
         if (node == u->self && l->place.kind != LINK_UDP)
-                return; /* our own word to all */
+                return true; /* our own word to all */
         if (l->peer[node].from_network)
                 set_peer_error(l, node, 0, false);
         u->hooks.on_packet(u->hooks.user, node, l->index, &ip, u->buffer, (size_t)n, received);
+        return true;
 }
 
-/* One packet a turn of the loop: mostly there is no other, and to ask costs as much as to read it. Timers have
- * their turn in between, however many there are. */
+/* A core that has much to do turns seldom, and says much in each turn. With one packet a turn it would read the answers
+ * later and later, and at last when the lease that they renew is over. */
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
         const struct door *d = poll->data;
 
         if (status < 0)
                 read_errors(d);
-        if (!d->closed)
-                read_packet(d);
+        for (int i = 0; i < PACKETS_A_TURN && !d->closed && read_packet(d); i++)
+                ;
         /* on POLLERR, which the error queue raises, libuv stops watching */
         if (status < 0 && !d->closed)
                 uv_poll_start(poll, UV_READABLE, on_readable);

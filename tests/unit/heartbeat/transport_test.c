@@ -237,6 +237,28 @@ static void a_message_arrives_once_and_proves_every_link(void **state)
         scene_free(s);
 }
 
+/* A core that has much to do turns seldom. What it reads must not grow older from turn to turn, nor a flood hold it. */
+static void what_waits_is_read_in_few_turns(void **state)
+{
+        enum { WAITING = 24 };
+        struct scene *s = scene_new();
+        const struct end *e = &s->end[1];
+        int turns = 0;
+
+        end_open(s, 0);
+        end_open(s, 1);
+        for (uint32_t seq = 1; seq <= WAITING; seq++)
+                say(s, 0, 1, seq);
+        uv_timer_start(&s->patience, on_patience, PATIENCE_MS, 0);
+        for (; e->messages + e->copies < WAITING * LINKS; turns++)
+                uv_run(&s->loop, UV_RUN_ONCE);
+        uv_timer_stop(&s->patience);
+        assert_in_range(turns, 2, WAITING / 2);
+        assert_int_equal(e->messages, WAITING);
+        assert_int_equal(e->refused, 0);
+        scene_free(s);
+}
+
 /* A socket that sends what it likes from any address, to node 1 on link 0. */
 static int forger_open(const struct scene *s, const char *address, uint16_t port)
 {
@@ -554,6 +576,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(a_message_arrives_once_and_proves_every_link),
+                cmocka_unit_test(what_waits_is_read_in_few_turns),
                 cmocka_unit_test(each_wrong_packet_is_refused_by_name),
                 cmocka_unit_test(what_rides_along_arrives_on_every_link),
                 cmocka_unit_test(a_node_of_another_membership_is_heard),
