@@ -330,7 +330,7 @@ static inline bool is_self(const struct cluster *c, uint8_t node)
 /* What the newest document says of the group; NULL: nothing. */
 static inline const struct assignment *assigned(const struct cluster *c, uint8_t g)
 {
-        return document_group_const(&c->state.document, c->settings->group[g].id);
+        return document_group_at(&c->state.document, c->settings->group[g].id, g);
 }
 const char *node_name(const struct cluster *c, uint8_t node);
 int group_index(const struct cluster *c, uint32_t id);

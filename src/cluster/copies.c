@@ -22,7 +22,7 @@ static uint64_t others(const struct cluster *c, uint64_t nodes)
 
 static const struct assignment *agreed(const struct cluster *c, uint8_t g)
 {
-        return document_group_const(&c->committed, c->settings->group[g].id);
+        return document_group_at(&c->committed, c->settings->group[g].id, g);
 }
 
 static bool holds(const struct cluster *c, uint8_t g)

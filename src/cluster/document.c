@@ -89,6 +89,13 @@ const struct assignment *document_group_const(const struct document *d, uint32_t
         return NULL;
 }
 
+const struct assignment *document_group_at(const struct document *d, uint32_t group, size_t place)
+{
+        if (place < d->group_count && d->group[place].group == group)
+                return &d->group[place];
+        return document_group_const(d, group);
+}
+
 struct assignment *document_group(struct document *d, uint32_t group)
 {
         return (struct assignment *)document_group_const(d, group);

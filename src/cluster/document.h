@@ -153,6 +153,8 @@ uint8_t release_feature_level(void);
 /* NULL if the document does not know the group. */
 struct assignment *document_group(struct document *d, uint32_t group);
 const struct assignment *document_group_const(const struct document *d, uint32_t group);
+/* The same, for who goes through all groups in each step: most stand in the document where they do in the file, at `place`. */
+const struct assignment *document_group_at(const struct document *d, uint32_t group, size_t place);
 /* Finds or adds; NULL when the document is full. */
 struct assignment *document_add_group(struct document *d, uint32_t group);
 /* With all that is kept of it. */

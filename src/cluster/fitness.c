@@ -111,7 +111,7 @@ void placement_ask(const struct cluster *c, struct placement_query *ret_query)
                 q->penalty[i] = is_self(c, i) ? c->penalty : c->peer[i].is.penalty;
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct cluster_group *group = &c->settings->group[g];
-                const struct assignment *a = document_group_const(q->document, group->id);
+                const struct assignment *a = document_group_at(q->document, group->id, g);
                 q->settled[g] = 0;
                 for (uint8_t i = 0; i < c->settings->node_count; i++) {
                         q->place[g][i] = (uint8_t)(node[i] == PLACE_FIT ? place_of(c, g, a, i) : node[i]);

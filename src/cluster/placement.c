@@ -71,7 +71,7 @@ struct seating {
 
 static const struct assignment *assigned(const struct placement_query *q, uint8_t g)
 {
-        return document_group_const(q->document, q->settings->group[g].id);
+        return document_group_at(q->document, q->settings->group[g].id, g);
 }
 
 static bool disabled(const struct placement_query *q, uint8_t g)
@@ -117,7 +117,7 @@ uint64_t placement_stopped(const struct cluster_settings *settings, const struct
         uint64_t stopped = 0, earlier = 0;
 
         for (uint8_t g = 0; g < settings->group_count; g++) {
-                const struct assignment *a = document_group_const(document, settings->group[g].id);
+                const struct assignment *a = document_group_at(document, settings->group[g].id, g);
                 stopped |= a && a->admin == GROUP_DISABLED ? BIT(g) : 0;
         }
         while (stopped != earlier) {

@@ -110,7 +110,7 @@ struct claim {
 
 static struct claim claim_of(const struct cluster *c, const struct document *d, uint8_t g)
 {
-        const struct assignment *a = document_group_const(d, c->settings->group[g].id);
+        const struct assignment *a = document_group_at(d, c->settings->group[g].id, g);
         struct claim none = {0};
 
         if (!a)

@@ -35,7 +35,7 @@ void core_copies_turn(struct core *core)
 {
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
-                if (!config_copy(g))
+                if (!core->settings->group[i].copies)
                         continue;
                 struct cluster_copies wish = cluster_copies(core->brain, (uint8_t)i);
                 engine_copies(core->engine, (int)i, is_of(g, core->self) ? &wish : NULL,

@@ -17,7 +17,7 @@ void core_mirrors_turn(struct core *core)
 {
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
-                const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+                const struct assignment *a = document_group_at(cluster_document(core->brain), g->id, i);
                 if (!config_has_mirror(g, NULL) || !memchr(g->node, core->self, g->node_count))
                         continue;
                 bool moves = a && is_moving(core, (int)i, a);

@@ -157,7 +157,7 @@ static enum haven_state state_here(struct core *core, int group, const struct cl
 static void write_group(struct core *core, int group, struct page_group *to)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+        const struct assignment *a = document_group_at(cluster_document(core->brain), g->id, (size_t)group);
         const struct cluster_promise *p = cluster_promise(core->brain);
         const struct cluster_tenure *t = NULL;
 

@@ -72,7 +72,7 @@ void core_takeovers_turn(struct core *core)
         instant now = instant_now();
 
         for (size_t i = 0; i < core->config->group_count; i++) {
-                const struct assignment *a = document_group_const(d, core->config->group[i].id);
+                const struct assignment *a = document_group_at(d, core->config->group[i].id, i);
                 struct taken *g = a && !core->config->group[i].everywhere ? find_or_add(core, a) : NULL;
                 if (!g)
                         continue;

@@ -108,7 +108,7 @@ static void get_ready(struct core *core)
 
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
-                const struct assignment *a = document_group_const(d, g->id);
+                const struct assignment *a = document_group_at(d, g->id, i);
                 bool wanted = !a || a->admin == GROUP_ENABLED;
                 engine_ready(core->engine, (int)i, works && wanted, cluster_holds(core->brain, g->id));
         }

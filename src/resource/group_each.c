@@ -45,11 +45,18 @@ void group_run_announce(struct group_run *g)
                         g->resource[i]->kind->announce(g->resource[i]);
 }
 
+/* Said with each heartbeat, to a thousand addresses too. */
 void group_run_ready(struct group_run *g, bool ready, bool held)
 {
-        for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->kind->ready)
-                        g->resource[i]->kind->ready(g->resource[i], ready, held);
+        if (g->never_ready)
+                return;
+        g->never_ready = true;
+        for (size_t i = 0; i < g->count; i++) {
+                if (!g->resource[i]->kind->ready)
+                        continue;
+                g->never_ready = false;
+                g->resource[i]->kind->ready(g->resource[i], ready, held);
+        }
 }
 
 void group_run_withdraw(struct group_run *g)

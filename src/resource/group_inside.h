@@ -26,6 +26,7 @@ struct group_run {
         char name[NAME_SIZE];
         size_t count;
         struct resource *resource[RESOURCES_MAX];
+        bool never_ready; /* none of them has anything to get ready, as the last look showed */
         /* replaced by a reload, to be stopped, in reverse, before anything else is started */
         size_t leaving_count;
         struct resource *leaving[RESOURCES_MAX];

@@ -75,6 +75,7 @@ static void adopt_list(struct group_run *g, struct resource **old, struct resour
         for (size_t i = 0; i < count; i++)
                 g->resource[i] = list[i];
         g->count = count;
+        g->never_ready = false;
         g->mend_from = 0;
         while (g->mend_from < count && list[g->mend_from]->state == RESOURCE_STARTED)
                 g->mend_from++;
