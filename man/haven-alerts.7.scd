@@ -26,7 +26,8 @@ An alert is told *down* of a failure once, when all of this has come true:
 - it lies within a *period* of the service, and of the alert;
 - nothing that it *depends* on fails. Since that may be found out later than the failure, a failure behind something
   else is told only when the slowest check of what it depends on would have failed too; and when that is well again,
-  what is behind it has the time of its own checks to be found well;
+  what is behind it has the time of its own checks to be found well. If the watch moves meanwhile, the next node
+  waits as long again;
 - it is neither silenced nor disabled, and nobody has acknowledged it;
 - it is not *flapping*.
 

@@ -265,6 +265,7 @@ void watches_run(struct watches *w, int watch, bool here, const struct watch_tim
                 rows_continue(t, watched_failures(t));
                 t->changed |= here;
                 t->taken_over = t->state == WATCHED_DOWN;
+                t->looked_from = time->now;
                 if (here && t->state == WATCHED_UP)
                         set_state(t, WATCHED_UNKNOWN, time);
         }

@@ -64,8 +64,9 @@ struct watched {
         instant failed[AFTER_RATE_MAX]; /* when its checks failed last, newest first; as seen by this node */
         char text[WATCHED_TEXT];        /* what its checks said last */
         bool taken_over;                /* it was found to be down elsewhere, and not seen up since */
+        instant looked_from;            /* when its watch began to run on this node */
         bool blocked;                   /* a dependency fails */
-        instant unblocked;              /* when none did any more */
+        instant unblocked;              /* when none did any more, as far as this node knows */
         bool flapping;
         int flip_count;
         instant flip[WATCHED_FLIPS]; /* its last changes, newest first */

@@ -140,6 +140,9 @@ int watch_learn(struct watches *w, const uint8_t *bytes, size_t n, const struct 
         fresh.flapping = flags & FLAG_FLAPPING;
         fresh.since_wall_us = since;
         fresh.since = watch_instant(since, time);
+        /* a core that has just started cannot know what a failure was behind a moment ago */
+        if (watched_fails(&fresh) && !watched_fails(t))
+                fresh.unblocked = time->now;
         text_copy(fresh.text, sizeof(fresh.text), text);
         learn_entries(w, &fresh, &r, time);
         if (r.failed)

@@ -56,6 +56,16 @@ static bool service_blocked(struct watches *w, int watch, int service)
         return *state == BLOCKED;
 }
 
+/* Every node keeps track, so that whoever runs the watch next knows when the way became free. */
+static void note_blocked(struct watches *w, struct watched *t, instant now)
+{
+        bool blocked = service_blocked(w, t->watch, t->service);
+
+        if (t->blocked && !blocked)
+                t->unblocked = now;
+        t->blocked = blocked;
+}
+
 /* How long a check takes to find out that what it looks at has died, or lives. */
 static span slowness(const struct config_service *s, bool rise)
 {
@@ -96,14 +106,21 @@ static span slowest(const struct watches *w, int watch, int service)
 }
 
 /* When it is certain that nothing it depends on is the cause: they may be found to fail later than it is, and
- * once they are back it needs a moment itself. */
+ * once they are back it needs a moment itself. Who takes the watch over before then begins with checks that
+ * have counted nothing, and gives them their time. Who takes it over later does not wait, so that a watch that
+ * moves often is still told of. */
 static instant certain_at(const struct watches *w, const struct watched *t)
 {
         const struct config_service *s = &w->config->watch[t->watch].service[t->service];
-        instant at = instant_add(t->since, slowest(w, t->watch, t->service));
+        span to_fail = slowest(w, t->watch, t->service), to_rise = slowness(s, true);
+        instant at = instant_add(t->since, to_fail);
 
+        if (to_fail.us == 0) /* it depends on nothing */
+                return at;
         if (t->unblocked.us != 0)
-                at = instant_max(at, instant_add(t->unblocked, slowness(s, true)));
+                at = instant_max(at, instant_add(t->unblocked, to_rise));
+        if (instant_before(t->since, t->looked_from) && instant_before(t->looked_from, at))
+                at = instant_max(at, instant_add(t->looked_from, span_max(to_fail, to_rise)));
         return at;
 }
 
@@ -234,20 +251,16 @@ static bool decide(const struct step *s, struct watched *t)
         struct watches *w = s->w;
         const struct config_service *c = &w->config->watch[t->watch].service[t->service];
         instant now = s->time->now;
-        bool blocked = service_blocked(w, t->watch, t->service);
 
-        if (t->blocked && !blocked)
-                t->unblocked = now;
-        t->blocked = blocked;
         if (!watched_fails(t) && !t->flapping && t->flip_count == 0 && !is_told(t))
                 return false;
         bool quiet = watches_marked(w, t, MARK_DISABLED, now) != NULL ||
                      watches_marked(w, t, MARK_SILENCED, now) != NULL;
-        judge_flapping(s, t, quiet || blocked);
+        judge_flapping(s, t, quiet || t->blocked);
         if (t->flapping)
                 return true;
         if (watched_fails(t) &&
-            (quiet || blocked || !instant_reached(now, certain_at(w, t)) ||
+            (quiet || t->blocked || !instant_reached(now, certain_at(w, t)) ||
              !period_holds(c->period, c->period_count, s->time->weekday, s->time->minute)))
                 return true;
         each_alert(s, t, watches_marked(w, t, MARK_ACKNOWLEDGED, now) != NULL);
@@ -260,8 +273,10 @@ instant watches_step(struct watches *w, const struct watch_time *time, watch_not
         bool pending = false;
 
         memset(w->blocked, NOT_ASKED, sizeof(w->blocked));
-        for (size_t i = 0; i < w->count; i++)
+        for (size_t i = 0; i < w->count; i++) {
+                note_blocked(w, &w->watched[i], time->now);
                 if (w->here[w->watched[i].watch])
                         pending |= decide(&s, &w->watched[i]);
+        }
         return pending ? instant_add(time->now, TICK) : INSTANT_NEVER;
 }

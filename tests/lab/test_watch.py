@@ -67,6 +67,48 @@ alert exec { for = {farm, router}  on = {down, up, failing}  command = "/bin/sh 
     assert lines(told)[1:] == ["up router:up@" + gate, "down " + farm[2]]
 
 
+def test_who_takes_over_as_the_router_returns_tells_nothing_of_what_is_behind_it(lab, cluster):
+    told = os.path.join(lab.directory, "told")
+    machines = [lab.add_client(name) for name in ("router", "s1")]
+    echoes = [start_echo(m, WEB) for m in machines]
+    addresses = [m.address["front"] for m in machines]
+    router, farm = "router:up@" + addresses[0], "farm:http@" + addresses[1]
+    # by `rise` the farm has half a minute to be found well; by `quick` it needs a moment
+    c = cluster(nodes=3, arbiter="none", extra=f"""
+watch router {{ hosts = {addresses[0]}  service up {{ check tcp {{ port = {WEB}  {CHECK} }} }} }}
+watch farm {{
+    hosts = {addresses[1]}
+    depends = router:up
+    service http {{ check tcp {{ port = {WEB}  interval = 1s  quick = 50ms  timeout = 1s  fall = 2  rise = 30 }} }}
+}}
+alert exec {{ for = {{farm, router}}  on = {{down, up}}  command = "/bin/sh -c 'echo $HAVEN_ALERT $HAVEN_SUBJECT >> {told}'" }}
+""")
+    c.start()
+    for what in (router, farm):
+        wait_state(c, leader(c), what, "up")
+    for echo, what in zip(echoes, (router, farm)):
+        echo.kill()
+        for name in c.nodes:
+            wait_state(c, name, what, "down")
+    wait_for(lambda: lines(told) == ["down " + router], 30, lambda: str(lines(told)))
+    quiet_for(4)  # the router's check would have failed by now: the farm is quiet only for being behind it
+    again = start_echo(machines[0], WEB)
+    wait_for(lambda: lines(told) == ["down " + router, "up " + router], 30, lambda: str(lines(told)))
+    for name in c.nodes:
+        wait_state(c, name, router, "up")
+
+    first = leader(c)
+    others = [n for n in c.nodes if n != first]
+    c.power_cut(first)
+    c.wait_status(lambda s: s["leader"] in others, "another leads", names=others)
+    wait_state(c, leader(c), router, "up")
+    start_echo(machines[1], WEB)
+    wait_state(c, leader(c), farm, "up")
+    again.kill()  # what had been made of the farm would be told before this
+    wait_for(lambda: lines(told).count("down " + router) == 2, 30, lambda: str(lines(told)))
+    assert [line for line in lines(told) if farm in line] == []
+
+
 def test_a_takeover_tells_nothing_twice_and_loses_nothing(lab, cluster, post):
     servers = [lab.add_client("s%d" % i) for i in (1, 2)]
     echoes = [start_echo(s, WEB) for s in servers]

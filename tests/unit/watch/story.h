@@ -10,6 +10,9 @@
 #define WEB(more, service)                                                                                   \
         "watch web { hosts = {10.1.0.1, 10.1.0.2} " more " service http { " service                          \
         " check tcp { port = 80  interval = 1s  fall = 3 } } }\n"
+#define ROUTERS                                                                                              \
+        "watch routers { hosts = {10.0.0.253, 10.0.0.254} service ping { check tcp { port = 7  interval = "  \
+        "2s  timeout = 1s  fall = 2 } } }\n"
 #define PAGE "alert exec { command = /page }\n"
 #define ONE  "web:http@10.1.0.1"
 #define TWO  "web:http@10.1.0.2"

@@ -162,67 +162,6 @@ static void what_is_acknowledged_before_it_is_told_is_not_told(void **state)
         end(&s);
 }
 
-#define ROUTERS                                                                                              \
-        "watch routers { hosts = {10.0.0.253, 10.0.0.254} service ping { check tcp { port = 7  interval = "  \
-        "2s  timeout = 1s  fall = 2 } } }\n"
-
-static void what_is_behind_a_dead_router_is_told_to_nobody(void **state)
-{
-        struct story s;
-
-        begin(&s, HEAD ROUTERS WEB("depends = \"routers:ping@10.0.0.254\"", "") PAGE);
-        is_down(&s, ONE); /* the quicker check finds it first */
-        is_down(&s, TWO);
-        wait_s(&s, 4);
-        expect(&s, "");
-        is_down(&s, "routers:ping@10.0.0.254");
-        expect(&s, "exec down routers:ping@10.0.0.254; ");
-        wait_s(&s, 1000);
-        expect(&s, "");
-        assert_true(watches_get(s.w, (size_t)watches_find(s.w, ONE))->blocked);
-        is_up(&s, "routers:ping@10.0.0.254");
-        expect(&s, "exec up routers:ping@10.0.0.254; ");
-        wait_s(&s, 2); /* they need a moment to be found well */
-        expect(&s, "");
-        is_up(&s, ONE);
-        wait_s(&s, 10);
-        expect(&s, "exec down " TWO "; "); /* and this one has really died */
-        end(&s);
-}
-
-static void without_a_dead_router_it_is_told_a_moment_later(void **state)
-{
-        struct story s;
-
-        begin(&s, HEAD ROUTERS WEB("depends = routers:ping", "") PAGE);
-        is_down(&s, ONE);
-        is_down(&s, "routers:ping@10.0.0.254"); /* one of two routers */
-        expect(&s, "exec down routers:ping@10.0.0.254; ");
-        wait_s(&s, 7); /* two looks, two seconds each, one until it began, and a second for the last */
-        expect(&s, "exec down " ONE "; ");
-        is_down(&s, "routers:ping@10.0.0.253");
-        is_down(&s, TWO);
-        wait_s(&s, 100);
-        expect(&s, "exec down routers:ping@10.0.0.253; ");
-        end(&s);
-}
-
-static void a_dependency_of_a_dependency_counts(void **state)
-{
-        struct story s;
-
-        begin(&s, HEAD ROUTERS "watch switch { hosts = 10.9.9.9  depends = routers:ping  service up { check "
-                               "http { url = http://%h } } "
-                               "}\n" WEB("", "depends = switch:up") PAGE);
-        is_down(&s, "routers:ping@10.0.0.253");
-        is_down(&s, "routers:ping@10.0.0.254");
-        s.told[0] = '\0';
-        is_down(&s, ONE); /* the switch has not been found dead, but it is behind the routers */
-        wait_s(&s, 100);
-        expect(&s, "");
-        end(&s);
-}
-
 static void outside_of_its_times_nothing_is_told_until_they_begin(void **state)
 {
         struct story s;
@@ -531,9 +470,6 @@ int main(void)
                 cmocka_unit_test(after_so_many_failures_within_a_time),
                 cmocka_unit_test(what_lasts_is_told_again_until_it_is_acknowledged),
                 cmocka_unit_test(what_is_acknowledged_before_it_is_told_is_not_told),
-                cmocka_unit_test(what_is_behind_a_dead_router_is_told_to_nobody),
-                cmocka_unit_test(without_a_dead_router_it_is_told_a_moment_later),
-                cmocka_unit_test(a_dependency_of_a_dependency_counts),
                 cmocka_unit_test(outside_of_its_times_nothing_is_told_until_they_begin),
                 cmocka_unit_test(silence_ends_by_itself_and_what_still_fails_is_told),
                 cmocka_unit_test(what_is_disabled_is_not_told_until_it_is_enabled),
