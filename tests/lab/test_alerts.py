@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from lab import now, wait_for
-from lab.haven import group_text, process_text
+from lab.haven import STEADY, group_text, process_text
 from lab.probe import start_echo
 from lab.switch import Switch
 from lab.watched import CHECK, WEB, checks, leader, lines, quiet_for, state, wait_state
@@ -98,7 +98,7 @@ def test_an_alert_in_the_journal_can_be_found_and_waits_until_there_is_one(lab, 
     server = lab.add_client("s1")
     echo = start_echo(server, WEB)
     farm = "farm:http@" + server.address["front"]
-    c = cluster(extra="""
+    c = cluster(timing=STEADY, extra="""
 watch farm { hosts = %s  service http { check tcp { port = %d  %s } } }
 alert journal { for = farm }
 """ % (server.address["front"], WEB, CHECK))

@@ -157,7 +157,10 @@ def test_a_node_that_is_away_for_long_does_not_fill_the_store(cluster, lab):
     assert c.watcher.none_held(c.address, start, now()) == 0
     c.power_on("beta")
     c.wait_well()
-    c.wait_status(lambda s: "it is full" in s["quorum"]["text"], "in peace a full etcd is told", timeout=60)
+    c.wait_status(lambda s: "it is full" in s["quorum"]["text"], "in peace a full etcd is told", names=["beta"], timeout=60)
+    # the leader asks etcd whenever beta is late, and says then what etcd has answered
+    c.wait_status(lambda s: "it is full" in s["quorum"]["text"] or "space exceeded" in s["quorum"]["text"], "the leader tells it too",
+                  names=["alpha"], timeout=60)
     assert c.watcher.none_held(c.address, start, now()) == 0
 
 

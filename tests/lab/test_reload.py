@@ -89,4 +89,5 @@ def test_locks_that_leave_no_room_are_named_with_the_line(pair, tmp_path):
     beta.machine.kill(beta.machine.pids("sleep"))
     wait_for(lambda: not alpha.status()["locks"], 10, "the lock to be forgotten")
     c.configure("alpha", many)
-    assert alpha.haven("reload").stdout.rstrip().endswith("reloaded")
+    # it leaves the status when its end is decided, and its room is free when that is committed
+    wait_for(lambda: alpha.haven("reload", check=False).stdout.rstrip().endswith("reloaded"), 10, "the file to be taken")

@@ -7,6 +7,7 @@ import struct
 import pytest
 
 from lab import wait_for
+from lab.haven import STEADY
 from lab.probe import start_echo
 from lab.tools import tool
 from lab.watched import CHECK, WEB, checks, leader, lines, quiet_for, state, wait_state, wait_text
@@ -74,7 +75,7 @@ def test_who_takes_over_as_the_router_returns_tells_nothing_of_what_is_behind_it
     addresses = [m.address["front"] for m in machines]
     router, farm = "router:up@" + addresses[0], "farm:http@" + addresses[1]
     # by `rise` the farm has half a minute to be found well; by `quick` it needs a moment
-    c = cluster(nodes=3, arbiter="none", extra=f"""
+    c = cluster(nodes=3, arbiter="none", timing=STEADY, extra=f"""
 watch router {{ hosts = {addresses[0]}  service up {{ check tcp {{ port = {WEB}  {CHECK} }} }} }}
 watch farm {{
     hosts = {addresses[1]}
@@ -113,7 +114,7 @@ def test_a_takeover_tells_nothing_twice_and_loses_nothing(lab, cluster, post):
     servers = [lab.add_client("s%d" % i) for i in (1, 2)]
     echoes = [start_echo(s, WEB) for s in servers]
     one, two = ["farm:http@" + s.address["front"] for s in servers]
-    c = cluster(nodes=3, arbiter="none", extra="""
+    c = cluster(nodes=3, arbiter="none", timing=STEADY, extra="""
 watch farm {
     hosts = {%s, %s}
     service http { check http { url = "http://%%h:%d/"  %s } }
@@ -177,7 +178,7 @@ def test_what_is_counted_moves_with_the_owner(lab, cluster, post):
     echoes = [start_echo(s, WEB) for s in servers]
     addresses = [s.address["front"] for s in servers]
     told = os.path.join(lab.directory, "told")
-    c = cluster(nodes=3, arbiter="none", extra="""
+    c = cluster(nodes=3, arbiter="none", timing=STEADY, extra="""
 watch farm { hosts = %s  service http { check tcp { port = %d  %s } } }
 watch shop { hosts = %s  service http { check tcp { port = %d  %s } } }
 alert mail { to = ops@post.lab  server = smtp://%s  gather = 0s  for = shop  on = {down, up}  after = %d }

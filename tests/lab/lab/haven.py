@@ -27,6 +27,7 @@ FAST = {"profile": "fast"}
 WAN = {"profile": "wan"}
 OWN = {"profile": "default"}  # where speed is the matter: a machine that gets no processor for half a second is replaced
 CALM = {"dead": "3s"}  # what a test has that says nothing: such a machine keeps what it has
+STEADY = {"heartbeat": "1s", "dead": "3s"}  # where the leader must stay: with CALM, a pause of two heartbeats has another elected
 NO_DEATH = {"dead": "10s"}  # where nobody dies, nor shall be taken for dead
 PATIENCE = 15  # seconds for an answer to a look
 BUSY = 10  # seconds without a quiet moment, after which a busy computer is blamed for short losses
