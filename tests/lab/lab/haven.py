@@ -220,6 +220,7 @@ class Cluster:
         self.echoes = {}
         self.links, self.addresses = links or {}, addresses
         self.address = lab.floating()
+        self.preferred = names[0] if groups is None else None
         if groups is None:
             groups = [group_text("web", names, self.address, first=process_text() if service == "process" else "")]
         self.key_path = os.path.join(lab.directory, "key")
@@ -274,6 +275,12 @@ class Cluster:
             node.start()
         if wait:
             self.wait_well(timeout)
+            self.wait_failback(timeout)
+
+    def wait_failback(self, timeout):
+        """Where a busy computer made the first node late, "web" has begun on another, and would move in the middle of the test."""
+        if self.preferred and any(f"preference ({self.preferred}: offline" in node.log() for node in self.running()):
+            self.wait_group("web", self.preferred, timeout=timeout)
 
     def start_service(self, name):
         """The echo service beside haven, where the cluster has it so."""
