@@ -103,6 +103,16 @@ def test_the_copy_of_the_groups_node_is_promoted(start):
     c.wait_group("state", "alpha", names=["alpha"], timeout=60)
 
 
+def test_an_agent_that_a_reload_adds_to_a_group_gets_its_copy_on_the_other_node(start):
+    bare = "".join(line for line in STATEFUL.splitlines(keepends=True) if "ocf it" not in line)
+    c = start(bare)
+    c.wait_group("state", "alpha", timeout=60)
+    c.reconfigure(c.text.replace(bare, STATEFUL))
+    for node in c.nodes.values():
+        node.haven("reload")
+    wait_for(lambda: shown(c["beta"], "it", "state") == "follows", 60, "beta has a copy")
+
+
 @pytest.mark.skipif(not shutil.which("redis-server"), reason="redis is not installed")
 def test_redis_goes_on_with_what_was_written(start):
     c = start(REDIS, "install -d -o redis /run/redis; printf '10.77.0.1 alpha\\n10.77.0.2 beta\\n' >>/etc/hosts\n"
