@@ -244,6 +244,19 @@ static void open_again(struct play *p)
                 fail("another timeline", error);
 }
 
+/* What was changed a moment ago is put off until the coarse clock has gone on, and that lags behind a sleep. */
+static void look_at_own(struct node *n)
+{
+        for (int i = 0; i < 20; i++) {
+                n->m.marks.whole = true; /* nobody tells what was changed here */
+                if (!follow_look(&n->follow))
+                        fail(n->follow.look.why, 0);
+                if (!marks_any(&n->follow.look.again))
+                        return;
+                usleep(rest);
+        }
+}
+
 bool play_follow(struct play *p, int i)
 {
         struct node *n = &p->node[i];
@@ -270,9 +283,7 @@ bool play_follow(struct play *p, int i)
         }
         if (!f->wire)
                 fail("no connection", error);
-        n->m.marks.whole = true;
-        if (!follow_look(f))
-                fail(f->look.why, 0);
+        look_at_own(n);
         error = follow_turn(f);
         error = error ? error : copy_settle(&f->copy);
         if (error == -EPIPE || error == -ECONNRESET) { /* the owner has ended it */
