@@ -92,6 +92,8 @@ alert exec {{ for = {{farm, router}}  on = {{down, up}}  command = "/bin/sh -c '
         for name in c.nodes:
             wait_state(c, name, what, "down")
     wait_for(lambda: lines(told) == ["down " + router], 30, lambda: str(lines(told)))
+    wait_for(lambda: all(w["quiet"] == "behind a failure" for name in c.nodes for w in checks(c, name)["watched"] if w["watch"] == "farm"),
+             30, "every node knows why the farm is quiet")
     quiet_for(4)  # the router's check would have failed by now: the farm is quiet only for being behind it
     again = start_echo(machines[0], WEB)
     wait_for(lambda: lines(told) == ["down " + router, "up " + router], 30, lambda: str(lines(told)))
