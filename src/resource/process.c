@@ -13,6 +13,7 @@
 #include "resource/kind.h"
 #include "resource/spawn.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -42,8 +43,9 @@ struct process {
         enum phase phase;
         pid_t pid; /* the guard's */
         int pidfd;
-        struct find *find; /* a start, or what goes before it, looks for its program */
-        instant found_at;  /* it was there; INSTANT_LONG_AGO: nobody knows */
+        struct find *find;   /* a start, or what goes before it, looks for its program */
+        bool sought_early;   /* that look began before the start */
+        instant found_until; /* an early look has found it: a start before then makes no other */
         struct loop_watch *ended;
         struct resource_cgroup_await *emptied;
         struct loop_timer *remind; /* to ask it again to end, */
@@ -67,7 +69,7 @@ static int init(struct resource *r)
         const struct engine_setup *setup = &r->world->setup;
 
         p->pidfd = -1;
-        p->found_at = INSTANT_LONG_AGO;
+        p->found_until = INSTANT_LONG_AGO;
         p->remind = loop_timer_new(setup->loop, ask_to_end, p);
         resource_cgroup_path(setup->cgroup_root, r->group, r->config.name, p->cgroup);
         text_format(p->log_name, sizeof(p->log_name), "%s/%s", r->group, r->config.name);
@@ -327,46 +329,64 @@ static void start_found(struct process *p)
                 resource_say(r, RESOURCE_EV_START_FAILED, "cannot watch its cgroup %s", p->cgroup);
 }
 
+static void seek_to_start(struct process *p);
+
 static void on_found(void *user, int error)
 {
         struct process *p = user;
         struct resource *r = &p->r;
 
         p->find = NULL;
-        p->found_at = error ? INSTANT_LONG_AGO : instant_now();
         if (r->state != RESOURCE_STARTING)
-                return;
-        if (error)
+                p->found_until = error ? INSTANT_LONG_AGO : instant_add(instant_now(), FIND_FRESH);
+        else if (!error)
+                start_found(p);
+        else if (p->sought_early) /* what has started since may have brought it: the group's disk */
+                seek_to_start(p);
+        else
                 resource_say(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s", r->config.argv[0],
                              strerror(-error));
-        else
-                start_found(p);
 }
 
 static int seek(struct process *p)
 {
         if (p->find)
                 return 0;
+        p->sought_early = p->r.state != RESOURCE_STARTING;
         return find_program(p->r.world->setup.loop, p->r.config.argv[0], on_found, p, &p->find);
+}
+
+static void seek_to_start(struct process *p)
+{
+        int error = seek(p);
+
+        if (error)
+                resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot start: %s", strerror(-error));
+}
+
+static bool was_just_found(const struct process *p)
+{
+        return instant_before(instant_now(), p->found_until);
 }
 
 static void prepare(struct resource *r)
 {
-        if (of(r)->phase == ABSENT && r->state != RESOURCE_STARTING)
+        if (of(r)->phase == ABSENT && r->state != RESOURCE_STARTING && !was_just_found(of(r)))
                 (void)seek(of(r)); /* start() tries again */
 }
 
+/* A look serves one start. */
 static void start(struct resource *r)
 {
         struct process *p = of(r);
 
-        if (instant_before(instant_now(), instant_add(p->found_at, FIND_FRESH))) {
-                start_found(p);
+        if (!was_just_found(p)) {
+                seek_to_start(p);
                 return;
         }
-        int error = seek(p);
-        if (error)
-                resource_say(r, RESOURCE_EV_START_FAILED, "cannot start: %s", strerror(-error));
+        assert(!p->find); /* its answer would start the process once more */
+        p->found_until = INSTANT_LONG_AGO;
+        start_found(p);
 }
 
 /* ---- end ---- */

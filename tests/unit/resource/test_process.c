@@ -365,10 +365,115 @@ static void what_may_have_to_start_is_looked_for_before_and_started_once(void **
         stage_done(&s);
 }
 
+static unsigned handles_at_rest;
+
+static bool has_looked(struct stage *s)
+{
+        return s->loop.active_handles <= handles_at_rest + 1; /* stage_until() has a timer */
+}
+
+static bool has_guard(struct stage *s)
+{
+        return stage_flagged(s, "process.g.p");
+}
+
+/* As before a takeover: the owner is silent, and not yet dead. */
+static void look_before(struct stage *s)
+{
+        handles_at_rest = s->loop.active_handles;
+        engine_ask(s->engine, 0);
+        assert_int_equal(s->loop.active_handles, handles_at_rest + 1);
+        stage_until(s, has_looked);
+}
+
+static void what_was_looked_for_before_is_not_killed_while_it_begins(void **state)
+{
+        static struct stage s;
+
+        stage_init(&s, true);
+        stage_process(&s, "p", "exec sleep 1000")->ready_after = span_ms(100);
+        stage_open(&s);
+        look_before(&s);
+        engine_start(s.engine, 0, epoch, ENGINE_ALL, true);
+        if (!has_guard(&s))
+                stage_until(&s, has_guard);
+        pid_t first = recorded_guard(&s);
+        stage_await(&s, ENGINE_STARTED);
+        assert_int_equal(recorded_guard(&s), first);
+        stage_done(&s);
+}
+
+/* A process whose program is DIRECTORY/sh, which is not there yet. */
+static const char *own_program(struct stage *s)
+{
+        struct config_resource *r = stage_process(s, "p", "exec sleep 1000");
+
+        free(r->argv[0]);
+        assert_true(asprintf(&r->argv[0], "%s/sh", s->directory) > 0);
+        return r->argv[0];
+}
+
+static void each_start_looks_for_its_program(void **state)
+{
+        static struct stage s;
+
+        stage_init(&s, true);
+        assert_int_equal(symlink("/bin/sh", own_program(&s)), 0);
+        stage_open(&s);
+        look_before(&s);
+        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        stage_await(&s, ENGINE_STARTED);
+        engine_stop(s.engine, 0);
+        stage_await(&s, ENGINE_STOPPED);
+        stage_unflag(&s, "sh");
+        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        assert_false(has_guard(&s));
+        assert_non_null(strstr(stage_await(&s, ENGINE_START_FAILED), "/sh: No such file"));
+        stage_done(&s);
+}
+
+static bool has_reported(struct stage *s)
+{
+        return stage_reported(s, ENGINE_STARTED) + stage_reported(s, ENGINE_START_FAILED) > 0;
+}
+
+static const char *comes_late;
+
+/* In the place of the C library's: `comes_late` is there just after somebody has missed it. */
+int access(const char *name, int type)
+{
+        int result = faccessat(AT_FDCWD, name, type, 0), error = errno;
+
+        if (result == -1 && comes_late && strcmp(name, comes_late) == 0 && symlink("/bin/sh", name) == -1)
+                abort();
+        errno = error;
+        return result;
+}
+
+/* It lies on the group's own disk, which is mounted between an early look and the answer to that. */
+static void a_program_that_was_missing_before_its_start_is_looked_for_again(void **state)
+{
+        static struct stage s;
+
+        stage_init(&s, true);
+        comes_late = own_program(&s);
+        stage_open(&s);
+        engine_start(s.engine, 0, epoch, ENGINE_ALL, true);
+        stage_until(&s, has_reported);
+        comes_late = NULL;
+        assert_int_equal(stage_reported(&s, ENGINE_START_FAILED), 0);
+        stage_done(&s);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test_teardown(what_may_have_to_start_is_looked_for_before_and_started_once,
+                                          stage_clear),
+                cmocka_unit_test_teardown(what_was_looked_for_before_is_not_killed_while_it_begins,
+                                          stage_clear),
+                cmocka_unit_test_teardown(each_start_looks_for_its_program, stage_clear),
+                cmocka_unit_test_teardown(a_program_that_was_missing_before_its_start_is_looked_for_again,
                                           stage_clear),
                 cmocka_unit_test_teardown(a_stop_takes_daemons_along, stage_clear),
                 cmocka_unit_test_teardown(a_process_that_misses_a_signal_is_asked_again, stage_clear),
