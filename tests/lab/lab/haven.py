@@ -318,14 +318,14 @@ class Cluster:
         seen = {}
 
         def good():
+            status = None  # where no node runs, nothing holds
             for node in [self.nodes[n] for n in names] if names else self.running():
-                seen[node.name] = node.status()
-                if seen[node.name] is None or not condition(seen[node.name]):
+                status = seen[node.name] = node.status()
+                if status is None or not condition(status):
                     return None
-            return seen or None
+            return status
 
-        result = wait_for(good, timeout, lambda: "%s; last seen: %s" % (what, json.dumps(seen, indent=1)), 0.05)
-        return list(result.values())[-1]
+        return wait_for(good, timeout, lambda: "%s; last seen: %s" % (what, json.dumps(seen, indent=1)), 0.05)
 
     def wait_well(self, timeout=30):
         count = len(self.running())
