@@ -434,6 +434,11 @@ bool director_active(const struct director *d)
         return d->active;
 }
 
+bool director_is_behind(const struct director *d)
+{
+        return d->task != TASK_NONE || d->more;
+}
+
 bool director_stands_by(const struct director *d)
 {
         return !d->active && d->standing && d->ready;

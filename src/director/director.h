@@ -90,6 +90,8 @@ const char *director_name(const struct director *d);
 const struct plan *director_plan(const struct director *d);
 const struct farm *director_farm(const struct director *d);
 bool director_active(const struct director *d);
+/* The farm may say what the table does not show yet: that follows in the next turns of the loop. */
+bool director_is_behind(const struct director *d);
 /* Not active, but its table is in the kernel. */
 bool director_stands_by(const struct director *d);
 /* Of a service, on a node that is not active. */

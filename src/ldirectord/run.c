@@ -249,6 +249,8 @@ static void tell_missing(const struct run *r)
 {
         const struct plan *p = director_plan(r->director);
 
+        if (director_is_behind(r->director)) /* it may be about to leave */
+                return;
         for (size_t i = 0; i < p->service_count; i++) {
                 const struct ldirectord_service *v = service_of(r, &p->service[i]);
                 for (size_t j = 0; v && v->common.emailalert && j < p->service[i].server_count; j++)

@@ -337,3 +337,33 @@ def test_a_server_that_is_dead_from_the_start_is_told_of(alpha, post):
     assert s.ask("www", "restart").returncode == 0
     wait_for(lambda: gone in told()[3:] and told()[-1] == again, 60, lambda: "the next daemon says so, too: %s\n%s" % (post.mails(), s.log()))
     assert s.ask("www", "stop").returncode == 0
+
+
+LOOK = """#!/bin/sh
+[ $3 = 192.0.2.11 ] || exit 1
+[ -e /tmp/told.dead ] || exit 0
+echo >>/tmp/told.looks
+exit 1
+"""
+# the log is a full pipe, until the check has failed for longer than its interval
+HOLD_UP = """mkfifo /tmp/told.pipe; exec 3<>/tmp/told.pipe; head -c 65536 /dev/zero >&3
+ln -sf /tmp/told.pipe /var/log/ldirectord.log
+until ls -l /proc/$(cat /var/run/ldirectord.www.pid)/fd | grep -q told.pipe; do sleep 0.3; done
+: >/tmp/told.dead
+until [ $(wc -l </tmp/told.looks) -ge 3 ]; do sleep 0.3; done
+rm /var/log/ldirectord.log"""
+
+
+def test_a_server_that_dies_while_the_daemon_is_held_up_is_told_of_once(alpha, post):
+    """It hears the check, and the time to look for missing servers has come, before it has changed the table. Its log holds it
+    up, when it has something to say of the other server."""
+    s = Standin(alpha)
+    alpha.run("cat >/tmp/told.look <<'END'\n%sEND\nchmod 755 /tmp/told.look; install -m 666 /dev/null /tmp/told.looks" % LOOK)
+    s.write("checkinterval=1\nchecktimeout=30\nemailalert=ops@post.lab\nsmtp=%s\nemailalertfreq=1\nvirtual=192.0.2.240:80\n"
+            "\treal=192.0.2.21:80 masq\n\treal=192.0.2.11:80 masq 2\n\tchecktype=external\n\tcheckcommand=/tmp/told.look\n"
+            % post.machine.address["front"])
+    assert s.ask("www", "start").returncode == 0
+    s.wait_table(UP)
+    alpha.run(HOLD_UP, timeout=120)
+    s.wait_log("emailalert: Inaccessible real server: 192.0.2.11:80")
+    assert s.log().count("emailalert: Deleted real server: 192.0.2.11:80") == 1, s.log()
