@@ -121,12 +121,12 @@ def test_an_address_that_a_stranger_has_is_refused_with_his_mac(cluster):
     c.start(wait=False)
     mac = stranger.mac("front")
 
-    def said():
-        return [t for n in c.nodes.values() for t in [e["text"] for e in n.events()] if mac in t]
+    def said(words):
+        return sum(words in e["text"] for n in c.nodes.values() for e in n.events())
 
-    wait_for(said, 20, "an event with the stranger's MAC")
+    wait_for(lambda: said(mac), 20, "an event with the stranger's MAC")
     # the nodes ask in turn, and none takes it for having it from the other, who had it not either
-    wait_for(lambda: sum("alpha does not take it" in e["text"] for e in c["alpha"].events()) > 1, 60, "alpha is refused again")
+    wait_for(lambda: said("alpha does not take it") > 1, 60, "alpha is refused again")
     assert not c.watcher.tenures("alpha", c.address) and not c.watcher.tenures("beta", c.address)
     stranger.run("ip", "addr", "del", c.address + "/24", "dev", "front")
     c.wait_group("web", timeout=40)

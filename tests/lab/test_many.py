@@ -82,6 +82,8 @@ def test_nodes_that_stay_off_do_not_silence_those_that_live(cluster):
     c = cluster(nodes=nodes, service=None, arbiter="none", timing={"heartbeat": "20ms", "dead": "1500ms"}, groups=[
         group_text("g%d" % i, nodes[i:] + nodes[:i], floating(i)) for i in range(5)])
     c.start()
+    for i, name in enumerate(nodes):  # the group of a node that was late is still on its way there
+        c.wait_group("g%d" % i, name)
     for name in ("node4", "node5"):
         c.power_cut(name)
         for machine in map(c.machine, nodes[:3]):

@@ -53,6 +53,18 @@ def wait_alike(one, other):
     wait_for(lambda: "" != tree(one) == tree(other), PATIENCE, why, 0.2)
 
 
+def wait_filled(owner, *others):
+    """To have the files is not enough for a first copy: it can take over when it knows that these were all."""
+    for other in others:
+        wait_alike(owner, other)
+    wait_for(lambda: all(other.name + " had everything" in copies(owner) for other in others), PATIENCE, lambda: copies(owner), 0.2)
+
+
+def move(c, to):
+    """That is refused until the copy has said that it has the files, which is a moment after it has them."""
+    wait_for(lambda: c.haven("move", "site", to, check=False).returncode == 0, PATIENCE, lambda: c.haven("explain", "site").stdout, 0.2)
+
+
 def wait_kept(server, *names):
     """Until files of these names are kept aside there; their paths."""
     def kept():
@@ -158,7 +170,7 @@ def test_all_power_is_back_and_the_clocks_are_wrong(servers):
     alpha, beta = c["alpha"], c["beta"]
     c.start(timeout=PATIENCE)
     c.wait_group("site", "alpha", timeout=PATIENCE)
-    wait_alike(alpha, beta)
+    wait_filled(alpha, beta)
     c.power_cut("alpha")
     c.wait_group("site", "beta", names=["beta"], timeout=PATIENCE)
     beta.sh("echo second >%s/page; sync" % SITE)
@@ -180,7 +192,7 @@ def test_a_person_says_that_old_files_will_do(servers):
     alpha, beta = c["alpha"], c["beta"]
     c.start(timeout=PATIENCE)
     c.wait_group("site", "alpha", timeout=PATIENCE)
-    wait_alike(alpha, beta)
+    wait_filled(alpha, beta)
     c.power_cut("beta")  # first, or it may take over before its own end, and has the newest files then
     c.power_cut("alpha")
     c.power_on("beta")
@@ -215,7 +227,7 @@ def test_a_server_that_is_no_node_has_the_files(servers, lab):
     wait_for(lambda: web3.sh("cat '%s/a page'" % other, check=False).stdout == "other\n", PATIENCE, "web3 has the other directory, too")
     wait_for(lambda: "web3 had everything" in copies(alpha), PATIENCE, "alpha says how far web3 is")
     wait_for(lambda: "Read-only" in web3.sh("touch %s/mine" % SITE, check=False).stderr, PATIENCE, "its files are only read")
-    c.haven("move", "site", "beta")
+    move(c, "beta")
     c.wait_group("site", "beta", timeout=PATIENCE)
     beta.sh("echo newer >%s/page" % SITE)
     wait_alike(beta, web3)
@@ -228,8 +240,7 @@ def test_of_three_the_one_with_the_newest_files_takes_over(servers):
     alpha, beta, gamma = c["alpha"], c["beta"], c["gamma"]
     c.start(timeout=PATIENCE)
     c.wait_group("site", "alpha", timeout=PATIENCE)
-    wait_alike(alpha, beta)
-    wait_alike(alpha, gamma)
+    wait_filled(alpha, beta, gamma)
     # beta is the next in order, and does not hear of it
     slow = beta.machine.pids("haven-mirror")
     beta.machine.kill(slow, 19)
@@ -248,8 +259,7 @@ def test_of_three_the_last_follows_the_next_owner(servers):
     alpha, beta, gamma = c["alpha"], c["beta"], c["gamma"]
     c.start(timeout=PATIENCE)
     c.wait_group("site", "alpha", timeout=PATIENCE)
-    wait_alike(alpha, beta)
-    wait_alike(alpha, gamma)
+    wait_filled(alpha, beta, gamma)
     # the owner dies while files change
     alpha.sh("cd %s; (for i in $(seq 500); do echo new $i >new; mv new $i; done) >/dev/null 2>&1 &" % SITE)
     wait_for(lambda: "new" in gamma.sh("cat %s/1" % SITE).stdout, PATIENCE, "gamma has what changed")
@@ -257,7 +267,7 @@ def test_of_three_the_last_follows_the_next_owner(servers):
     c.wait_group("site", "beta", names=["beta", "gamma"], timeout=PATIENCE)
     wait_alike(beta, gamma)
     before = tree(beta)
-    c.haven("move", "site", "gamma")
+    move(c, "gamma")
     c.wait_group("site", "gamma", names=["beta", "gamma"], timeout=PATIENCE)
     assert tree(gamma) == before
     c.power_on("alpha")
