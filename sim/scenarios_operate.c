@@ -44,6 +44,26 @@ static void failback(struct stage *s)
         expect(s, world_moves(s->w, 1) == 1, "group1 moved %u times", world_moves(s->w, 1));
 }
 
+/* It is heard a moment before it is known to hear, and group1 would never go back to it by itself. */
+static void preferred_starts_last(struct stage *s)
+{
+        stage_order(s, ORDER_STOP, 1, NODE_NONE, SPAN_ZERO);
+        stage_run(s, span_s(1));
+        for (uint8_t i = 0; i < 3; i++)
+                world_power_off(s->w, i);
+        world_power_on(s->w, 0);
+        world_power_on(s->w, 2);
+        for (int i = 0; i < 1000 && world_leader(s->w) == NODE_NONE; i++)
+                stage_run(s, span_ms(10));
+        stage_order(s, ORDER_START, 1, NODE_NONE, SPAN_ZERO);
+        stage_run(s, span_ms(50));
+        stage_wait_some(s, span_ms(100));
+        expect_holder(s, 1, NODE_NONE);
+        world_power_on(s->w, 1);
+        stage_run(s, span_s(3));
+        expect_holder(s, 1, 1);
+}
+
 /* I5: the preferred node comes and goes; each time the group waits longer before it goes back there. */
 static void flapping_node(struct stage *s)
 {
@@ -202,6 +222,10 @@ const struct scenario scenarios_operate[] = {
         {"leave-moves-first", "give away, then go", {.nodes = 3}, leave},
         {"leave-moves-first-in-a-pair", "the same with two nodes", {.nodes = 2}, leave},
         {"failback-after-return", "once, where asked; else it stays", {.nodes = 3}, failback},
+        {"preferred-node-starts-last",
+         "a group that nobody has waits for it",
+         {.nodes = 3},
+         preferred_starts_last},
         {"flapping-node-moves-are-bounded", "invariant I5", {.nodes = 3}, flapping_node},
         {"flapping-node-of-a-pair-moves-are-bounded", "invariant I5", {.nodes = 2}, flapping_node},
         {"flapping-link-moves-are-bounded", "invariant I5", {.nodes = 3}, flapping_link},

@@ -411,7 +411,8 @@ static bool others_come_first(const struct cluster *c, uint8_t g)
         return false;
 }
 
-/* At the first placing, a preferred node that starts at the same time is waited for. */
+/* At the first placing, a preferred node that starts at the same time is waited for: until it hears us, which its
+ * first message does not show. */
 static bool wait_for_preferred(const struct cluster *c, const struct placement_query *q,
                                const struct placement *p)
 {
@@ -420,8 +421,7 @@ static bool wait_for_preferred(const struct cluster *c, const struct placement_q
         if (instant_reached(c->now, instant_add(c->elected, c->timing.dead)))
                 return false;
         for (uint8_t i = 0; i < lead->node_count && lead->node[i] != p->to; i++)
-                if (q->place[p->lead][lead->node[i]] == PLACE_OFFLINE &&
-                    c->peer[lead->node[i]].heard_at_all.us == 0)
+                if (q->place[p->lead][lead->node[i]] == PLACE_OFFLINE && c->peer[lead->node[i]].heard.us == 0)
                         return true;
         return false;
 }
