@@ -60,11 +60,6 @@ def wait_filled(owner, *others):
     wait_for(lambda: all(other.name + " had everything" in copies(owner) for other in others), PATIENCE, lambda: copies(owner), 0.2)
 
 
-def move(c, to):
-    """That is refused until the copy has said that it has the files, which is a moment after it has them."""
-    wait_for(lambda: c.haven("move", "site", to, check=False).returncode == 0, PATIENCE, lambda: c.haven("explain", "site").stdout, 0.2)
-
-
 def wait_kept(server, *names):
     """Until files of these names are kept aside there; their paths."""
     def kept():
@@ -227,7 +222,7 @@ def test_a_server_that_is_no_node_has_the_files(servers, lab):
     wait_for(lambda: web3.sh("cat '%s/a page'" % other, check=False).stdout == "other\n", PATIENCE, "web3 has the other directory, too")
     wait_for(lambda: "web3 had everything" in copies(alpha), PATIENCE, "alpha says how far web3 is")
     wait_for(lambda: "Read-only" in web3.sh("touch %s/mine" % SITE, check=False).stderr, PATIENCE, "its files are only read")
-    move(c, "beta")
+    c.move_when_fit("site", "beta")
     c.wait_group("site", "beta", timeout=PATIENCE)
     beta.sh("echo newer >%s/page" % SITE)
     wait_alike(beta, web3)
@@ -267,7 +262,7 @@ def test_of_three_the_last_follows_the_next_owner(servers):
     c.wait_group("site", "beta", names=["beta", "gamma"], timeout=PATIENCE)
     wait_alike(beta, gamma)
     before = tree(beta)
-    move(c, "gamma")
+    c.move_when_fit("site", "gamma")
     c.wait_group("site", "gamma", names=["beta", "gamma"], timeout=PATIENCE)
     assert tree(gamma) == before
     c.power_on("alpha")

@@ -93,7 +93,7 @@ def test_the_copy_of_the_groups_node_is_promoted(start):
     c = start(STATEFUL)
     c.wait_group("state", "alpha", timeout=60)
     wait_for(lambda: shown(c["beta"], "it", "state") == "follows", 60, "beta has a copy")
-    c.haven("move", "state", "beta")
+    c.move_when_fit("state", "beta")
     c.wait_group("state", "beta", timeout=60)
     wait_for(lambda: shown(c["alpha"], "it", "state") == "follows", 60, "alpha goes on as a copy")
     # somebody demotes it: it is promoted again

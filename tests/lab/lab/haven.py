@@ -344,6 +344,10 @@ class Cluster:
             lambda s: any(g["name"] == group and g["state"] == state and node in (None, g["node"])
                           for g in s["groups"]), "group %s %s on %s" % (group, state, node or "any node"), names, timeout)
 
+    def move_when_fit(self, group, to):
+        """A copy has the data a moment before it has told the leader so; until then a move to it is refused."""
+        wait_for(lambda: self.haven("move", group, to, check=False).returncode == 0, 180, lambda: self.haven("explain", group).stdout, 0.2)
+
     @staticmethod
     def wait_quiet(prober, seconds, timeout=30):
         """Waits until the client has been answered without a loss for so long, from now on; returns an instant up to
