@@ -1,7 +1,8 @@
 #include "agent/meta.h"
 
+#include "base/expat_compat.h"
+
 #include <ctype.h>
-#include <expat.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -185,7 +186,8 @@ json_t *meta_parse(const char *xml, size_t size, char *why, size_t why_size)
         XML_SetCharacterDataHandler(r.parser, on_text);
         bool good = XML_Parse(r.parser, xml, (int)size, 1) == XML_STATUS_OK;
         if (!good)
-                snprintf(why, why_size, "line %lu of its description: %s", XML_GetCurrentLineNumber(r.parser),
+                snprintf(why, why_size, "line %lu of its description: %s",
+                         (unsigned long)EXPAT_LINE_NUMBER(r.parser),
                          XML_ErrorString(XML_GetErrorCode(r.parser)));
         else if (!r.is_agent)
                 snprintf(why, why_size, "what it prints is no description of a resource agent");

@@ -179,7 +179,7 @@ static bool is_disk(const char *device, char *const *part, int parts)
         for (size_t i = 0; parts > 4 && i < COUNT(others); i++)
                 if (text_has_word(part[4], others[i]))
                         return false;
-        return device && strncmp(device, "/dev/drbd", 9) != 0 && ocf_owns_data(&r);
+        return strncmp(device, "/dev/drbd", 9) != 0 && ocf_owns_data(&r);
 }
 
 /* Filesystem::DEVICE::DIRECTORY[::TYPE[::OPTIONS]], of a shared disk. DRBD's, which guards itself, stays the agent's, too. */
@@ -191,7 +191,7 @@ static bool draft_filesystem(struct line *l, char *const *part, int parts)
         const char *device = parts < 3 ? NULL : disk_path(im, part[1]);
         char *save = NULL;
 
-        if (!is_disk(device, part, parts))
+        if (!device || !is_disk(device, part, parts))
                 return false;
         struct item *f = item_section(im, l->group, "filesystem", part[2]);
         item_set(im, f, "device", "%s", device);

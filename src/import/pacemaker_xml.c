@@ -3,8 +3,9 @@
 #include <string.h>
 
 #ifdef HAVE_EXPAT
+#include "base/expat_compat.h"
+
 #include <dlfcn.h>
-#include <expat.h>
 
 #define DEPTH_MAX 64
 
@@ -19,7 +20,7 @@ struct expat {
         __typeof__(XML_StopParser) *stop;
         __typeof__(XML_GetErrorCode) *code;
         __typeof__(XML_ErrorString) *string;
-        __typeof__(XML_GetCurrentLineNumber) *line;
+        __typeof__(EXPAT_LINE_NUMBER) *line;
 };
 
 struct xml {
@@ -47,7 +48,7 @@ static bool load(struct expat *e)
                 {"XML_StopParser", (void **)&e->stop},
                 {"XML_GetErrorCode", (void **)&e->code},
                 {"XML_ErrorString", (void **)&e->string},
-                {"XML_GetCurrentLineNumber", (void **)&e->line},
+                {EXPAT_LINE_NUMBER_NAME, (void **)&e->line},
         };
 
         for (size_t i = 0; i < sizeof(wanted) / sizeof(wanted[0]); i++)

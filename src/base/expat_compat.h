@@ -1,0 +1,12 @@
+/* expat, with the one function whose name depends on the library's version. */
+#pragma once
+
+#include <expat.h>
+
+#if XML_MAJOR_VERSION > 2 || XML_MINOR_VERSION >= 9
+#define EXPAT_LINE_NUMBER      XML_GetCurrentLineNumber64
+#define EXPAT_LINE_NUMBER_NAME "XML_GetCurrentLineNumber64"
+#else
+#define EXPAT_LINE_NUMBER      XML_GetCurrentLineNumber
+#define EXPAT_LINE_NUMBER_NAME "XML_GetCurrentLineNumber"
+#endif
