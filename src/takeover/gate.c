@@ -3,8 +3,6 @@
 #include "base/log.h"
 #include "takeover/gate_map.h"
 
-#include "gate.skel.h"
-
 #include <arpa/inet.h>
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
@@ -15,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 /* A machine that loses the processor between reading the clock and the packet gets another try. */
@@ -22,9 +21,18 @@
 #define TRIAL_MS    50
 
 #define PROGRAM_MAPS_MAX 8
+#define OBJECT_NAME      "gate_bpf"
+
+/* gate.bpf.c, compiled. */
+static _Alignas(8) const unsigned char object_file[] = {
+#include "gate.bpf.inc"
+};
 
 struct gate {
-        struct gate_bpf *bpf;
+        struct bpf_object *bpf;
+        int program[GATE_WAYS];     /* descriptors, owned by `bpf` */
+        int guarded;                /* descriptor of the map gate_guarded, owned by `bpf` */
+        struct gate_shared *shared; /* the programs' only global variable, mapped */
         uint32_t instance;
 };
 
@@ -74,7 +82,7 @@ uint32_t gate_instance(const struct gate *g)
 
 void gate_lease(struct gate *g, instant end)
 {
-        __atomic_store_n(&g->bpf->bss->gate_shared.lease_end_ns, nanoseconds(end), __ATOMIC_RELEASE);
+        __atomic_store_n(&g->shared->lease_end_ns, nanoseconds(end), __ATOMIC_RELEASE);
 }
 
 static bool has_left(const struct gate_entry *e)
@@ -99,7 +107,7 @@ static int make_room(int map)
 
 static int set_entry(struct gate *g, const struct ip *ip, const struct gate_entry *entry)
 {
-        int map = bpf_map__fd(g->bpf->maps.gate_guarded);
+        int map = g->guarded;
         struct gate_key key = key_of(ip);
         int r = bpf_map_update_elem(map, &key, entry, BPF_ANY);
 
@@ -129,8 +137,7 @@ void gate_serve(struct gate *g, const struct ip *ip)
         struct gate_key key = key_of(ip);
         struct gate_entry entry;
 
-        if (bpf_map_lookup_elem(bpf_map__fd(g->bpf->maps.gate_guarded), &key, &entry) != 0 ||
-            entry.mode != GATE_LEFT)
+        if (bpf_map_lookup_elem(g->guarded, &key, &entry) != 0 || entry.mode != GATE_LEFT)
                 return;
         entry.mode = GATE_SERVED;
         set_entry(g, ip, &entry);
@@ -140,15 +147,13 @@ static void forget(struct gate *g, const struct ip *ip)
 {
         struct gate_key key = key_of(ip);
 
-        bpf_map_delete_elem(bpf_map__fd(g->bpf->maps.gate_guarded), &key);
+        bpf_map_delete_elem(g->guarded, &key);
 }
 
 int gate_try(struct gate *g, enum gate_way way, const void *frame, size_t size, bool *ret_dropped)
 {
-        const struct bpf_program *program =
-                way == GATE_IN ? g->bpf->progs.haven_gate_in : g->bpf->progs.haven_gate_out;
         struct bpf_test_run_opts run = {.sz = sizeof(run), .data_in = frame, .data_size_in = (uint32_t)size};
-        int r = bpf_prog_test_run_opts(bpf_program__fd(program), &run);
+        int r = bpf_prog_test_run_opts(g->program[way], &run);
 
         *ret_dropped = run.retval == TC_ACT_SHOT;
         return r;
@@ -202,18 +207,39 @@ static int refuse(struct gate *g, char *reason, const char *what, int error, con
         return error;
 }
 
+/* Finds the programs and maps of the loaded object, and maps its global variable. */
+static int find_parts(struct gate *g)
+{
+        const struct bpf_program *in = bpf_object__find_program_by_name(g->bpf, "haven_gate_in");
+        const struct bpf_program *out = bpf_object__find_program_by_name(g->bpf, "haven_gate_out");
+        const struct bpf_map *globals = bpf_object__find_map_by_name(g->bpf, OBJECT_NAME ".bss");
+
+        g->guarded = bpf_object__find_map_fd_by_name(g->bpf, "gate_guarded");
+        if (!in || !out || !globals || bpf_map__value_size(globals) != sizeof(*g->shared) || g->guarded < 0)
+                return -ENOENT;
+        g->program[GATE_IN] = bpf_program__fd(in);
+        g->program[GATE_OUT] = bpf_program__fd(out);
+        void *shared =
+                mmap(NULL, sizeof(*g->shared), PROT_READ | PROT_WRITE, MAP_SHARED, bpf_map__fd(globals), 0);
+        if (shared == MAP_FAILED)
+                return -errno;
+        g->shared = shared;
+        return 0;
+}
+
 int gate_new(uint32_t instance, struct gate **ret_gate, char reason[static GATE_REASON])
 {
+        const struct bpf_object_open_opts options = {.sz = sizeof(options), .object_name = OBJECT_NAME};
         struct gate *g = calloc(1, sizeof(*g));
 
         if (!g)
                 return refuse(g, reason, "bpf", -ENOMEM, "");
         g->instance = instance;
         libbpf_set_print(on_libbpf);
-        g->bpf = gate_bpf__open();
+        g->bpf = bpf_object__open_mem(object_file, sizeof(object_file), &options);
         if (!g->bpf)
                 return refuse(g, reason, "bpf: cannot read the program", -errno, "");
-        int r = gate_bpf__load(g->bpf);
+        int r = bpf_object__load(g->bpf);
         if (r == -EPERM || r == -EACCES)
                 return refuse(g, reason, "bpf", r,
                               " (needs CAP_BPF and CAP_NET_ADMIN, or root outside of a container)");
@@ -221,9 +247,10 @@ int gate_new(uint32_t instance, struct gate **ret_gate, char reason[static GATE_
                 return refuse(g, reason, "bpf", r, " (needs Linux 5.8 or later with CONFIG_BPF_SYSCALL)");
         if (r < 0)
                 return refuse(g, reason, "bpf: the kernel refuses the program", r, "");
-        if (!g->bpf->bss)
-                return refuse(g, reason, "bpf: its memory cannot be shared", -EOPNOTSUPP, "");
-        g->bpf->bss->gate_shared.instance = instance;
+        r = find_parts(g);
+        if (r < 0)
+                return refuse(g, reason, "bpf: its memory cannot be shared", r, "");
+        g->shared->instance = instance;
         r = prove(g);
         if (r < 0)
                 return refuse(g, reason, "bpf: cannot be tried", r, "");
@@ -238,14 +265,15 @@ void gate_free(struct gate *g)
 {
         if (!g)
                 return;
-        gate_bpf__destroy(g->bpf);
+        if (g->shared)
+                munmap(g->shared, sizeof(*g->shared));
+        bpf_object__close(g->bpf);
         free(g);
 }
 
 void gate_programs(const struct gate *g, int ret_program[static GATE_WAYS])
 {
-        ret_program[GATE_IN] = bpf_program__fd(g->bpf->progs.haven_gate_in);
-        ret_program[GATE_OUT] = bpf_program__fd(g->bpf->progs.haven_gate_out);
+        memcpy(ret_program, g->program, sizeof(g->program));
 }
 
 int gate_hang(struct gate *g, struct netlink *n, unsigned ifindex)
