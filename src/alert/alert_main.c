@@ -9,12 +9,12 @@
 #include "alert/system_log.h"
 #include "child/sandbox.h"
 
+#include "base/curl_compat.h"
 #include "base/file.h"
 #include "base/secret.h"
 #include "base/text.h"
 
 #include <ctype.h>
-#include <curl/curl.h>
 #include <errno.h>
 #include <jansson.h>
 #include <stdbool.h>
@@ -123,7 +123,7 @@ static void prepare(struct message *m)
         curl_easy_setopt(m->curl, CURLOPT_TIMEOUT_MS,
                          (long)json_integer_value(json_object_get(m->json, "timeout_ms")));
         if (m->ca)
-                curl_easy_setopt(m->curl, CURLOPT_CAINFO_BLOB, &ca);
+                curl_trust_certificates(m->curl, &ca);
 }
 
 /* --- webhook --- */
@@ -179,7 +179,7 @@ static int call_webhook(struct message *m)
         curl_easy_setopt(m->curl, CURLOPT_URL, text_of(m, "url"));
         if (text_of(m, "proxy")[0])
                 curl_easy_setopt(m->curl, CURLOPT_PROXY, text_of(m, "proxy"));
-        curl_easy_setopt(m->curl, CURLOPT_PROTOCOLS_STR, "http,https");
+        curl_easy_setopt(m->curl, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
         curl_easy_setopt(m->curl, CURLOPT_HTTPHEADER, headers);
         curl_easy_setopt(m->curl, CURLOPT_POSTFIELDS, body);
         curl_easy_setopt(m->curl, CURLOPT_WRITEFUNCTION, take_answer);

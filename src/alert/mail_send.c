@@ -2,6 +2,7 @@
 #include "alert/mail_text.h"
 #include "alert/message.h"
 
+#include "base/curl_compat.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -215,7 +216,8 @@ int send_mail(struct message *m)
                 to = curl_slist_append(to, mail_envelope(json_string_value(address), rcpt));
         }
         curl_easy_setopt(m->curl, CURLOPT_URL, url);
-        curl_easy_setopt(m->curl, CURLOPT_PROTOCOLS_STR, "smtp,smtps");
+        curl_easy_setopt(m->curl, CURL_OPTION_PROTOCOLS,
+                         CURL_PROTOCOLS("smtp,smtps", CURLPROTO_SMTP | CURLPROTO_SMTPS));
         curl_easy_setopt(m->curl, CURLOPT_MAIL_FROM, mail_envelope(from, sender));
         curl_easy_setopt(m->curl, CURLOPT_MAIL_RCPT, to);
         curl_easy_setopt(m->curl, CURLOPT_MAIL_RCPT_ALLLOWFAILS,

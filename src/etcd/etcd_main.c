@@ -5,12 +5,12 @@
  *
  * What etcd answers is read here, without privileges; the core sees a revision and bytes. It ends when the
  * core closes the socket. Started by the core, never by hand. */
+#include "base/curl_compat.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "child/sandbox.h"
 #include "etcd/exchange.h"
 
-#include <curl/curl.h>
 #include <errno.h>
 #include <jansson.h>
 #include <sodium.h>
@@ -202,7 +202,7 @@ static void prepare(struct asker *a, const char *url, const char *body, long tim
 
         curl_easy_reset(c);
         curl_easy_setopt(c, CURLOPT_URL, url);
-        curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
+        curl_easy_setopt(c, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
         curl_easy_setopt(c, CURLOPT_POSTFIELDS, body);
         curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_body);
         curl_easy_setopt(c, CURLOPT_WRITEDATA, a);
@@ -211,7 +211,7 @@ static void prepare(struct asker *a, const char *url, const char *body, long tim
         curl_easy_setopt(c, CURLOPT_NOPROXY, "*");
         curl_easy_setopt(c, CURLOPT_TCP_NODELAY, 1L);
         if (a->ca.blob.data)
-                curl_easy_setopt(c, CURLOPT_CAINFO_BLOB, &a->ca.blob);
+                curl_trust_certificates(c, &a->ca.blob);
         if (a->cert.blob.data)
                 curl_easy_setopt(c, CURLOPT_SSLCERT_BLOB, &a->cert.blob);
         if (a->cert_key.blob.data)
