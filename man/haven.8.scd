@@ -23,7 +23,7 @@ asked and may take an order. Some commands prepare a node or its configuration a
 	Lists the commands. *haven* _COMMAND_ *--help* says more on one of them and gives examples.
 
 *--version*
-	Prints the version.
+	Prints the version, without the git revision.
 
 # LOOKING
 
@@ -77,8 +77,9 @@ asked and may take an order. Some commands prepare a node or its configuration a
 	*read_ms_ago* says it with *--json*.
 
 *version*
-	The release: of this program, which is the installed one, and of the *havend* that runs here. They differ between the
-	installation of a release and *haven restart*; then this says so, and *status* too.
+	Prints the version of the installed *haven* and of the *havend* that is running on this node, each with its git revision if
+	the build knew it. The revision ends in *-dirty* if the source had uncommitted changes. The two versions differ between the
+	installation of a release and *haven restart*; this command and *status* then report the difference.
 
 # FAILURES
 
@@ -361,7 +362,7 @@ A number and a unit: *us*, *ms*, *s*, *m*, *h*, *d*. Examples: 500ms, 90s, 1.5h.
 *status --json* prints one object. Its members are never renamed; new ones may come.
 
 ```
-{ version, cluster, self, leader, term, document, promise, timing,
+{ version, revision, cluster, self, leader, term, document, promise, timing,
   speed:       { heartbeat_us, dead_us, held_us, chosen, least_us, could_us, without_us, cause, late_us, wall_us },
   quorum:      { held, arbiter, strength, text, age_us, votes, needed, survives, stops },
   gate:        { state, text },
@@ -388,7 +389,7 @@ and is empty when there are none.
 *wall_us* below; 0 if it is nowhere, or nobody knows. *leader*, *node* and *epoch* are empty where there is none.
 *everywhere* is there for groups that run *everywhere* alone. *drill* { since_us, age_us, outage_us, from, to }
 is there for groups that have had one. *node* of a lock is where the program is that has it, *waiting* the names of nodes where
-others wait. *version* is the release of the havend that answers.
+others wait. *version* is the release of the havend that answers, and *revision* its git revision, if known.
 
 *events --json* prints objects { number, wall_us, kind, subject, text }: *number* counts up per node, *wall_us* is
 microseconds since 1970, *subject* a node, a group or empty; with *--all* also *node*, which wrote it.

@@ -141,7 +141,8 @@ struct view_speed {
 #define VIEW_REFUSALS_MAX 24
 
 struct view {
-        char version[24]; /* the release that runs; "": of a havend that does not say it */
+        char version[24];  /* the release that runs; "": of a havend that does not say it */
+        char revision[24]; /* its git revision; "": unknown */
         char cluster[NAME_SIZE];
         char self[NAME_SIZE];
         char leader[NAME_SIZE]; /* "" none */

@@ -255,6 +255,8 @@ json_t *view_to_json(const struct view *v)
                 set_text(refusal, "last_from", v->refusal[i].last_from);
         }
         set_text(json, "version", v->version);
+        if (v->revision[0])
+                set_text(json, "revision", v->revision);
         return json;
 }
 
@@ -415,6 +417,7 @@ int view_from_json(const json_t *json, struct view *v)
         if (!json_is_object(quorum) || !json_is_array(json_object_get(json, "nodes")))
                 return -EBADMSG;
         GET_STRING(json, "version", v->version);
+        GET_STRING(json, "revision", v->revision);
         GET_STRING(json, "cluster", v->cluster);
         GET_STRING(json, "self", v->self);
         GET_STRING(json, "leader", v->leader);

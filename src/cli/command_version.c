@@ -1,4 +1,13 @@
+#include "base/revision.h"
 #include "cli/connection.h"
+
+static void print_version(const char *program, const char *version, const char *revision)
+{
+        if (revision && *revision)
+                printf("%s %s (revision %s)\n", program, version, revision);
+        else
+                printf("%s %s\n", program, version);
+}
 
 enum cli_status command_version(const struct command *command, const struct arguments *a)
 {
@@ -7,9 +16,11 @@ enum cli_status command_version(const struct command *command, const struct argu
         char release[RELEASE_TEXT];
 
         (void)command;
-        printf("haven %s\n", HAVEN_VERSION);
+        print_version("haven", HAVEN_VERSION, HAVEN_REVISION);
         if (runs)
-                printf("havend %s\n", runs);
+                print_version(
+                        "havend", runs,
+                        json_string_value(json_object_get(json_object_get(answer, "view"), "revision")));
         if (answer && release_differs(answer, release))
                 printf("%s\n", release);
         json_decref(answer);

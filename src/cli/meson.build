@@ -19,7 +19,7 @@ haven_sources = files('command_active.c', 'command_run.c', 'command_lock.c', 'ru
                       'join_start.c', 'join_take.c', 'lvs_text.c', 'main.c', 'offline_node.c',
                       'prove.c')
 # of src/main, `haven init` takes the state directory's files alone
-haven = executable('haven', haven_sources, c_args: release,
+haven = executable('haven', haven_sources, revision_h, c_args: release,
                    include_directories: inc,
                    dependencies: [agent, base, cluster, config, heartbeat, view, firewall, disk_area, mirror_talk, pill, join, main_dep, monitor, director, import_dep, libhaven_dep],
                    install: true, install_dir: get_option('sbindir'))

@@ -1,6 +1,7 @@
 /* What haven knows, as plain data for src/api. */
 #include "core/core.h"
 
+#include "base/revision.h"
 #include "base/text.h"
 #include "core/held.h"
 
@@ -321,6 +322,7 @@ void core_view(void *user, struct view *v)
         instant now = instant_now();
 
         text_copy(v->version, sizeof(v->version), HAVEN_VERSION);
+        text_copy(v->revision, sizeof(v->revision), HAVEN_REVISION);
         text_copy(v->cluster, sizeof(v->cluster), core->config->cluster);
         text_copy(v->self, sizeof(v->self), core->config->node[core->self].name);
         if (leader != NODE_NONE)

@@ -356,8 +356,19 @@ class Other:
 
 
 def test_the_release_is_the_same_everywhere(daemon):
-    assert haven("--version").stdout == haven("version").stdout == f"haven {VERSION}\n"
-    assert haven("version", path=daemon).stdout == f"haven {VERSION}\nhavend {VERSION}\n"
+    with open(os.environ["HAVEN_REVISION_H"], encoding="ascii") as f:
+        revision = f.read().split('"')[1]
+    installed = f"haven {VERSION} (revision {revision})\n" if revision else f"haven {VERSION}\n"
+    assert haven("--version").stdout == f"haven {VERSION}\n"
+    assert haven("version").stdout == installed
+    assert haven("version", path=daemon).stdout == f"{installed}havend {VERSION}\n"
+
+
+def test_the_revision_of_the_running_havend_is_shown(daemon, tmp_path):
+    view = {**json.loads(haven("status", "--json", path=daemon).stdout), "revision": "0123456789ab-dirty"}
+    with Other(tmp_path / "1", {"ok": True, "view": view, "version": VERSION}) as path:
+        assert haven("version", path=path).stdout.endswith(f"\nhavend {VERSION} (revision 0123456789ab-dirty)\n")
+        assert json.loads(haven("status", "--json", path=path).stdout)["revision"] == "0123456789ab-dirty"
 
 
 def test_a_havend_of_another_release_is_named_with_what_to_do(daemon, tmp_path):

@@ -18,10 +18,10 @@ test('cli-haven', pytest, args: ['-q', '-p', 'no:cacheprovider', files('haven_te
      depends: [haven, fake_havend], timeout: 180,
      env: {'HAVEN': haven.full_path(), 'HAVEN_FAKE': fake_havend.full_path(),
            'HAVEN_GOLDEN': meson.current_source_dir() / 'golden', 'HAVEN_VERSION': meson.project_version(),
+           'HAVEN_REVISION_H': revision_h.full_path(),
            'HAVEN_COMPLETION': meson.project_source_root() / 'packaging' / 'completion' / 'haven.bash',
            'HAVEN_MAN': meson.project_source_root() / 'man' / 'haven.8.scd'})
 
-promtool = find_program('promtool', required: false) # Debian: prometheus
-if promtool.found()
-  test('alert-rules', promtool, args: ['test', 'rules', files('alert_rules_test.yml')])
-endif
+# Exit status 77 counts as skipped.
+test('alert-rules', find_program('sh'),
+     args: ['-c', 'command -v promtool >/dev/null || exit 77; exec promtool test rules "$0"', files('alert_rules_test.yml')])
