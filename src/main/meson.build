@@ -59,13 +59,10 @@ checker_sources = files('../monitor/kinds/command.c', '../monitor/kinds/command_
                         '../monitor/runner/due.c', '../monitor/runner/look.c', '../monitor/runner/poller.c',
                         '../monitor/runner/report.c',
                         '../monitor/runner/runner.c')
-checker_args = []
-if http_parser.found()
-  checker_sources += files('../monitor/kinds/http_judge.c', '../monitor/kinds/web.c')
-  checker_args += '-DHAVE_HTTP_PARSER'
-endif
-haven_checker = executable('haven-checker', checker_sources, c_args: checker_args,
-                           dependencies: [base, config_check, uv, http_parser, cc.find_library('dl', required: false)],
+checker_sources += files('../monitor/kinds/http_judge.c', '../monitor/kinds/http_response.c', '../monitor/kinds/http_url.c',
+                         '../monitor/kinds/web.c')
+haven_checker = executable('haven-checker', checker_sources,
+                           dependencies: [base, config_check, uv, cc.find_library('dl', required: false)],
                            include_directories: inc, link_with: [looking_lib, sandbox_lib], link_whole: helper_lib, install: true,
                            install_dir: libexecdir)
 

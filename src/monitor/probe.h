@@ -69,8 +69,7 @@ int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source);
 
 /* In haven-checker itself; an object of its own exports its kinds under these names, too. */
 extern const struct probe_kind probe_tcp, probe_icmp, probe_command, probe_local, probe_mirror, probe_redis,
-        probe_sip, probe_trap;
-extern const struct probe_kind probe_web; /* only with http-parser */
+        probe_sip, probe_trap, probe_web;
 #define PROBE_EXPORT __attribute__((visibility("default")))
 
 /* The door for a check, its object loaded from `object_dir` if need be. 0 or a negative errno, and why was

@@ -1,15 +1,16 @@
-/* web.c - plain http as most checks want it: HTTP/1.1 without TLS, to an address.
+/* web.c - the common HTTP check: HTTP/1.1 without TLS, to an IP address.
  *
- * Made for numbers: a socket, a request, a parser on the stack of what was read, and no copy of anything
- * unless the body is to match. libcurl (http.c) does the rest, at some times the cost, and a redirect
- * that is to be followed is left to it when it comes; both judge alike. The parser is Debian's http-parser.
+ * This path is optimized for many checks: it uses one socket, parses the response in place, and copies the
+ * body only if a pattern must match it. libcurl (http.c) handles all other checks, at several times the cost.
+ * It also takes over when a redirect must be followed or the response is unusual. Both use http_judge.c.
  */
 #include "monitor/kinds/connection.h"
 #include "monitor/kinds/http_judge.h"
+#include "monitor/kinds/http_response.h"
+#include "monitor/kinds/http_url.h"
 #include "monitor/kinds/pattern.h"
 
 #include <errno.h>
-#include <http_parser.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,9 +26,8 @@
 struct probe {
         struct connection connection;
         const struct check_http *check;
-        bool whole;    /* the answer is complete, or as much of it as is wanted */
-        bool leads_on; /* it is a redirect, which is to be followed */
-        http_parser parser;
+        struct http_url url;
+        struct http_response response;
         size_t bytes; /* of the answer, so far */
         size_t body_bytes;
         char *body; /* kept only if something is expected of it */
@@ -35,48 +35,13 @@ struct probe {
         bool no_memory;
 };
 
-/* --- the url --- */
-
-struct place {
-        struct http_parser_url url;
-        struct ip ip; /* family 0: the host is a name */
-        uint16_t port;
-};
-
-static bool has(const struct place *at, enum http_parser_url_fields field)
-{
-        return (at->url.field_set & 1U << field) != 0;
-}
-
-static bool url_parse(const char *text, struct place *ret_place)
-{
-        struct place at = {.port = 80};
-        char host[IP_TEXT];
-
-        http_parser_url_init(&at.url);
-        if (strncasecmp(text, "http://", 7) != 0 ||
-            http_parser_parse_url(text, strlen(text), 0, &at.url) != 0 || !has(&at, UF_HOST))
-                return false;
-        if (has(&at, UF_PORT))
-                at.port = at.url.port;
-        if (at.url.field_data[UF_HOST].len < sizeof(host)) {
-                memcpy(host, text + at.url.field_data[UF_HOST].off, at.url.field_data[UF_HOST].len);
-                host[at.url.field_data[UF_HOST].len] = '\0';
-                if (ip_parse(host, &at.ip) != 0)
-                        at.ip = (struct ip){0};
-        }
-        *ret_place = at;
-        return true;
-}
-
 static bool suits(const struct config_check *check)
 {
         const struct check_http *h = &check->http;
-        struct place at;
+        struct http_url url;
 
         return h->version == HTTP_VERSION_1_1 && h->method != METHOD_POST && h->body == NULL &&
-               url_parse(h->url, &at) && !has(&at, UF_USERINFO) &&
-               (check->ip.family != 0 || at.ip.family != 0);
+               http_url_parse(h->url, &url) && (check->ip.family != 0 || url.ip.family != 0);
 }
 
 /* --- the request --- */
@@ -92,35 +57,20 @@ static bool is_given(const struct check_http *check, const char *name)
         return false;
 }
 
-/* The host and port as they stand in the url, brackets of an IPv6 address included. */
-static int authority_of(const struct place *at, const char **ret_text, const char *url)
-{
-        const char *host = url + strlen("http://");
-
-        *ret_text = host;
-        return (int)strcspn(host, "/?#");
-}
-
 /* Bytes written; 0 if it does not fit. */
-static size_t write_request(const struct check_http *check, char request[static REQUEST_MAX])
+static size_t write_request(const struct check_http *check, const struct http_url *url,
+                            char request[static REQUEST_MAX])
 {
         static const char *const methods[] = {"GET", "HEAD", "OPTIONS"};
-        const char *authority, *path;
-        struct place at;
-        int authority_n, path_n;
         size_t n;
 
-        if (!url_parse(check->url, &at))
-                return 0;
-        authority_n = authority_of(&at, &authority, check->url);
-        path = authority + authority_n;
-        path_n = (int)strcspn(path, "#");
         n = (size_t)snprintf(request, REQUEST_MAX, "%s %s%.*s HTTP/1.1\r\n", methods[check->method],
-                             *path == '/' ? "" : "/", path_n, path);
+                             *url->target == '/' ? "" : "/", url->target_size, url->target);
         if (check->host != NULL)
                 n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Host: %s\r\n", check->host);
         else if (!is_given(check, "Host"))
-                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Host: %.*s\r\n", authority_n, authority);
+                n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Host: %.*s\r\n", url->authority_size,
+                                      url->authority);
         if (!is_given(check, "User-Agent"))
                 n += (size_t)snprintf(request + n, REQUEST_MAX - n, "User-Agent: haven-checker\r\n");
         if (!is_given(check, "Accept"))
@@ -134,22 +84,7 @@ static size_t write_request(const struct check_http *check, char request[static 
         return n < REQUEST_MAX ? n : 0;
 }
 
-/* --- the answer, by the parser's callbacks; a negative number stops it --- */
-
-static int on_headers(http_parser *parser)
-{
-        struct probe *p = parser->data;
-
-        p->leads_on = p->check->redirect == HTTP_REDIRECT_FOLLOW && parser->status_code / 100 == 3;
-        if (p->leads_on)
-                return -1;
-        if (parser->status_code == 101) { /* what follows is another protocol (RFC 9110 15.2.2) */
-                p->whole = true;
-                return -1;
-        }
-        /* 1: no body follows, whatever its length is said to be (RFC 9112 6.3) */
-        return p->check->method == METHOD_HEAD || parser->status_code == 204 || parser->status_code == 304;
-}
+/* --- the response --- */
 
 /* Room for so many bytes and an end; as much again as there is, so that a body in drips costs no more. */
 static bool body_grow(struct probe *p, size_t bytes)
@@ -167,38 +102,42 @@ static bool body_grow(struct probe *p, size_t bytes)
         return true;
 }
 
-static int on_body(http_parser *parser, const char *bytes, size_t n)
+/* Returns true if the probe needs no more of the body, because it has enough or is out of memory. */
+static bool add_body(struct probe *p, struct http_bytes part)
 {
-        struct probe *p = parser->data;
-        size_t before = p->body_bytes, room = HTTP_BODY_MAX - before, take = n < room ? n : room;
+        size_t before = p->body_bytes, room = HTTP_BODY_MAX - before;
+        size_t take = part.size < room ? part.size : room;
 
         if (p->check->expect != NULL) {
                 p->no_memory = !body_grow(p, p->body_bytes + take);
                 if (p->no_memory)
-                        return -1;
-                memcpy(p->body + p->body_bytes, bytes, take);
+                        return true;
+                memcpy(p->body + p->body_bytes, part.start, take);
                 p->body[p->body_bytes + take] = '\0';
         }
         p->body_bytes += take;
-        p->whole = http_body_is_enough(p->check, p->body, before, p->body_bytes);
-        return p->whole ? -1 : 0;
+        return http_body_is_enough(p->check, p->body, before, p->body_bytes);
 }
 
-static int on_whole(http_parser *parser)
+/* Returns HTTP_NEED_MORE or a final event. A body that was read far enough counts as complete, and a redirect
+ * that must be followed counts as unusual. Empty input means that the server closed the connection. */
+static enum http_event parse_input(struct probe *p, struct http_bytes input)
 {
-        struct probe *p = parser->data;
+        if (input.size == 0)
+                return http_response_complete_at_eof(&p->response) ? HTTP_COMPLETE : HTTP_NEED_MORE;
+        for (;;) {
+                struct http_bytes part;
+                enum http_event event = http_response_parse(&p->response, &input, &part);
 
-        p->whole = parser->status_code / 100 != 1; /* of 100 Continue another follows */
-        return p->whole ? -1 : 0;
-}
-
-static const http_parser_settings settings = {
-        .on_headers_complete = on_headers, .on_body = on_body, .on_message_complete = on_whole};
-
-/* What clients agree to read, and this parser refuses: two lengths that are the same, say. */
-static bool is_for_libcurl(enum http_errno error)
-{
-        return error == HPE_UNEXPECTED_CONTENT_LENGTH || error == HPE_INVALID_TRANSFER_ENCODING;
+                if (event == HTTP_HEADERS_DONE) {
+                        if (p->check->redirect == HTTP_REDIRECT_FOLLOW && p->response.status / 100 == 3)
+                                return HTTP_UNUSUAL;
+                } else if (event != HTTP_BODY_PART) {
+                        return event;
+                } else if (add_body(p, part)) {
+                        return HTTP_COMPLETE;
+                }
+        }
 }
 
 /* --- the connection --- */
@@ -213,20 +152,20 @@ static void over(struct probe *p, const struct ending *e)
 static bool take_bytes(struct probe *p, const char *bytes, size_t n)
 {
         struct ending e = {.reason = REASON_BAD_ANSWER};
-        size_t taken = http_parser_execute(&p->parser, &settings, bytes, n);
+        enum http_event event = parse_input(p, (struct http_bytes){bytes, n});
 
         p->bytes += n;
-        if (p->leads_on || is_for_libcurl(HTTP_PARSER_ERRNO(&p->parser))) {
+        if (event == HTTP_UNUSUAL) {
                 e.elsewhere = true;
-        } else if (p->whole) {
-                http_judge(p->check, (int)p->parser.status_code, p->body, p->body_bytes, &e);
         } else if (p->no_memory) {
                 e.reason = REASON_LOCAL;
                 e.detail = ENOMEM;
+        } else if (event == HTTP_COMPLETE) {
+                http_judge(p->check, p->response.status, p->body, p->body_bytes, &e);
         } else if (n == 0) {
                 e.reason = REASON_CLOSED;
-        } else if (taken != n || HTTP_PARSER_ERRNO(&p->parser) != HPE_OK) {
-                ending_say(&e, "%s", http_errno_description(HTTP_PARSER_ERRNO(&p->parser)));
+        } else if (event == HTTP_MALFORMED) {
+                ending_say(&e, "%s", p->response.error);
         } else if (p->bytes - p->body_bytes > (p->body_bytes == 0 ? HTTP_HEADERS_MAX : OVERHEAD_MAX)) {
                 ending_say(&e, "more than %zu KiB beside the body",
                            (p->body_bytes == 0 ? HTTP_HEADERS_MAX : OVERHEAD_MAX) / 1024);
@@ -261,7 +200,7 @@ static void read_answer(struct probe *p, uint32_t events)
 static bool send_request(struct probe *p)
 {
         char request[REQUEST_MAX];
-        size_t n = write_request(p->check, request);
+        size_t n = write_request(p->check, &p->url, request);
 
         if (n > 0)
                 return connection_ask(&p->connection, request, n);
@@ -283,19 +222,16 @@ static int begin(void *shared, const struct probe_house *house, const struct con
                  probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
-        struct place at = {0};
         int r = -EINVAL;
 
         if (p == NULL)
                 return -ENOMEM;
         p->connection = (struct connection){.poller = house->poller, .on_done = on_done, .user = user};
         p->check = &check->http;
-        http_parser_init(&p->parser, HTTP_RESPONSE);
-        p->parser.allow_chunked_length = 1; /* the chunks count then (RFC 9112 6.3) */
-        p->parser.data = p;
-        if (url_parse(check->http.url, &at))
-                r = connection_open(&p->connection, check->ip.family != 0 ? &check->ip : &at.ip, at.port,
-                                    &check->source, on_ready);
+        http_response_init(&p->response, check->http.method == METHOD_HEAD);
+        if (http_url_parse(check->http.url, &p->url))
+                r = connection_open(&p->connection, check->ip.family != 0 ? &check->ip : &p->url.ip,
+                                    p->url.port, &check->source, on_ready);
         if (r != 0) {
                 free(p);
                 return r;

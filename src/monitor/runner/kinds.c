@@ -35,11 +35,7 @@ static const struct {
         [CHECK_TRAP] = {.here = &probe_trap},
         [CHECK_SIP] = {.here = &probe_sip},
         [CHECK_RADIUS] = {.object = "haven-check-radius.so"},
-#ifdef HAVE_HTTP_PARSER
         [CHECK_HTTP] = {.here = &probe_web, .object = "haven-check-curl.so"},
-#else
-        [CHECK_HTTP] = {.object = "haven-check-curl.so"},
-#endif
 };
 
 int probe_kind_find_other(const struct config_check *check, const char *object_dir,

@@ -23,3 +23,6 @@ test('monitor-commands',
      args: [haven_checker, executable('stubborn', 'stubborn.c')], depends: haven_look, timeout: 90)
 test('monitor-answers',
      executable('test-monitor-answers', 'test_answers.c', '../../../src/monitor/kinds/radius_packet.c', dependencies: [monitor, libcrypto, cmocka]))
+test('monitor-http',
+     executable('test-monitor-http', 'test_http.c', '../../../src/monitor/kinds/http_response.c', '../../../src/monitor/kinds/http_url.c',
+                include_directories: inc, dependencies: [base, cmocka]))
