@@ -9,6 +9,8 @@
  *      haven-look interface DEVICE SPEED -
  *
  * Exit status as below; the first line of output says what was seen. */
+#include "percent.h"
+
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
@@ -63,12 +65,6 @@ static enum finding look_heartbeat(const char *path, long long ms_max)
         printf("%s %lld.%llds ago\n", ms > ms_max ? "silent, last heard" : "heard", ms < 0 ? 0 : ms / 1000,
                ms < 0 ? 0 : ms % 1000 / 100);
         return ms > ms_max ? BEYOND_LIMIT : GOOD;
-}
-
-/* Rounded down: 4.9 % free is less than 5 %. */
-static unsigned long long percent(unsigned long long part, unsigned long long whole)
-{
-        return whole == 0 ? 100 : (unsigned long long)((__extension__(unsigned __int128) part * 100) / whole);
 }
 
 static unsigned long long bytes_of(const struct statvfs *fs)

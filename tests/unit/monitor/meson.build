@@ -26,3 +26,4 @@ test('monitor-answers',
 test('monitor-http',
      executable('test-monitor-http', 'test_http.c', '../../../src/monitor/kinds/http_response.c', '../../../src/monitor/kinds/http_url.c',
                 include_directories: inc, dependencies: [base, cmocka]))
+test('monitor-percent', executable('test-monitor-percent', 'test_percent.c', include_directories: inc, dependencies: cmocka))

@@ -1,0 +1,25 @@
+/* percent.h - exact percentages of 64-bit counts, without a wider integer type. */
+#pragma once
+
+#include <limits.h>
+
+/* Returns part * 100 / whole, rounded down: 4.9% free is less than 5%. Returns 100 if `whole` is 0, and
+ * ULLONG_MAX if the result does not fit. */
+static inline unsigned long long percent(unsigned long long part, unsigned long long whole)
+{
+        unsigned long long rest, sum = 0, fraction = 0;
+
+        if (whole == 0)
+                return 100;
+        /* Add the remainder 100 times modulo `whole`, and count the carries. `sum` stays below `whole`. */
+        rest = part % whole;
+        for (int i = 0; i < 100; i++) {
+                if (sum >= whole - rest) {
+                        sum -= whole - rest;
+                        fraction++;
+                } else {
+                        sum += rest;
+                }
+        }
+        return part / whole > (ULLONG_MAX - fraction) / 100 ? ULLONG_MAX : part / whole * 100 + fraction;
+}
