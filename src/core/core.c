@@ -2,16 +2,17 @@
 #include "core/core.h"
 
 #include "base/log.h"
+#include "base/privilege.h"
 #include "base/text.h"
 #include "core/held.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <sched.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -66,16 +67,22 @@ static int arrange(struct core *core)
         return 0;
 }
 
-/* Heartbeats must not wait for the disk or for other programs. What was never run yet is code on a disk, too. */
-static void take_priority(void)
+/* Heartbeats must not wait for the disk or for other programs. The supervisor has already logged the
+ * restrictions that apply to both processes. */
+static void acquire_protections(struct core *core)
 {
-        struct sched_param rr = {.sched_priority = PRIORITY_CORE};
+        struct protections *p = &core->protections;
+        pid_t supervisor = getppid();
 
-        (void)mlockall(MCL_CURRENT); /* all of it is read now, and not when it is needed */
-        if (sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &rr) == -1)
-                log_warning("core: runs without real-time priority: %s", strerror(errno));
-        if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) == -1)
-                log_warning("core: runs without locked memory: %s", strerror(errno));
+        if (protection_lock_memory(p) < 0)
+                log_warning("core: %s", p->unavailable[PROTECTION_MEMORY_LOCK]);
+        if (protection_set_realtime(p, PRIORITY_CORE) < 0 &&
+            (sched_getscheduler(supervisor) & ~SCHED_RESET_ON_FORK) == SCHED_RR)
+                log_warning("core: %s", p->unavailable[PROTECTION_REALTIME]);
+        protection_check_supervisor(p, supervisor);
+        protection_check_capabilities(p);
+        if (core->inherited.ledger->cgroup_root[0] == '\0')
+                protection_note_cgroup(p, 0);
 }
 
 static void on_message(void *user, const struct message *m, int link, instant received)
@@ -106,11 +113,17 @@ static void on_refused(void *user, int node, int link, enum packet_refusal why, 
 static void on_link(void *user, int node, int link, int error)
 {
         struct core *core = user;
-        char name[LINK_NAME];
+        char name[LINK_NAME], cause[PRIVILEGE_TEXT];
         const char *to = node < 0 ? "our own end" : core->config->node[node].name;
 
         config_link_name(core->config, link, core->self, node < 0 ? core->self : node, name);
-        if (error)
+        if (error == -EACCES && node < 0 && core->config->port < IPPORT_RESERVED &&
+            !privilege_has(CAP_NET_BIND_SERVICE))
+                log_error(
+                        "link %d (%s): cannot bind UDP port %u for heartbeats: %s; or set a port above 1023",
+                        link, name, core->config->port,
+                        privilege_explain(CAP_NET_BIND_SERVICE, error, cause));
+        else if (error)
                 log_warning("link %d (%s), %s: cannot send: %s", link, name, to, strerror(-error));
         else
                 log_info("link %d (%s), %s: sending works again", link, name, to);
@@ -411,7 +424,7 @@ int main(int argc, char **argv)
         if (!core->settings || !core->brain)
                 return HAVEND_EXIT_FAILURE;
         core_settings_make(core->config, core->self, core->settings);
-        take_priority();
+        acquire_protections(core);
         status = serve(core);
         close_rooms(core, status);
         return status;

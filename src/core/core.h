@@ -7,6 +7,7 @@
 
 #include "api/api.h"
 #include "api/journal.h"
+#include "base/protection.h"
 #include "cluster/arbiter_fence.h"
 #include "cluster/cluster.h"
 #include "config/config.h"
@@ -114,6 +115,7 @@ struct core {
         uint32_t save_serial; /* of what is being written */
 
         char gate_text[TAKEOVER_REASON]; /* why it could not be had; "" */
+        struct protections protections;
 
         struct disk *disk;     /* NULL: the arbiter is another */
         struct child *pill;    /* haven-pill; NULL: none runs */

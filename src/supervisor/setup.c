@@ -1,6 +1,7 @@
 #include "supervisor/supervisor.h"
 
 #include "base/log.h"
+#include "base/protection.h"
 #include "base/text.h"
 #include "main/state.h"
 #include "supervisor/cgroup.h"
@@ -8,13 +9,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
@@ -24,43 +23,29 @@
 
 #define OOM_PATH "/proc/self/oom_score_adj"
 
-static void not_permitted(char *list, size_t size, const char *what, int error)
-{
-        size_t n = strlen(list);
-
-        snprintf(list + n, size - n, "%s%s (%s)", n ? ", " : "", what, strerror(error));
-}
-
-static bool oom_protect(struct supervisor *s)
+static int oom_protect(struct supervisor *s)
 {
         int fd = open(OOM_PATH, O_RDWR | O_CLOEXEC);
         if (fd == -1)
-                return false;
+                return -errno;
         ssize_t n = read(fd, s->oom_adjust, sizeof(s->oom_adjust) - 1);
         s->oom_adjust[n > 0 ? n : 0] = '\0';
-        bool done = write(fd, "-1000", 5) == 5;
-        int error = errno;
+        int error = write(fd, "-1000", 5) == -1 ? -errno : 0;
         close(fd);
-        errno = error;
-        return done;
+        return error;
 }
 
 void privileges_take(struct supervisor *s)
 {
-        const struct sched_param priority = {.sched_priority = PRIORITY_SUPERVISOR};
-        char missing[256] = "";
+        struct protections protections = {0};
 
-        if (sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &priority) == -1)
-                not_permitted(missing, sizeof(missing), "real-time priority", errno);
-        /* What releases a node at a lease's end has never run before, and the disk that it is on may hang then: all code
-         * is read now. Other memory is locked as it is touched. */
-        (void)mlockall(MCL_CURRENT);
-        if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) == -1)
-                not_permitted(missing, sizeof(missing), "locked memory", errno);
-        if (!oom_protect(s))
-                not_permitted(missing, sizeof(missing), "protection from the OOM killer", errno);
-        if (missing[0] != '\0')
-                log_warning("supervisor: runs without %s: under load it may release late", missing);
+        protection_set_realtime(&protections, PRIORITY_SUPERVISOR);
+        protection_lock_memory(&protections);
+        int error = oom_protect(s);
+        if (error)
+                protection_note_oom(&protections, error);
+        protection_check_capabilities(&protections);
+        protection_log(&protections);
 }
 
 /* A count that was begun at the clock and lost at once may be a few ahead of it. */
@@ -136,11 +121,12 @@ static void cgroup_setup(struct supervisor *s)
 
         if (leftovers)
                 log_warning("cgroup: processes that an earlier havend left running have been killed");
-        if (error)
-                log_warning("cgroup: this havend could not get one: %s; processes that leave their parent "
-                            "cannot be found "
-                            "again",
-                            strerror(-error));
+        if (error) {
+                struct protections protections = {0};
+
+                protection_note_cgroup(&protections, error);
+                protection_log(&protections);
+        }
 }
 
 /* Who may write there may take back what this node has promised. */

@@ -128,7 +128,7 @@ void lock_note_core(struct supervisor *s);
 void lock_drop(struct supervisor *s);
 
 /* setup.c */
-/* Real-time priority, locked memory, out of the OOM killer's way; says once what was not permitted. */
+/* Acquires real-time priority, locked memory and OOM protection, and logs what is unavailable. */
 void privileges_take(struct supervisor *s);
 /* Blocks what we handle and opens signalfd and timer. 0 or a negative errno. */
 int signals_open(struct supervisor *s);

@@ -1,6 +1,7 @@
 #include "takeover/gate.h"
 
 #include "base/log.h"
+#include "base/privilege.h"
 #include "takeover/gate_map.h"
 
 #include <arpa/inet.h>
@@ -241,8 +242,11 @@ int gate_new(uint32_t instance, struct gate **ret_gate, char reason[static GATE_
                 return refuse(g, reason, "bpf: cannot read the program", -errno, "");
         int r = bpf_object__load(g->bpf);
         if (r == -EPERM || r == -EACCES)
-                return refuse(g, reason, "bpf", r,
-                              " (needs CAP_BPF and CAP_NET_ADMIN, or root outside of a container)");
+                return refuse(
+                        g, reason, "bpf", r,
+                        privilege_in_user_namespace()
+                                ? " (CAP_BPF has no effect in a user namespace; use a privileged container, or set gate = off)"
+                                : " (the eBPF lease filter requires CAP_BPF and CAP_NET_ADMIN; use --cap-add BPF --cap-add NET_ADMIN, or set gate = off)");
         if (r == -ENOSYS || r == -EINVAL)
                 return refuse(g, reason, "bpf", r, " (needs Linux 5.8 or later with CONFIG_BPF_SYSCALL)");
         if (r < 0)

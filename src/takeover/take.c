@@ -5,16 +5,18 @@
 
 #include "takeover/address.h"
 
+#include "base/privilege.h"
+
 #include <errno.h>
 #include <string.h>
 
 /* What the kernel's errno means here, where that is not plain. */
-static const char *error_text(const struct address *a, int error)
+static const char *error_text(const struct address *a, int error, char text[static PRIVILEGE_TEXT])
 {
         if (a->ip.family == AF_INET6 && error == -EACCES)
                 return "IPv6 is disabled there (sysctl net.ipv6.conf.*.disable_ipv6)";
         if (error == -EPERM)
-                return "not permitted: needs CAP_NET_ADMIN";
+                return privilege_explain(CAP_NET_ADMIN, error, text);
         if (error == -ENOTRECOVERABLE)
                 return "gate = require, and it is not in force here (haven status)";
         return strerror(-error);
@@ -60,8 +62,10 @@ void take_now(struct address *a, instant now)
                 return;
         }
         if (r < 0) {
+                char cause[PRIVILEGE_TEXT];
+
                 address_refuse(a, ADDRESS_ABSENT, "cannot add %s to %s: %s", ip_format(&a->ip, ip), a->device,
-                               error_text(a, r));
+                               error_text(a, r, cause));
                 return;
         }
         a->taking = a->told = a->foreign = false;
@@ -158,8 +162,10 @@ void address_adopt(struct address *a, instant lease_end)
         if (r == 0)
                 r = lease_adopt(a, now);
         if (r < 0) {
+                char cause[PRIVILEGE_TEXT];
+
                 address_refuse(a, ADDRESS_ABSENT, "cannot keep %s on %s: %s", ip_format(&a->ip, ip),
-                               a->device, r == -ETIME ? "its lease is over" : error_text(a, r));
+                               a->device, r == -ETIME ? "its lease is over" : error_text(a, r, cause));
                 return;
         }
         a->told = false;

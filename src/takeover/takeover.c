@@ -1,6 +1,7 @@
 #include "takeover/address.h"
 
 #include "base/log.h"
+#include "base/privilege.h"
 #include "base/text.h"
 #include "takeover/connections.h"
 #include "takeover/gate_ahead.h"
@@ -33,6 +34,7 @@ static void on_change(void *user)
 int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover)
 {
         struct takeover *t = calloc(1, sizeof(*t));
+        char cause[PRIVILEGE_TEXT];
         int r;
 
         if (!t)
@@ -41,6 +43,9 @@ int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover)
         t->began = instant_now();
         t->lease_end = t->telling_since = INSTANT_LONG_AGO;
         t->sender = wire_sender_open();
+        if (t->sender < 0)
+                log_error("cannot open the packet socket for ARP and IPv6 neighbor discovery: %s",
+                          privilege_explain(CAP_NET_RAW, t->sender, cause));
         r = t->sender < 0 ? t->sender : netlink_open(&t->requests);
         if (r == 0)
                 r = watch_new(loop, &t->requests, &t->interfaces, on_change, t, &t->watch);
@@ -51,7 +56,8 @@ int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover)
                 return r;
         }
         r = connections_probe();
-        if (r < 0)
+        /* The supervisor has already reported a missing CAP_NET_ADMIN, which is no fault of the kernel. */
+        if (r < 0 && (r != -EPERM || privilege_has(CAP_NET_ADMIN)))
                 log_info("this kernel does not end connections (%s): when a group moves, clients that wait "
                          "for "
                          "an answer are not told",

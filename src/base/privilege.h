@@ -1,0 +1,27 @@
+/* privilege.h - the capabilities of this process, and messages that explain a missing one.
+ *
+ * A capability in the effective set does not always count: in a user namespace it applies only to the
+ * resources that the namespace owns. Callers therefore attempt the operation, and use this module to explain
+ * a failure. */
+#pragma once
+
+#include <linux/capability.h>
+#include <stdbool.h>
+
+#define PRIVILEGE_TEXT 192
+
+/* Whether the capability (CAP_*) is in the effective set. */
+bool privilege_has(int capability);
+
+/* Whether this process runs outside the initial user namespace, as in unprivileged LXC or rootless Podman. */
+bool privilege_in_user_namespace(void);
+
+/* Formats the cause and the remedy for an operation that requires `capability` and failed with `error`, a
+ * negative errno. An error that is unrelated to privileges yields strerror(3) alone. Returns `text`. */
+const char *privilege_explain(int capability, int error, char text[static PRIVILEGE_TEXT]);
+
+/* If this process cannot switch to another user, formats the cause and the remedy and returns true. */
+bool privilege_user_switch_denied(char text[static PRIVILEGE_TEXT]);
+
+/* Like privilege_explain(), for a failed switch to another user. */
+const char *privilege_explain_user_switch(int error, char text[static PRIVILEGE_TEXT]);

@@ -1,0 +1,206 @@
+#include "base/protection.h"
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/privilege.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <link.h>
+#include <sched.h>
+#include <stdint.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+static const struct {
+        const char *name, *title, *consequence;
+} catalog[PROTECTION_COUNT] = {
+        [PROTECTION_MEMORY_LOCK] = {"memory-lock", "memory locking", "paging can delay heartbeats"},
+        [PROTECTION_REALTIME] = {"realtime-priority", "real-time priority", "CPU load can delay heartbeats"},
+        [PROTECTION_OOM] = {"oom-protection", "OOM protection", "the kernel may kill the supervisor"},
+        [PROTECTION_CGROUP] = {"cgroup", "cgroup tracking", "a process that detaches can outlive its group"},
+        [PROTECTION_PID_NAMESPACE] = {"pid-namespace", "PID namespace isolation",
+                                      "a process resource can outlive a killed haven-guard"},
+        [PROTECTION_BOUNDING_SET] = {"bounding-set", "capability bounding",
+                                     "a check command can gain privileges from a setuid program"},
+        [PROTECTION_NETWORK_ADMIN] = {"network-admin", "network administration",
+                                      "virtual IPs, routes and directors cannot start"},
+        [PROTECTION_USER_SWITCH] =
+                {"user-switch", "switching to an unprivileged user",
+                 "health checks, alerts, the dashboard, disk and etcd arbiters and resources with a user cannot run"},
+        [PROTECTION_SIGNALS] = {"signals", "signaling other users' processes",
+                                "hung helpers and resources with a user cannot be stopped"},
+};
+
+const char *protection_name(enum protection which)
+{
+        return catalog[which].name;
+}
+
+static void note(struct protections *p, enum protection which, const char *cause)
+{
+        text_format(p->unavailable[which], PROTECTION_TEXT, "%s is unavailable, so %s: %s",
+                    catalog[which].title, catalog[which].consequence, cause);
+}
+
+/* The kernel honors CAP_IPC_LOCK only in the initial user namespace, and a security module can deny it, so
+ * the effective set proves nothing. With a limit of zero, mlock(2) succeeds only if the capability counts.
+ * The system calls are made directly because sanitizers replace mlock(3) with a stub that always succeeds. */
+static bool limit_is_waived(const struct rlimit *limit)
+{
+        const struct rlimit zero = {.rlim_cur = 0, .rlim_max = limit->rlim_max};
+        char probe = 0;
+
+        if (setrlimit(RLIMIT_MEMLOCK, &zero) == -1)
+                return false;
+        bool waived = syscall(SYS_mlock, &probe, sizeof(probe)) == 0;
+        if (waived)
+                syscall(SYS_munlock, &probe, sizeof(probe));
+        setrlimit(RLIMIT_MEMLOCK, limit);
+        return waived;
+}
+
+/* Locks the file-backed part of one loaded object. A segment that exceeds the limit is skipped. */
+static int lock_object(struct dl_phdr_info *object, size_t size, void *user)
+{
+        for (size_t i = 0; i < object->dlpi_phnum; i++) {
+                const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
+
+                if (segment->p_type == PT_LOAD)
+                        syscall(SYS_mlock, (uintptr_t)(object->dlpi_addr + segment->p_vaddr),
+                                (size_t)segment->p_filesz);
+        }
+        return 0;
+}
+
+static void note_memory_limit(struct protections *p, rlim_t limit)
+{
+        char cause[PROTECTION_TEXT];
+        bool confined = privilege_in_user_namespace();
+
+        text_format(cause, sizeof(cause),
+                    "RLIMIT_MEMLOCK is %llu KiB and CAP_IPC_LOCK %s (only program code is locked, up to that "
+                    "limit); use --ulimit memlock=-1%s (Docker, Podman) or LimitMEMLOCK=infinity (systemd)",
+                    (unsigned long long)limit / 1024,
+                    confined                      ? "has no effect in a user namespace"
+                    : privilege_has(CAP_IPC_LOCK) ? "is denied by a security policy"
+                                                  : "is missing",
+                    confined ? "" : " or --cap-add IPC_LOCK");
+        note(p, PROTECTION_MEMORY_LOCK, cause);
+}
+
+int protection_lock_memory(struct protections *p)
+{
+        struct rlimit limit = {0};
+
+        getrlimit(RLIMIT_MEMLOCK, &limit);
+        if (limit.rlim_cur != RLIM_INFINITY && !limit_is_waived(&limit)) {
+                /* MCL_CURRENT alone is not safe either: a locked stack cannot grow beyond the limit. */
+                dl_iterate_phdr(lock_object, NULL);
+                note_memory_limit(p, limit.rlim_cur);
+                return 0;
+        }
+        /* Read all code now, because the disk may hang when a rarely used path first runs. Later mappings are
+         * locked as they are touched. */
+        (void)mlockall(MCL_CURRENT);
+        if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) == 0)
+                return 0;
+        int error = -errno;
+        char cause[PRIVILEGE_TEXT];
+        note(p, PROTECTION_MEMORY_LOCK, privilege_explain(CAP_IPC_LOCK, error, cause));
+        return error;
+}
+
+static void note_realtime(struct protections *p, int error)
+{
+        char cause[PRIVILEGE_TEXT];
+
+        if (error == -EPERM && privilege_in_user_namespace())
+                text_copy(cause, sizeof(cause),
+                          "CAP_SYS_NICE has no effect in a user namespace; use --ulimit rtprio=99 (Docker, "
+                          "Podman) or lxc.prlimit.rtprio (LXC)");
+        else if (error == -EPERM && privilege_has(CAP_SYS_NICE))
+                text_copy(
+                        cause, sizeof(cause),
+                        "the kernel refuses it although CAP_SYS_NICE is granted; give the cgroup a real-time "
+                        "budget (cpu.rt_runtime_us), or check the security policy");
+        else
+                privilege_explain(CAP_SYS_NICE, error, cause);
+        note(p, PROTECTION_REALTIME, cause);
+}
+
+int protection_set_realtime(struct protections *p, int priority)
+{
+        const struct sched_param parameters = {.sched_priority = priority};
+
+        if (sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &parameters) == 0)
+                return 0;
+        int error = -errno;
+        note_realtime(p, error);
+        return error;
+}
+
+void protection_note_oom(struct protections *p, int error)
+{
+        char cause[PRIVILEGE_TEXT];
+
+        note(p, PROTECTION_OOM, privilege_explain(CAP_SYS_RESOURCE, error ? error : -EACCES, cause));
+}
+
+void protection_note_cgroup(struct protections *p, int error)
+{
+        char cause[PROTECTION_TEXT];
+
+        text_format(
+                cause, sizeof(cause),
+                "cannot create a cgroup (%s); provide a writable cgroup v2 hierarchy with --systemd=always "
+                "(Podman) or Delegate=yes (systemd)",
+                error ? strerror(-error) : "the log has the cause");
+        note(p, PROTECTION_CGROUP, cause);
+}
+
+static void check_capability(struct protections *p, enum protection which, int capability)
+{
+        char cause[PRIVILEGE_TEXT];
+
+        if (!privilege_has(capability))
+                note(p, which, privilege_explain(capability, -EPERM, cause));
+}
+
+void protection_check_capabilities(struct protections *p)
+{
+        char cause[PRIVILEGE_TEXT];
+
+        check_capability(p, PROTECTION_NETWORK_ADMIN, CAP_NET_ADMIN);
+        check_capability(p, PROTECTION_PID_NAMESPACE, CAP_SYS_ADMIN);
+        if (geteuid() != 0) /* helpers then keep the user of havend */
+                return;
+        check_capability(p, PROTECTION_BOUNDING_SET, CAP_SETPCAP);
+        check_capability(p, PROTECTION_SIGNALS, CAP_KILL);
+        if (privilege_user_switch_denied(cause))
+                note(p, PROTECTION_USER_SWITCH, cause);
+}
+
+void protection_check_supervisor(struct protections *p, pid_t supervisor)
+{
+        char path[48], adjustment[16] = "";
+
+        /* The supervisor has the higher priority, so RLIMIT_RTPRIO may admit only the core. */
+        if (!p->unavailable[PROTECTION_REALTIME][0] &&
+            (sched_getscheduler(supervisor) & ~SCHED_RESET_ON_FORK) != SCHED_RR)
+                note_realtime(p, -EPERM);
+        text_format(path, sizeof(path), "/proc/%d/oom_score_adj", (int)supervisor);
+        ssize_t n = file_read(path, adjustment, sizeof(adjustment) - 1);
+        if (n < 0 || strcmp(adjustment, "-1000\n") != 0)
+                protection_note_oom(p, n < 0 ? (int)n : 0);
+}
+
+void protection_log(const struct protections *p)
+{
+        for (size_t i = 0; i < PROTECTION_COUNT; i++)
+                if (p->unavailable[i][0])
+                        log_warning("%s", p->unavailable[i]);
+}
