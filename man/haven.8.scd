@@ -366,6 +366,7 @@ A number and a unit: *us*, *ms*, *s*, *m*, *h*, *d*. Examples: 500ms, 90s, 1.5h.
   speed:       { heartbeat_us, dead_us, held_us, chosen, least_us, could_us, without_us, cause, late_us, wall_us },
   quorum:      { held, arbiter, strength, text, age_us, votes, needed, survives, stops },
   gate:        { state, text },
+  unavailable: [{ name, text }],
   maintenance: { on, text, who, why },
   nodes:  [{ name, state, text, watchdog, power, self, config_differs, boot, core,
              links: [{ name, state, silent_us }] }],
@@ -382,6 +383,8 @@ A number and a unit: *us*, *ms*, *s*, *m*, *h*, *d*. Examples: 500ms, 90s, 1.5h.
 States of a node are *online*, *standby*, *offline* and *leaving*; of a link *up*, *late*, *one-way-in* (we hear them,
 they do not hear us), *one-way-out* and *down*; of a group *started*, *starting*, *stopping*, *stopped*, *failed* and
 *blocked*; of this node's lease gate *in-force*, *incomplete* (not on every interface), *impossible* and *off*.
+*unavailable* lists the protections and features that this node lacked the privileges for when its core started. *text* gives
+the cause and the remedy; the names are listed under RUNNING IN A CONTAINER in *havend*(8).
 *survives* is what the votes bear; *stops* says which groups would stop all the same, for no other node may run them,
 and is empty when there are none.
 *power* is *off* when the node was powered off for certain, *fencing* while that is under way, else empty.

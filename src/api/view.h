@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/instant.h"
+#include "base/protection.h"
 #include "config/config.h"
 
 #include <stdbool.h>
@@ -140,6 +141,14 @@ struct view_speed {
 
 #define VIEW_REFUSALS_MAX 24
 
+/* A protection or feature that this node lacks the privileges for. */
+struct view_unavailable {
+        char name[24]; /* protection_name() */
+        char text[PROTECTION_TEXT];
+};
+
+#define VIEW_UNAVAILABLE_MAX 16
+
 struct view {
         char version[24];  /* the release that runs; "": of a havend that does not say it */
         char revision[24]; /* its git revision; "": unknown */
@@ -177,6 +186,8 @@ struct view {
         char alerts_text[420]; /* why; or "" */
         int refusal_count;
         struct view_refusal refusal[VIEW_REFUSALS_MAX];
+        int unavailable_count;
+        struct view_unavailable unavailable[VIEW_UNAVAILABLE_MAX];
 };
 
 /* NULL: there is none of that name. */

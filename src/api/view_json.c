@@ -184,6 +184,17 @@ static void write_group(json_t *groups, const struct view_group *g)
         write_copies(group, g);
 }
 
+static void write_unavailable(json_t *json, const struct view *v)
+{
+        json_t *array = add_array(json, "unavailable");
+
+        for (int i = 0; i < v->unavailable_count; i++) {
+                json_t *entry = add_object(array);
+                set_text(entry, "name", v->unavailable[i].name);
+                set_text(entry, "text", v->unavailable[i].text);
+        }
+}
+
 json_t *view_to_json(const struct view *v)
 {
         json_t *json = json_object();
@@ -213,6 +224,7 @@ json_t *view_to_json(const struct view *v)
         set_text(gate, "state", v->gate);
         set_text(gate, "text", v->gate_text);
         set(json, "gate", gate);
+        write_unavailable(json, v);
         set(maintenance, "on", json_boolean(v->maintenance));
         set_text(maintenance, "text", v->maintenance_text);
         set_text(maintenance, "who", v->maintenance_who);
@@ -406,6 +418,18 @@ static void read_group(const json_t *group, struct view_group *g)
         read_copies(group, g);
 }
 
+static void read_unavailable(const json_t *json, struct view *v)
+{
+        json_t *array;
+
+        v->unavailable_count = get_array(json, "unavailable", VIEW_UNAVAILABLE_MAX, &array);
+        for (int i = 0; i < v->unavailable_count; i++) {
+                const json_t *entry = json_array_get(array, (size_t)i);
+                GET_STRING(entry, "name", v->unavailable[i].name);
+                GET_STRING(entry, "text", v->unavailable[i].text);
+        }
+}
+
 int view_from_json(const json_t *json, struct view *v)
 {
         const json_t *quorum = json_object_get(json, "quorum");
@@ -437,6 +461,7 @@ int view_from_json(const json_t *json, struct view *v)
         read_speed(json_object_get(json, "speed"), &v->speed);
         GET_STRING(gate, "state", v->gate);
         GET_STRING(gate, "text", v->gate_text);
+        read_unavailable(json, v);
         v->maintenance = get_bool(maintenance, "on");
         GET_STRING(maintenance, "text", v->maintenance_text);
         GET_STRING(maintenance, "who", v->maintenance_who);

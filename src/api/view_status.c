@@ -89,6 +89,19 @@ static void print_gate(const struct page *p, const struct view *v)
         fputc('\n', p->to);
 }
 
+/* Only the names: the log and the JSON have the cause and the remedy of each. */
+static void print_unavailable(const struct page *p, const struct view *v)
+{
+        if (v->unavailable_count == 0)
+                return;
+        print_label(p, "unavailable");
+        for (int i = 0; i < v->unavailable_count; i++) {
+                fputs(i > 0 ? ", " : "", p->to);
+                print_tinted(p, TINT_WARN, v->unavailable[i].name);
+        }
+        fputs("; for causes and remedies: haven status --json\n", p->to);
+}
+
 static void print_cluster(const struct page *p, const struct view *v)
 {
         bool weak = strcmp(v->strength, "strong") != 0;
@@ -139,6 +152,7 @@ static void print_cluster(const struct page *p, const struct view *v)
                 print_speed(p, &v->speed);
         if (v->gate[0]) /* a havend of an earlier release says nothing of it */
                 print_gate(p, v);
+        print_unavailable(p, v);
         if (v->maintenance) {
                 print_label(p, "maintenance");
                 print_tinted(p, TINT_WARN, "on");

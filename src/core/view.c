@@ -314,6 +314,20 @@ static void view_timing(struct core *core, struct view *v)
                          span_format(heartbeat, file_h), span_format(dead, file_d));
 }
 
+static void view_unavailable(const struct core *core, struct view *v)
+{
+        _Static_assert(PROTECTION_COUNT <= VIEW_UNAVAILABLE_MAX, "the view holds every protection");
+
+        v->unavailable_count = 0;
+        for (enum protection i = 0; i < PROTECTION_COUNT; i++) {
+                if (!core->protections.unavailable[i][0])
+                        continue;
+                struct view_unavailable *entry = &v->unavailable[v->unavailable_count++];
+                text_copy(entry->name, sizeof(entry->name), protection_name(i));
+                text_copy(entry->text, sizeof(entry->text), core->protections.unavailable[i]);
+        }
+}
+
 void core_view(void *user, struct view *v)
 {
         struct core *core = user;
@@ -334,6 +348,7 @@ void core_view(void *user, struct view *v)
         view_timing(core, v);
         view_speed(core, &v->speed);
         core_gate_view(core, v);
+        view_unavailable(core, v);
         core_maintenance_view(core, v);
         v->node_count = 0;
         for (int i = 0; i < (int)core->config->node_count; i++)
