@@ -11,6 +11,7 @@
 
 #include "base/curl_compat.h"
 #include "base/file.h"
+#include "base/privilege.h"
 #include "base/secret.h"
 #include "base/text.h"
 
@@ -260,8 +261,12 @@ int main(void)
         if (!read_message(&m) || !read_secret(&m) || !read_ca(&m))
                 return TELL_LATER;
         r = sandbox_enter();
-        if (r != 0)
-                return fail("haven-alert", strerror(-r));
+        if (r != 0) {
+                char cause[PRIVILEGE_TEXT];
+
+                return fail("haven-alert cannot switch to an unprivileged user",
+                            privilege_explain_user_switch(r, cause));
+        }
         if (strcmp(text_of(&m, "kind"), "journal") == 0)
                 return write_log(&m);
         curl_global_init(CURL_GLOBAL_DEFAULT);

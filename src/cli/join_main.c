@@ -2,6 +2,7 @@
  * as long as the one of them that has started it. */
 #include "cli/join_wire.h"
 
+#include "base/privilege.h"
 #include "child/sandbox.h"
 
 #include <signal.h>
@@ -17,7 +18,10 @@ int main(int argc, char **argv)
         int error = sodium_init() == -1 ? -1 : sandbox_enter();
 
         if (error) {
-                fprintf(stderr, "haven-join: cannot give up its privileges: %s\n", strerror(-error));
+                char cause[PRIVILEGE_TEXT];
+
+                fprintf(stderr, "haven-join: cannot give up its privileges: %s\n",
+                        privilege_explain_user_switch(error, cause));
                 return EXIT_FAILURE;
         }
         prctl(PR_SET_DUMPABLE, 0); /* nobody else's process looks for the key in here */

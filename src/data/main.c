@@ -1,5 +1,6 @@
 /* main.c - haven-data: keeps one database server for one copy resource (talk.h, engine.h). */
 #include "base/log.h"
+#include "base/privilege.h"
 #include "base/text.h"
 #include "data/engine.h"
 #include "data/run.h"
@@ -81,7 +82,15 @@ static void make_place(uid_t uid, gid_t gid)
         *strrchr(above, '/') = '\0';
         if (above[0] != '\0')
                 (void)mkdir(above, 0711);
-        if ((mkdir(path, 0700) == 0 && chown(path, uid, gid) == -1) || access(path, F_OK) == -1) {
+        if (mkdir(path, 0700) == 0 && chown(path, uid, gid) == -1) {
+                char cause[PRIVILEGE_TEXT];
+
+                text_format(why, sizeof(why), "cannot give %s to the database user: %s", path,
+                            privilege_explain(CAP_CHOWN, -errno, cause));
+                rmdir(path); /* the next attempt changes the owner only of a directory that it creates */
+                fail(why);
+        }
+        if (access(path, F_OK) == -1) {
                 text_format(why, sizeof(why), "%s cannot be made: %s", path, strerror(errno));
                 fail(why);
         }
@@ -109,7 +118,10 @@ static void become_user(const char *name, const char *engine)
                 return;
         make_place(uid, gid);
         if (initgroups(name, gid) == -1 || setresgid(gid, gid, gid) == -1 || setresuid(uid, uid, uid) == -1) {
-                text_format(why, sizeof(why), "cannot become user %s: %s", name, strerror(errno));
+                char cause[PRIVILEGE_TEXT];
+
+                text_format(why, sizeof(why), "cannot become user %s: %s", name,
+                            privilege_explain_user_switch(-errno, cause));
                 fail(why);
         }
 }

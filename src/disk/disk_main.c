@@ -9,6 +9,7 @@
  * before the kernel has the end of that write, and the lock goes with its last breath. */
 #include "base/instant.h"
 #include "base/log.h"
+#include "base/privilege.h"
 #include "child/sandbox.h"
 #include "disk/exchange.h"
 
@@ -141,7 +142,10 @@ static int run(struct disk *d, char **argv)
         }
         error = sandbox_enter();
         if (error) {
-                snprintf(why, sizeof(why), "cannot give up its privileges: %s", strerror(-error));
+                char cause[PRIVILEGE_TEXT];
+
+                snprintf(why, sizeof(why), "cannot give up its privileges: %s",
+                         privilege_explain_user_switch(error, cause));
                 return refuse(d->x, why);
         }
         error = area_identify(&d->area, argv[3], d->node_count, &d->x->header, why);

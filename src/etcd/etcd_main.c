@@ -7,6 +7,7 @@
  * core closes the socket. Started by the core, never by hand. */
 #include "base/curl_compat.h"
 #include "base/log.h"
+#include "base/privilege.h"
 #include "base/text.h"
 #include "child/sandbox.h"
 #include "etcd/exchange.h"
@@ -353,7 +354,9 @@ int main(int argc, char **argv)
         a->curl = curl_easy_init();
         int error = a->curl ? sandbox_enter() : -ENOMEM;
         if (error) {
-                log_error("etcd: cannot begin: %s", strerror(-error));
+                char cause[PRIVILEGE_TEXT];
+
+                log_error("etcd: cannot begin: %s", privilege_explain_user_switch(error, cause));
                 return 1;
         }
         while (recv(ETCD_FD, &a->request, sizeof(a->request), 0) == (ssize_t)sizeof(a->request)) {

@@ -9,6 +9,7 @@
  * and resets the machine; and MARK says so to every core of this boot, should the supervisor be killed
  * before. Only then the disk says that the pill was taken. */
 #include "base/log.h"
+#include "base/privilege.h"
 #include "child/sandbox.h"
 #include "disk/area.h"
 #include "main/ledger.h"
@@ -147,10 +148,16 @@ static int prepare(struct pill *p, char **argv, char why[static AREA_TEXT])
                 return error;
         p->mark = open(argv[5], O_RDWR | O_CREAT | O_CLOEXEC, 0600);
         error = p->mark == -1 ? -errno : pill_boot(p->life.boot);
-        if (!error)
-                error = sandbox_enter();
         if (error) {
                 snprintf(why, AREA_TEXT, "%.100s: %s", argv[5], strerror(-error));
+                return error;
+        }
+        error = sandbox_enter();
+        if (error) {
+                char cause[PRIVILEGE_TEXT];
+
+                snprintf(why, AREA_TEXT, "cannot switch to an unprivileged user: %s",
+                         privilege_explain_user_switch(error, cause));
                 return error;
         }
         return area_identify(&p->area, argv[2], (uint8_t)atoi(argv[3]), &p->header, why);

@@ -8,6 +8,7 @@
  * listens; what they can make it hold is bounded, and havend is asked each question once in a while, however many
  * want the answer. One loop: the library waits for nobody and needs no thread. */
 #include "base/log.h"
+#include "base/privilege.h"
 #include "base/text.h"
 #include "child/sandbox.h"
 #include "web/secrets.h"
@@ -66,10 +67,17 @@ static int prepare(struct server *s)
         s->secrets = s->web.tls_port ? secrets_open(s->secret_path) : -1;
         if (s->web.logins)
                 session_open(s->run_dir);
-        int error = s->secrets < -1 ? s->secrets : sandbox_enter();
+        if (s->secrets < -1)
+                return s->secrets;
+        int error = sandbox_enter();
+        if (error) {
+                char cause[PRIVILEGE_TEXT];
 
-        if (!error)
-                error = haven_open(s->run_dir, &s->web.haven);
+                log_error("web: cannot switch to an unprivileged user: %s",
+                          privilege_explain_user_switch(error, cause));
+                return error;
+        }
+        error = haven_open(s->run_dir, &s->web.haven);
         s->wires = wires_new();
         s->web.ask = ask_new(s->run_dir, s->wires);
         s->web.live = live_new(s->run_dir, s->wires);

@@ -1,5 +1,7 @@
 #include "web/secrets.h"
 
+#include "base/privilege.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/capability.h>
@@ -50,12 +52,16 @@ static size_t read_file(const char *path, struct secret_news *news)
         return news->error ? 0 : (size_t)n;
 }
 
-/* Of root's rights the one to read. */
+/* Drops every capability except one for reading files. capset(2) drops nothing if it is asked to keep a
+ * capability that the process lacks, and containers usually grant CAP_DAC_OVERRIDE but not CAP_DAC_READ_SEARCH. */
 static void keep_reading(void)
 {
         struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+        unsigned keep = privilege_has(CAP_DAC_READ_SEARCH) ? 1U << CAP_DAC_READ_SEARCH
+                        : privilege_has(CAP_DAC_OVERRIDE)  ? 1U << CAP_DAC_OVERRIDE
+                                                           : 0;
         struct __user_cap_data_struct only[_LINUX_CAPABILITY_U32S_3] = {
-                {.effective = 1U << CAP_DAC_READ_SEARCH, .permitted = 1U << CAP_DAC_READ_SEARCH}};
+                {.effective = keep, .permitted = keep}};
 
         syscall(SYS_capset, &header, only);
         prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);

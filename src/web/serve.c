@@ -1,6 +1,7 @@
 #include "web/serve.h"
 
 #include "base/log.h"
+#include "base/privilege.h"
 #include "base/text.h"
 #include "web/people.h"
 #include "web/secrets.h"
@@ -109,13 +110,13 @@ static void open_at(struct server *s, const struct ip *ip, uint16_t port, bool t
 {
         int fd = listen_at(ip, port);
         struct MHD_Daemon *d = fd < 0 ? NULL : start(s, fd, tls);
-        char text[IP_TEXT];
+        char text[IP_TEXT], cause[PRIVILEGE_TEXT];
 
         if (d)
                 s->daemon[s->count++] = d;
         else
                 log_error("web: cannot listen at %s port %u: %s", ip_format(ip, text), port,
-                          fd < 0 ? strerror(-fd) : "no room");
+                          fd < 0 ? privilege_explain(CAP_NET_BIND_SERVICE, fd, cause) : "no room");
 }
 
 bool serve_open(struct server *s)

@@ -2,6 +2,7 @@
 #include "witness/witness.h"
 
 #include "base/log.h"
+#include "base/privilege.h"
 #include "child/sandbox.h"
 #include "main/inherit.h"
 
@@ -98,6 +99,27 @@ static int serve_cluster(struct witness_process *p, const struct witness_cluster
         return 0;
 }
 
+static int chown_failed(const char *path, int error)
+{
+        char cause[PRIVILEGE_TEXT];
+
+        log_error("cannot give %s to the unprivileged user: %s", path,
+                  error == -EINVAL ? privilege_explain_user_switch(error, cause)
+                                   : privilege_explain(CAP_CHOWN, error, cause));
+        return error;
+}
+
+static int drop_privileges(void)
+{
+        char cause[PRIVILEGE_TEXT];
+        int error = sandbox_enter();
+
+        if (error)
+                log_error("cannot switch to an unprivileged user: %s",
+                          privilege_explain_user_switch(error, cause));
+        return error;
+}
+
 /* The directory is made and given away while we still are root. */
 static int own_directories(struct witness_process *p)
 {
@@ -115,7 +137,7 @@ static int own_directories(struct witness_process *p)
         int error = sandbox_user(&uid, &gid);
         if (error)
                 return error;
-        return chown(p->state_dir, uid, gid) == -1 ? -errno : 0;
+        return chown(p->state_dir, uid, gid) == -1 ? chown_failed(p->state_dir, -errno) : 0;
 }
 
 static int own_files(struct witness_process *p)
@@ -130,7 +152,7 @@ static int own_files(struct witness_process *p)
         for (size_t i = 0; !error && i < p->served_count; i++) {
                 snprintf(path, sizeof(path), "%s.witness", p->served[i].name);
                 if (lchown(path, uid, gid) == -1 && errno != ENOENT)
-                        error = -errno;
+                        error = chown_failed(path, -errno);
         }
         return error;
 }
@@ -193,7 +215,7 @@ static int start(struct witness_process *p)
         if (!error)
                 error = witness_listen(p);
         if (!error)
-                error = sandbox_enter();
+                error = drop_privileges();
         if (error)
                 log_error("cannot start: %s", strerror(-error));
         return error ? HAVEND_EXIT_FAILURE : HAVEND_EXIT_OK;

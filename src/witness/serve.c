@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/log.h"
+#include "base/privilege.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -211,7 +212,7 @@ static int listen_on(struct witness_process *p, const struct ip *address)
 {
         uv_udp_t *udp = &p->udp[p->udp_count];
         struct sockaddr_storage at;
-        char text[IP_TEXT];
+        char text[IP_TEXT], cause[PRIVILEGE_TEXT];
 
         ip_to_sockaddr(address, p->config.port, &at);
         int error = uv_udp_init(p->loop, udp);
@@ -224,7 +225,7 @@ static int listen_on(struct witness_process *p, const struct ip *address)
                 error = uv_udp_recv_start(udp, on_room, on_packet);
         if (error)
                 log_error("cannot listen on %s port %u: %s", ip_format(address, text), p->config.port,
-                          strerror(-error));
+                          privilege_explain(CAP_NET_BIND_SERVICE, error, cause));
         return error;
 }
 
