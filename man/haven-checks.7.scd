@@ -2,699 +2,697 @@ haven-checks(7)
 
 # NAME
 
-haven-checks - the kinds of checks of haven, and what each asks
+haven-checks - health check types of haven and their settings
 
 # DESCRIPTION
 
-A check looks again and again whether a service serves. It stands in a section of *haven.conf*(5) as
+A health check probes a service repeatedly to find out whether it works. Checks are written inside other sections of *haven.conf*(5):
 
 ```
-check KIND {
-	word = value
-}
+check KIND { setting = value }
 ```
 
-All checks of a node run in one process without privileges, _haven-checker_, those of each director in one of its own: none waits for another. What a
-service answers is read there alone, within fixed bounds: 64 KiB of headers, 1 MiB of a body, and the time of *timeout*.
+All checks of a node run in one unprivileged process, _haven-checker_, except that each director has a separate process for its checks. No check waits for another. Responses are parsed only in the checker,
+and within fixed limits: 64 KiB of headers, 1 MiB of body, and *timeout*.
 
-A check is _unknown_ until *rise* successes in a row make it _up_ or *fall* failures in a row make it _down_. Where the node itself could
-not look (no free descriptor, no such source address, no checker), that is not the service's failure: it leaves the state alone, and *fall* of
-it in a row make it _unknown_. A look in whose time this node itself stood still is repeated. That nobody listens is no failure of a group that has
-just been started, until the check has been up once or the longest *start-timeout* of the group's services is over.
+## States
 
-*haven status* shows state, reason, and what was seen. The reasons are the same for all kinds, and short words in JSON:
-*works*, *refused* (nobody listens), *no-connection* (within the timeout), *no-answer* (connected, but the answer is not
-complete), *silent* (nothing came back at all), *no-lookup* (the name servers did not answer), *reset*, *closed* (before a
-complete answer), *unreachable*, *bad-status*, *mismatch* (a proper answer, not the expected one), *bad-answer* (not the
-protocol that was asked for), *name-not-found*, *tls* (no session), *certificate* (one that is not good), *limit* (works,
-beyond a limit that was set), *denied* (the login), *missing* (a file or process), *failed*, *killed*, *unfinished* (a
-command), *not-yet*, *local* (this node could not look), *no-checker*.
+A check is _unknown_ until *rise* consecutive successes make it _up_ or *fall* consecutive failures make it _down_.
 
-_REGEX_ is an extended regular expression, see *regex*(7). *^* and *$* stand for the lines of what is matched, whether they
-end in LF or CRLF, and what is UTF-8 there is matched by letters: "St.rung" finds Störung. One that
-begins with *(\*PERL)* is read by Perl's rules instead, *pcre2pattern*(3), and *^* and *$* stand for the whole:
-"(\*PERL)(?i)ready" finds capitals, too, and "(\*PERL)(?s)^(?!.\*error)" what has no error in it.
+A local error, such as no free file descriptor, a missing source address or a checker that is not running, is not a failure of the service and leaves the state unchanged. After *fall* consecutive local
+errors, the check becomes _unknown_. A probe is repeated if the node itself hung during it.
 
-# KINDS
+When a group has just started, a refused connection does not count as a failure of the group. This grace period ends when the check is up for the first time, or when the longest *start-timeout* of the
+group's services expires.
+
+## Failure reasons
+
+*haven status* shows the state of a check, the reason, and what the probe observed. All check types share these reasons, named as in JSON:
+
+- Success: *works*.
+- Connection: *refused* (nothing is listening), *no-connection* (not connected within the timeout), *unreachable*, *reset*, *closed* (before the response was complete).
+- Name resolution: *no-lookup* (the name servers did not respond), *name-not-found*.
+- Response: *silent* (nothing was received at all), *no-answer* (connected, but the response is incomplete), *bad-status*, *mismatch* (valid, but not the expected response), *bad-answer* (not the
+  expected protocol).
+- TLS and login: *tls* (no TLS session), *certificate* (the certificate is not acceptable), *denied* (the login was rejected).
+- Thresholds and objects: *limit* (the service works but exceeds a configured limit), *missing* (a file or process does not exist).
+- Commands: *failed* (exit status), *killed* (by a signal), *unfinished* (timed out).
+- No result: *not-yet* (not probed yet), *local* (local error), *no-checker* (the checker is not running).
+
+## Host names
+
+A _HOST_ is an IP address or a host name. A name is resolved before each probe, within *timeout*, according to the system configuration (_/etc/hosts_, _/etc/resolv.conf_). If *source* is set, only
+addresses of the same family are used. Several addresses are tried in turn, each with its share of the remaining time, until one accepts the connection. The connectionless checks *icmp*, *dns*, *sip* and
+*radius* try the next address only if the previous one is unreachable.
+
+The check fails if the name has no address (*name-not-found*) or the name servers do not respond (*no-lookup*), even though the service itself may be healthy. Use IP addresses to avoid this dependency.
+
+## Regular expressions
+
+A _REGEX_ is an extended regular expression; see *regex*(7). *^* and *$* match at the start and end of each line, whether lines end in LF or CRLF. UTF-8 text is matched by character, so "St.rung" matches
+Störung.
+
+An expression that begins with *(\*PERL)* uses Perl syntax instead; see *pcre2pattern*(3). *^* and *$* then match at the start and end of the whole text. For example, "(\*PERL)(?i)ready" ignores case, and
+"(\*PERL)(?s)^(?!.\*error)" matches text that does not contain "error".
+
+## File access
+
+Checks access files as the checker user, which is _haven_, or _nobody_ if there is no user _haven_. This user must be able to read the files named by *ca*, *certificate*, *key* and *password-file*. If a
+*ca* file or a *password-file* is unreadable, the check is _unknown_.
+
+# CHECK TYPES
 
 ## check
 
-The settings that all kinds have.
+These settings apply to all check types.
 
 *name* = _NAME_
-	Tells checks that stand beside each other apart. Default: its kind.
+	Name that distinguishes the check from others in the same section. Default: the check type.
 
 *penalty* = _NUMBER_
-	Of a node's own checks: while it is down the node stays fit, and is by so much less preferred than its *preference* in a group
-	says. 0 makes it unfit. 0 to 1000. Default: 0.
+	For checks in a *node* section only. While the check is down, the node remains eligible to run groups, but its *preference* in each group is lowered by this amount. With 0, the node becomes ineligible
+	instead. Range: 0 to 1000. Default: 0.
 
 *interval* = _TIME_
-	From one look to the next. 50ms to 24h. Default: 1s. A look may begin late by a twentieth of it, 100ms at most,
-	so that many begin together.
+	Time between probes. A probe may be delayed by a twentieth of the interval, at most 100ms, so that many probes can start together. Range: 50ms to 24h. Default: 1s.
 
 *quick* = _TIME_
-	The same while the newest look disagrees with the state, or there is none yet, so that a change is seen sooner
-	than *fall* or *rise* intervals take; not longer than *interval*. 50ms to 24h. Default: that of *interval*.
+	Time between probes while the latest result disagrees with the state, or there is no state yet. This detects a change in less than *fall* or *rise* full intervals. It must not exceed *interval*; in a
+	director's pool, a longer value has no effect. Range: 50ms to 24h. Default: the value of *interval*.
 
 *timeout* = _TIME_
-	When one look counts as failed; not longer than *interval*. 10ms to 1h. Default: 1s. Where *interval* is shorter, that.
+	Time after which a probe fails. It must not exceed *interval*, except in a director's pool. Range: 10ms to 1h. Default: 1s. If *interval* is shorter than that, the default is *interval*.
 
 *fall* = _NUMBER_
-	Failures in a row that make it down. 1 to 64. Default: 3.
+	Number of consecutive failures after which the check is down. Range: 1 to 64. Default: 3.
 
 *rise* = _NUMBER_
-	Successes in a row that make it up. 1 to 64. Default: 2.
+	Number of consecutive successes after which the check is up. Range: 1 to 64. Default: 2.
 
 *source* = _ADDRESS_
-	The address of this node that it speaks from. Default: the kernel's choice.
-
-_HOST_ is an address, or a name: then it is looked up before each look, within *timeout*, as this system looks up names
-(_/etc/hosts_, _/etc/resolv.conf_). Of several addresses, those of the family of *source* where that is set, one after the other is
-tried, each within its share of the time that is left, until one takes the connection; of *icmp*, *dns*, *sip* and *radius*, which have none, the
-next is tried only where the first cannot be reached. A name that has none is a failure, *name-not-found*, and so is silence of the name servers, *no-lookup*: a service that is
-well is down then. With addresses, a check depends on itself alone.
+	Local source address of the probes. Default: chosen by the kernel.
 
 ## check tcp
 
-A connection is made, something said and heard where that is wanted, and closed.
+Opens a TCP connection, optionally sends data and matches the response, and closes the connection.
 
 *address* = _HOST_
-	To connect to. Required.
+	Server to connect to. Required.
 
 *port* = _NUMBER_
-	To connect to. 1 to 65535. Required.
+	Port of the server. Range: 1 to 65535. Required.
 
 *send* = _TEXT_
-	What is said once connected. \\r, \\n, \\t and \\xHH stand for bytes; between single quotes they can be written
-	as they are, as in 'QUIT\\r\\n'. Default: nothing.
+	Data to send after connecting. \\r, \\n, \\t and \\xHH represent bytes. Inside single quotes they need no further escaping, as in 'QUIT\\r\\n'. Default: nothing.
 
 *expect* = _REGEX_
-	An expression that what is heard must match, within its first 4 KiB. Nothing
-	more is read once it does. Default: a connection is enough.
+	Expression that the first 4 KiB of the response must match. Reading stops at the match. Default: none; connecting is sufficient.
 
 ## check http
 
-A page is fetched, over a connection of its own each time. Nothing is decompressed.
+Fetches a URL, using a new connection for each probe. The response is not decompressed.
 
 *url* = _URL_
-	What is fetched; http or https. A password in it, as in http://anna:secret@10.0.0.7/, is told to the server alone.
-	Required.
+	The http or https URL to fetch. A password in it, as in http://anna:secret@10.0.0.7/, is disclosed only to the server. Required.
 
 *address* = _ADDRESS_
-	To connect to, whatever the url's host is. Default: the url's host.
+	IP address to connect to, regardless of the host in *url*. Default: the host in *url*.
 
 *method* = *GET*|*HEAD*|*OPTIONS*|*POST*
-	Of the request. Default: GET.
+	Request method. Default: GET.
 
 *host* = _NAME_
-	The Host header. Default: that of the url.
+	Value of the Host header. Default: the host in *url*.
 
 *header* = _LIST_
-	Sent with the request, each as "Name: value". 16 at most. Default: none.
+	Request headers, each written as "Name: value". At most 16. Default: none.
 
 *body* = _TEXT_
-	What is posted; the method is POST then. Its kind is said by a *header*, as "Content-Type: application/json".
-	Default: none.
+	Request body; implies the method POST. Give its type in *header*, as in "Content-Type: application/json". Default: none.
 
 *status* = _LIST_
-	The status codes that are good, each as 200 or 200-399. 8 at most. Default: 200-399.
+	Accepted status codes, each a code such as 200 or a range such as 200-399. At most 8. Default: 200-399.
 
 *expect* = _REGEX_
-	An expression that the body must match, or its first MiB: no more of it than 64 KiB is read if they match. Default: any body is
-	good.
+	Expression that the first MiB of the body must match. If the first 64 KiB match an expression that is not in Perl syntax, the rest is not read. Default: any body is accepted.
 
 *redirect* = *stay*|*follow*
-	Whether the answer is judged as it is, or what it leads to, over 5 redirects at most. Default: stay.
+	*stay* evaluates a redirect response itself. *follow* follows up to 5 redirects and evaluates the final response. Default: stay.
 
 *version* = *1.1*|*2*
-	Of HTTP. *2* is asked for by ALPN with https, at once with http, and nothing else is good then. Default: 1.1.
+	HTTP version. *2* is negotiated by ALPN for https and used directly for http; any other version then fails. Default: 1.1.
 
 *verify* = yes|no
-	https: whether the certificate must be valid for the url's host. Default: no.
+	For https, whether the server certificate must be valid for the host in *url*. Default: no.
 
 *ca* = _PATH_
-	A file with the certificates that may have signed it, which user _haven_, or _nobody_ where there is none, must be able
-	to read: where it cannot, the check is _unknown_. Default: those of the system.
+	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
 
 *certificate* = _PATH_
-	A file with this node's own certificate, for a server that wants one; read by the same user. Default: none.
+	Client certificate file, for a server that requires one. The checker user must be able to read it. Default: none.
 
 *key* = _PATH_
-	A file with the key of that certificate, without a password. Default: it is in the certificate's file.
+	File with the private key of *certificate*, without a passphrase. Default: the key is read from the certificate file.
 
 ## check icmp
 
-Echo requests are sent ("ping"), and the replies counted. A machine that answers may still serve nothing.
+Sends ICMP echo requests (ping) and counts the replies. A reply does not prove that any service on the host works.
 
 *address* = _HOST_
-	That must answer, by IPv4 or IPv6. Required.
+	Host to ping, over IPv4 or IPv6. Required.
 
 *packets* = _NUMBER_
-	Sent in one look, the last at half of *timeout*. 1 to 20. Default: 1.
+	Number of requests per probe. The last one is sent when half of *timeout* has passed. Range: 1 to 20. Default: 1.
 
 *loss* = _NUMBER_
-	Percent of them that may be lost. 0 to 99. Default: 0.
+	Maximum packet loss, in percent. Range: 0 to 99. Default: 0.
 
 *rtt* = _TIME_
-	How long the mean round trip may be; 0s is any. 0s to 1m. Default: 0s.
+	Maximum mean round-trip time. 0s means no limit. Range: 0s to 1m. Default: 0s.
 
 *size* = _NUMBER_
-	Bytes of data in each packet. 16 to 8192. Default: 56.
+	Payload of each packet, in bytes. Range: 16 to 8192. Default: 56.
 
 ## check tls
 
-A TLS session is begun, and the certificate looked at. One that has ended, or is not valid yet, is never good.
+Performs a TLS handshake and inspects the server certificate. A certificate that has expired or is not yet valid always fails the check.
 
 *address* = _HOST_
-	To connect to. Required.
+	Server to connect to. Required.
 
 *port* = _NUMBER_
-	To connect to. 1 to 65535. Default: 443.
+	Port of the server. Range: 1 to 65535. Default: 443.
 
 *server-name* = _NAME_
-	The name that is asked for (SNI). Default: none, or *address* where that is a name.
+	Server name to request (SNI). Default: *address* if that is a host name, otherwise none.
 
 *days* = _NUMBER_
-	Days that the certificate must still last. 0 to 1000. Default: 0.
+	Minimum number of days until the certificate expires. Range: 0 to 1000. Default: 0.
 
 *verify* = yes|no
-	Whether it must be good for *server-name*, or without one for *address*. Default: no.
+	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
 
 *ca* = _PATH_
-	A file with the certificates that may have signed it, which user _haven_, or _nobody_ where there is none, must be able
-	to read: where it cannot, the check is _unknown_. Default: those of the system.
+	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
 
 ## check dns
 
-A name server is asked, again where nothing comes within a third of *timeout*, and by TCP where the answer is too long.
+Queries a name server. The query is repeated if no response arrives within a third of *timeout*, and over TCP if the response is truncated.
 
 *address* = _HOST_
-	Of the name server. Required.
+	Name server to query. Required.
 
 *port* = _NUMBER_
-	Of the name server. 1 to 65535. Default: 53.
+	Port of the server. Range: 1 to 65535. Default: 53.
 
 *query* = _NAME_
-	The name that is asked for. Required.
+	Domain name to look up. Required.
 
 *type* = *A*|*AAAA*|*CNAME*|*MX*|*NS*|*PTR*|*SOA*|*SRV*|*TXT*
-	Of the record. Default: A.
+	Record type. Default: A.
 
 *expect* = _LIST_
-	What the server may answer; anything else is a failure. As written in a zone: an address, a name, "10 mail.example.org"
-	for MX, "0 5 5060 sip.example.org" for SRV, the serial number for SOA, the first string of TXT. 16 at most. Default: any
-	answer is good, none is not.
+	Accepted answers; any other answer fails the check. Write them as in a zone file: an address, a name, "10 mail.example.org" for MX, "0 5 5060 sip.example.org" for SRV, the serial number for SOA, or the
+	first string for TXT. At most 16. Default: any answer is accepted, but there must be one.
 
 *others* = yes|no
-	Whether other answers may stand beside one of *expect*: an SPF record is one TXT among several. Default: no.
+	Whether other answers may accompany one that is in *expect*. For example, an SPF record is one of several TXT records. Default: no.
 
 ## check command
 
-A command is run: a plugin of Nagios, a monitor of *mon*(8), or anything that tells by its exit status. It runs as user
-_haven_, or _nobody_ where there is none, without privileges, in _/_, with standard input from _/dev/null_. A program's
-own file may grant it CAP_NET_RAW, as that of *fping*(8) or check_icmp does, and nothing else: *sudo*(8) does not work.
-Each process of that user can read its arguments and its environment: a password belongs into a file that it reads.
+Runs a Nagios plugin, a *mon*(8) monitor, or any other program that reports its result by exit status. The command runs unprivileged as the checker user, in the directory _/_, with standard input from
+_/dev/null_. The only privilege that it can gain from its executable file is CAP_NET_RAW, as *fping*(8) and check_icmp do; *sudo*(8) does not work. Every process of the same user can read the arguments and
+the environment, so put passwords in a file that the command reads.
 
-The first line of its standard output is shown, or where there is none that of its error output, which monitors of *mon*
-have joined; other output is read and thrown away; 16 MiB of it are the end. At *timeout* its
-session gets SIGTERM, a second later SIGKILL, and what a command leaves behind when it ends is killed. While one that
-cannot be killed is still there, no other is run for the same check. 512 commands run at one moment at most; more than that,
-and a program that cannot be started, are this node's own trouble. A command seldom ends within the default *timeout*
-of a second on a busy machine: give it more.
+haven shows the first line of standard output or, if there is none, of standard error. For *mon* monitors the two streams are merged. Further output is read and discarded, up to a limit of 16 MiB. When
+*timeout* expires, the command's session receives SIGTERM, and SIGKILL one second later. Processes that a command leaves behind are killed. While a command that cannot be killed still exists, the check
+starts no other.
+
+At most 512 commands run at the same time. Exceeding this limit is a local error, and so is a program that cannot be started. On a busy machine, a command seldom finishes within the default *timeout* of
+one second, so set a longer one.
 
 *command* = _COMMAND_
-	The program, by its absolute path, and its arguments. No shell reads it. Required.
+	Absolute path of the program, followed by its arguments. No shell is involved. Required.
 
 *style* = *exit*|*nagios*|*mon*
-	What it means by its exit status. *exit*: 0 is good, anything else is not. *nagios*: 0 is good, 1 is a WARNING, 3
-	(UNKNOWN) says that it could not look, anything else is bad; performance data stays behind the text. *mon*: as
-	*exit*, the first line names the hosts that fail; *hosts* are appended to the arguments, and the environment has
-	MON_LAST_SUMMARY, MON_LAST_OUTPUT (4 KiB of it), MON_LAST_FAILURE, MON_FIRST_FAILURE, MON_LAST_SUCCESS and
-	MON_FIRST_SUCCESS since the checker started, MON_STATEDIR, MON_LOGDIR and MON_CFBASEDIR as Debian has them, MON_GROUP
-	(the first host), MON_SERVICE (the program's name up to a dot), MON_DESCRIPTION and MON_DEPEND_STATUS (empty).
+	How the exit status is interpreted. With *exit*, 0 is success and any other status is failure. With *nagios*, 0 is success, 1 is WARNING, 3 (UNKNOWN) is a local error, and any other status is failure;
+	performance data is kept after the text. With *mon*, the status is interpreted as for *exit*, the first line of output names the failed hosts, and *hosts* is appended to the arguments. A *mon* monitor
+	also receives these variables: MON_LAST_SUMMARY, MON_LAST_OUTPUT (up to 4 KiB), MON_LAST_FAILURE, MON_FIRST_FAILURE, MON_LAST_SUCCESS and MON_FIRST_SUCCESS (all since the checker started);
+	MON_STATEDIR, MON_LOGDIR and MON_CFBASEDIR (Debian's values); MON_GROUP (the first host); MON_SERVICE (the program name up to the first dot); MON_DESCRIPTION and MON_DEPEND_STATUS (both empty).
 	Default: exit.
 
 *hosts* = _LIST_
-	Appended to the arguments. In a *watch* or a pool where this is not set, that is the host that is looked at, unless
-	*%h* stands in the command; with *style* = mon it is appended in any case. {} appends none. 64 at most. Default: none.
+	Hosts to append to the arguments. If this is not set in a *watch* or a pool, the host being checked is appended, unless the command contains *%h*. With *style* = mon, that host is appended even then.
+	Write {} to append nothing. At most 64. Default: none.
 
 *warning* = *works*|*fails*
-	*nagios*: whether a WARNING counts as a success, whose words are shown, or as a failure (*limit*). Default: works.
+	How a Nagios WARNING counts. *works*: as a success, with its message shown. *fails*: as a failure (reason *limit*). Default: works.
 
 *environment* = _LIST_
-	NAME=VALUE, set for it beside PATH and LANG, or in their place. 32 at most. Default: none.
+	Environment variables, each as NAME=VALUE. They are added to PATH and LANG, and can override both. At most 32. Default: none.
 
 *weight* = *yes*|*no*
-	In a director: the first line begins with how much of its weight the server can take, as _75%_, and what else stands
-	there is for people. 0% keeps new connections away from it and is no failure. Of several such checks the least
-	counts. Without a number, and with *no*, it gets all of its weight. Elsewhere it means nothing. Default: no.
+	Whether the command sets the weight of a real server; ignored outside a director. The first line of output begins with a percentage of the server's configured weight, such as _75%_. The rest of the
+	line is informational. 0% stops new connections to the server but is not a failure. If several checks report a weight, the lowest applies. Without a number, or with *no*, the server has its full
+	weight. Default: no.
 
 ## check file
 
-A file is there and, where that is wanted, new and large enough. Who looks is user _haven_ or _nobody_: where it may not,
-the check is _unknown_.
+Checks that a file exists and, optionally, that it is recent and large enough. The check is _unknown_ if the checker user is denied access.
 
 *path* = _PATH_
-	Of the file, or a directory. Required.
+	File or directory to check. Required.
 
 *age* = _TIME_
-	How long ago it may have been changed, in whole seconds; 0s is any. 0s to 8784h. Default: 0s.
+	Maximum time since the last modification, in whole seconds. 0s means no limit. Range: 0s to 8784h. Default: 0s.
 
 *size* = _NUMBER_
-	How many bytes it must have at least. 0 to 2147483647. Default: 0.
+	Minimum size in bytes. Range: 0 to 2147483647. Default: 0.
 
 ## check heartbeat
 
-A program says again and again that it lives: it sets the time of a file, by _haven_beat()_ of libhaven, by *touch*(1) or however it
-likes. When it has been silent for too long the check is down, and the group it stands in is restarted or moved, though the
-process is there and its port is open. Who looks is user _haven_ or _nobody_.
+Detects a program that hangs. The program regularly updates the modification time of a file, with _haven_beat()_ from libhaven, *touch*(1) or any other method. If the updates stop for too long, the check
+is down and its group is restarted or moved, even though the process exists and its port is open. The file is examined as the checker user.
 
 *path* = _PATH_
-	Of the file, best in memory, as _/run/shop/alive_. Required.
+	File that the program updates, preferably on a memory file system, such as _/run/shop/alive_. Required.
 
 *age* = _TIME_
-	How long the program may be silent: several times as long as it lets pass between two beats. 100ms to 24h. Default: 10s.
+	Maximum time since the last update. Use several times the program's update interval. Range: 100ms to 24h. Default: 10s.
 
 ## check disk
 
-A file system has space left.
+Checks the free space of a file system.
 
 *path* = _PATH_
-	Anything on it. Default: /.
+	Any path on the file system. Default: /.
 
 *free* = _NUMBER_
-	Percent of its space that must be left for ordinary users. 0 to 100. Default: 5.
+	Minimum space available to unprivileged users, in percent. Range: 0 to 100. Default: 5.
 
 *inodes* = _NUMBER_
-	Percent of its inodes that must be left. A file system that does not count them is always good. 0 to 100. Default: 0.
+	Minimum free inodes, in percent. A file system that does not count inodes always passes. Range: 0 to 100. Default: 0.
 
 *space* = _BYTES_
-	How much must be left, whatever percentage that is: a number, with K, M, G or T behind it 1024 of the unit before. *free*
-	holds as well: with *free = 0* this alone counts. Default: 0.
+	Minimum free space as an absolute size. The suffixes K, M, G and T are powers of 1024. *free* applies as well; set *free = 0* to use this limit alone. Default: 0.
 
 ## check load
 
-The load of this machine is bearable.
+Checks the load average of the local machine.
 
 *percent* = _NUMBER_
-	How many processes may run or wait for a processor or a disk, in percent of the processors: 100 is one for each.
-	1 to 100000. Required.
+	Maximum number of processes that are running or waiting for a CPU or a disk, as a percentage of the number of CPUs. 100 means one process per CPU. Range: 1 to 100000. Required.
 
 *minutes* = *1*|*5*|*15*
-	What it is the mean of. Default: 5.
+	Period of the load average, in minutes. Default: 5.
 
 ## check process
 
-A program runs on this machine. Those that are dead and not yet waited for do not count.
+Checks that a program is running on the local machine. Zombie processes do not count.
 
 *program* = _NAME_
-	As *ps*(1) names it, the file name or path it was started by, or that of a script. Required.
+	Process name as *ps*(1) shows it, or the file name or path of the executable or script that was started. Required.
 
 *least* = _NUMBER_
-	How many of it must run. 1 to 100000. Default: 1.
+	Minimum number of matching processes. Range: 1 to 100000. Default: 1.
 
 ## check interface
 
-A network interface of this machine is up and has carrier: its cable is in, and the other end lives.
+Checks that a local network interface is up and has carrier, which means that the cable is connected and the other end is active.
 
 *device* = _INTERFACE_
-	By its name or an alternative one. Required.
+	Name or alternative name of the interface. Required.
 
 *speed* = _NUMBER_
-	The Mbit/s that it must have come to at least; 0 is any. 0 to 1000000. Default: 0.
+	Minimum link speed in Mbit/s. 0 accepts any speed. Range: 0 to 1000000. Default: 0.
 
 ## check ftp
 
-A session with an FTP server is begun and one logs in, as anonymous where no user is given. Where a file is named it is
-fetched, over a passive data connection; else none is made. Where nobody may log in, the greeting
-says that the server lives: *check tcp* with port = 21 and expect = "^220".
+Logs in to an FTP server. If *path* is set, the file is downloaded over a passive data connection; otherwise no data connection is opened. If the server permits no login, check its greeting instead: use
+*check tcp* with port = 21 and expect = "^220".
 
 *address* = _HOST_
-	To connect to. Required.
+	Server to connect to. Required.
 
 *port* = _NUMBER_
-	To connect to. 1 to 65535. Default: 21.
+	Port of the server. Range: 1 to 65535. Default: 21.
 
 *user* = _NAME_
-	Who logs in. Default: anonymous.
+	User to log in as. Default: anonymous.
 
 *password* = _TEXT_
-	Of the user. It stands in the configuration: let the user have no rights. Default: none.
+	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Whether the session is protected: not, after the greeting, or from the first byte, for which *port* is another then.
-	Default: none.
+	Encryption: none, after the greeting, or from the first byte. With *tls*, set *port* to the server's TLS port. Default: none.
 
 *server-name* = _NAME_
-	The name that is asked for in TLS (SNI), where *address* is another or a number. Default: none.
+	Server name to request in TLS (SNI), if *address* is an IP address or a different name. Default: none.
 
 *days* = _NUMBER_
-	Days that the certificate must still last. 0 to 1000. Default: 0.
+	Minimum number of days until the certificate expires. Range: 0 to 1000. Default: 0.
 
 *verify* = yes|no
-	Whether the certificate must be good for *server-name*, or without one for *address*. Default: no.
+	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
 
 *ca* = _PATH_
-	A file with the certificates that may have signed it, which user _haven_, or _nobody_ where there is none, must be able
-	to read: where it cannot, the check is _unknown_. Default: those of the system.
+	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
 
 *path* = _PATH_
-	A file that is fetched, from where the login leads to, or with _/_ before it from the root of the server. One that is not
-	there, or that may not be read, is _missing_. Default: none.
+	File to download, relative to the login directory or, with a leading _/_, to the server's root. A file that does not exist or is unreadable gives the reason _missing_. Default: none.
 
 *expect* = _REGEX_
-	An expression that the file must match, or its first 64 KiB. Default: any file is good.
+	Expression that the first 64 KiB of the file must match. Default: any content is accepted.
 
 ## check smtp
 
-A mail server greets, and answers EHLO and NOOP. No mail is sent. A user logs in by the strongest way that the server
-offers, and where that is refused by PLAIN.
+Checks that a mail server sends its greeting and responds to EHLO and NOOP. No mail is sent. If *user* is set, the check logs in with the strongest mechanism that the server offers, and falls back to PLAIN
+if that login is rejected.
 
 *address* = _HOST_
-	To connect to. Required.
+	Server to connect to. Required.
 
 *port* = _NUMBER_
-	To connect to. 1 to 65535. Default: 25.
+	Port of the server. Range: 1 to 65535. Default: 25.
 
 *user* = _NAME_
-	Who logs in. Default: nobody.
+	User to log in as. Default: no login.
 
 *password* = _TEXT_
-	Of the user. It stands in the configuration: let the user have no rights. Default: none.
+	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Whether the session is protected: not, after the greeting, or from the first byte, for which *port* is another then.
-	Default: none.
+	Encryption: none, after the greeting, or from the first byte. With *tls*, set *port* to the server's TLS port. Default: none.
 
 *server-name* = _NAME_
-	The name that is asked for in TLS (SNI), where *address* is another or a number. Default: none.
+	Server name to request in TLS (SNI), if *address* is an IP address or a different name. Default: none.
 
 *days* = _NUMBER_
-	Days that the certificate must still last. 0 to 1000. Default: 0.
+	Minimum number of days until the certificate expires. Range: 0 to 1000. Default: 0.
 
 *verify* = yes|no
-	Whether the certificate must be good for *server-name*, or without one for *address*. Default: no.
+	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
 
 *ca* = _PATH_
-	A file with the certificates that may have signed it, which user _haven_, or _nobody_ where there is none, must be able
-	to read: where it cannot, the check is _unknown_. Default: those of the system.
+	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
 
 ## check imap
 
-An IMAP server greets, and answers NOOP.
+Checks that an IMAP server sends its greeting and responds to NOOP.
 
 *address* = _HOST_
-	To connect to. Required.
+	Server to connect to. Required.
 
 *port* = _NUMBER_
-	To connect to. 1 to 65535. Default: 143.
+	Port of the server. Range: 1 to 65535. Default: 143.
 
 *user* = _NAME_
-	Who logs in. Default: nobody.
+	User to log in as. Default: no login.
 
 *password* = _TEXT_
-	Of the user. It stands in the configuration: let the user have no rights. Default: none.
+	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Whether the session is protected: not, after the greeting, or from the first byte, for which *port* is another then.
-	Default: none.
+	Encryption: none, after the greeting, or from the first byte. With *tls*, set *port* to the server's TLS port. Default: none.
 
 *server-name* = _NAME_
-	The name that is asked for in TLS (SNI), where *address* is another or a number. Default: none.
+	Server name to request in TLS (SNI), if *address* is an IP address or a different name. Default: none.
 
 *days* = _NUMBER_
-	Days that the certificate must still last. 0 to 1000. Default: 0.
+	Minimum number of days until the certificate expires. Range: 0 to 1000. Default: 0.
 
 *verify* = yes|no
-	Whether the certificate must be good for *server-name*, or without one for *address*. Default: no.
+	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
 
 *ca* = _PATH_
-	A file with the certificates that may have signed it, which user _haven_, or _nobody_ where there is none, must be able
-	to read: where it cannot, the check is _unknown_. Default: those of the system.
+	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
 
 ## check pop3
 
-A POP3 server greets, and answers CAPA, though it may not know it. A user logs in by APOP where the server
-offers no other way but that and plain text: one that refuses APOP is _denied_.
+Checks that a POP3 server sends its greeting and responds to CAPA. The server need not support CAPA. If the server offers only APOP and plain text, the check logs in with APOP; a server that rejects APOP
+then gives the reason _denied_.
 
 *address* = _HOST_
-	To connect to. Required.
+	Server to connect to. Required.
 
 *port* = _NUMBER_
-	To connect to. 1 to 65535. Default: 110.
+	Port of the server. Range: 1 to 65535. Default: 110.
 
 *user* = _NAME_
-	Who logs in. Default: nobody.
+	User to log in as. Default: no login.
 
 *password* = _TEXT_
-	Of the user. It stands in the configuration: let the user have no rights. Default: none.
+	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Whether the session is protected: not, after the greeting, or from the first byte, for which *port* is another then.
-	Default: none.
+	Encryption: none, after the greeting, or from the first byte. With *tls*, set *port* to the server's TLS port. Default: none.
 
 *server-name* = _NAME_
-	The name that is asked for in TLS (SNI), where *address* is another or a number. Default: none.
+	Server name to request in TLS (SNI), if *address* is an IP address or a different name. Default: none.
 
 *days* = _NUMBER_
-	Days that the certificate must still last. 0 to 1000. Default: 0.
+	Minimum number of days until the certificate expires. Range: 0 to 1000. Default: 0.
 
 *verify* = yes|no
-	Whether the certificate must be good for *server-name*, or without one for *address*. Default: no.
+	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
 
 *ca* = _PATH_
-	A file with the certificates that may have signed it, which user _haven_, or _nobody_ where there is none, must be able
-	to read: where it cannot, the check is _unknown_. Default: those of the system.
+	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
 
 ## check ldap
 
-A directory server is asked for one entry, which must be there.
+Queries an LDAP server for one entry, which must exist.
 
 *address* = _HOST_
-	To connect to. Required.
+	Server to connect to. Required.
 
 *port* = _NUMBER_
-	To connect to. 1 to 65535. Default: 389.
+	Port of the server. Range: 1 to 65535. Default: 389.
 
 *user* = _NAME_
-	Who logs in, by the whole name (DN). Default: nobody.
+	Distinguished name (DN) to log in as. Default: no login.
 
 *password* = _TEXT_
-	Of the user. It stands in the configuration: let the user have no rights. Default: none.
+	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Whether the session is protected: not, after a first word, or from the first byte, for which *port* is another then, 636
-	mostly. *starttls* is refused where haven is built with libcurl 7.87 to 8.5 (Debian 12), which breaks it. Default: none.
+	Encryption: none, by a StartTLS request, or from the first byte. *tls* needs a different *port*, usually 636. *starttls* is rejected if haven was built with libcurl 7.87 to 8.5 (Debian 12), in which it
+	is broken. Default: none.
 
 *server-name* = _NAME_
-	The name that is asked for in TLS (SNI), where *address* is another or a number. Default: none.
+	Server name to request in TLS (SNI), if *address* is an IP address or a different name. Default: none.
 
 *verify* = yes|no
-	Whether the certificate must be good for *server-name*, or without one for *address*. Default: no.
+	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
 
 *ca* = _PATH_
-	A file with the certificates that may have signed it, which user _haven_, or _nobody_ where there is none, must be able
-	to read: where it cannot, the check is _unknown_. Default: those of the system.
+	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
 
 *base* = _DN_
-	The whole name of the entry. Default: the server's own (root DSE).
+	Distinguished name of the entry. Default: the server's root DSE.
 
 ## check redis
 
-A Redis server answers PING with PONG: one that still loads its data, or asks for a password it was not given, is not good.
+Checks that a Redis server responds to PING with PONG. A server that is still loading its data, or requires a password that was not given, fails.
 
 *address* = _HOST_
-	To connect to. Required.
+	Server to connect to. Required.
 
 *port* = _NUMBER_
-	To connect to. 1 to 65535. Default: 6379.
+	Port of the server. Range: 1 to 65535. Default: 6379.
 
 *user* = _NAME_
-	Who logs in. Default: nobody; *password* alone is that of the default user.
+	User to log in as. Default: none; *password* alone logs in as the default user.
 
 *password* = _TEXT_
-	Of the user. It stands in the configuration: let the user have no rights. Default: none.
+	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
 
 *tls* = *none*|*tls*
-	Whether the session is protected, from the first byte. Default: none.
+	Encryption: none, or TLS from the first byte. Default: none.
 
 *server-name* = _NAME_
-	The name that is asked for in TLS (SNI), where *address* is another or a number. Default: none.
+	Server name to request in TLS (SNI), if *address* is an IP address or a different name. Default: none.
 
 *verify* = yes|no
-	Whether the certificate must be good for *server-name*, or without one for *address*. Default: no.
+	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
 
 *ca* = _PATH_
-	A file with the certificates that may have signed it, which user _haven_, or _nobody_ where there is none, must be able
-	to read: where it cannot, the check is _unknown_. Default: those of the system.
+	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
 
 *certificate* = _PATH_
-	A file with this node's own certificate, for a server that wants one; read by the same user. Default: none.
+	Client certificate file, for a server that requires one. The checker user must be able to read it. Default: none.
 
 *key* = _PATH_
-	A file with the key of that certificate, without a password. Default: it is in the certificate's file.
+	File with the private key of *certificate*, without a passphrase. Default: the key is read from the certificate file.
 
 ## check postgresql
 
-A PostgreSQL server is logged into and asked, in a program of its own that ends with the look, by libpq, which leaves *source* to the
-kernel: it cannot be set. A server that still starts, or has no place for one more client, is not good: *mismatch*, with
-its own words.
+Logs in to a PostgreSQL server and runs a query. Each probe runs in a separate process that uses libpq. *source* cannot be set, because libpq leaves the source address to the kernel. A server that is still
+starting or has no free connection slot fails with the reason *mismatch* and the server's error message.
 
 *address* = _HOST_
-	To connect to. Required.
+	Server to connect to. Required.
 
 *port* = _NUMBER_
-	To connect to. 1 to 65535. Default: 5432.
+	Port of the server. Range: 1 to 65535. Default: 5432.
 
 *user* = _NAME_
-	Who logs in. Default: haven.
+	User to log in as. Default: haven.
 
 *password* = _TEXT_
-	Of the user. It stands in the configuration: let the user have no rights. Default: none.
+	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
 
 *password-file* = _PATH_
-	Its first line is the password. User _haven_, or _nobody_ where there is none, must be able to read it: where it
-	cannot, the check is _unknown_. Default: none.
+	File whose first line is the password, readable by the checker user (see *File access*). Default: none.
 
 *database* = _NAME_
-	That is opened. Default: postgres.
+	Database to connect to. Default: postgres.
 
 *tls* = *none*|*starttls*
-	Whether the session is protected. Default: none.
+	Whether the connection is encrypted with TLS. Default: none.
 
 *verify* = yes|no
-	Whether the certificate must be good for *address*; only with *tls*. Default: no.
+	Whether the server certificate must be valid for *address*. Requires *tls*. Default: no.
 
 *ca* = _PATH_
-	A file with the certificates that may have signed it, which user _haven_, or _nobody_ where there is none, must be able
-	to read: where it cannot, the check is _unknown_. Required with *verify*: libpq does not ask the
-	system; its certificates are /etc/ssl/certs/ca-certificates.crt in Debian. Default: none.
+	File of trusted CA certificates. Required with *verify*, because libpq does not use the system's certificates. On Debian, those are in /etc/ssl/certs/ca-certificates.crt. Default: none.
 
 *query* = _SQL_
-	What is asked. Default: SELECT 1.
+	Query to run. Default: SELECT 1.
 
 *expect* = _REGEX_
-	An expression that the first value of the first row of the answer must match. Default: any answer is
-	good.
+	Expression that the first column of the first result row must match. Default: any result is accepted.
 
 ## check mysql
 
-A MariaDB or MySQL server is logged into and asked, in a program of its own that ends with the look, by libmariadb. A server that has no place for one more
-client is not good: *mismatch*, with its own words.
+Logs in to a MariaDB or MySQL server and runs a query. Each probe runs in a separate process that uses libmariadb. A server that has no free connection slot fails with the reason *mismatch* and the
+server's error message.
 
 *address* = _HOST_
-	To connect to. Required.
+	Server to connect to. Required.
 
 *port* = _NUMBER_
-	To connect to. 1 to 65535. Default: 3306.
+	Port of the server. Range: 1 to 65535. Default: 3306.
 
 *user* = _NAME_
-	Who logs in. Default: haven.
+	User to log in as. Default: haven.
 
 *password* = _TEXT_
-	Of the user. It stands in the configuration: let the user have no rights. Default: none.
+	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
 
 *password-file* = _PATH_
-	Its first line is the password. User _haven_, or _nobody_ where there is none, must be able to read it: where it
-	cannot, the check is _unknown_. Default: none.
+	File whose first line is the password, readable by the checker user (see *File access*). Default: none.
 
 *database* = _NAME_
-	That is opened. Default: none.
+	Database to connect to. Default: none.
 
 *tls* = *none*|*starttls*
-	Whether the session is protected. Default: none.
+	Whether the connection is encrypted with TLS. Default: none.
 
 *verify* = yes|no
-	Whether the certificate must be good for *address*; only with *tls*. Default: no.
+	Whether the server certificate must be valid for *address*. Requires *tls*. Default: no.
 
 *ca* = _PATH_
-	A file with the certificates that may have signed it, which user _haven_, or _nobody_ where there is none, must be able
-	to read: where it cannot, the check is _unknown_. Default: those of the system.
+	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
 
 *query* = _SQL_
-	What is asked. Default: SELECT 1.
+	Query to run. Default: SELECT 1.
 
 *expect* = _REGEX_
-	An expression that the first value of the first row of the answer must match. Default: any answer is
-	good.
+	Expression that the first column of the first result row must match. Default: any result is accepted.
 
 ## check trap
 
-Nobody is asked: somebody else looks, and says what he sees by a trap of *mon*(8), as its trap.alert sends them, or *bash*(1):
-printf 'grp=backup\\nsvc=nightly\\nsta=0\\nsum=done\\n' | cat > /dev/udp/10.0.0.111/2583. (It is one datagram: without *cat*
-each line would be one.) A look is at the last trap: _sta_ 0 is good, anything else is not, and _sum_ is shown. It is sent to
-the node that runs the check: to all, or to the address of the group that a *watch* runs with. Before the first one nothing
-is known; what the last one said outlives the checker, and in a *watch* it is known to whichever node runs that next, so that
-*within* and *lasts* go on. *haven checks --try* waits for one, for as long as *timeout* says. Everything in it, the password
-too, goes unprotected, and senders of UDP can be forged.
+A passive check: another program does the monitoring and reports the result in a *mon*(8) trap, for example with mon's trap.alert or from *bash*(1) (see *EXAMPLES*). Each probe evaluates the latest trap.
+_sta_ 0 is success, any other value is failure, and _sum_ is shown as the message. Traps must reach the node that runs the check, so send them to all nodes, or to the virtual IP of the group that the
+*watch* runs with.
+
+There is no result before the first trap. The latest trap survives a restart of the checker. In a *watch*, it is also passed to the next node that runs the watch, so *within* and *lasts* keep counting.
+*haven checks --try* waits up to *timeout* for a trap. Traps, including the password, are not encrypted, and the sender address of a UDP datagram can be forged.
 
 *group* = _NAME_
-	That it names (_grp_). Required.
+	Group that the trap must name (_grp_). Required.
 
 *service* = _NAME_
-	That it names (_svc_). Required.
+	Service that the trap must name (_svc_). Required.
 
 *address* = _HOST_
-	Whom it is taken from. In a *watch* that names none, the host that is looked at. Default: anybody.
+	Sender from which traps are accepted. If this is not set in a *watch*, it is the watched host. Default: any sender.
 
 *port* = _NUMBER_
-	Of this node, UDP. With *source*, at that address alone. 1 to 65535. Default: 2583.
+	Local UDP port to listen on. If *source* is set, the check listens only on that address. Range: 1 to 65535. Default: 2583.
 
 *user* = _NAME_
-	That it must name (_usr_). Default: any.
+	User that the trap must name (_usr_). Default: any.
 
 *password* = _TEXT_
-	That it must hold (_pas_). Default: any.
+	Password that the trap must contain (_pas_). Default: any.
 
 *within* = _TIME_
-	How long ago the last one may have come; 0s is any. 0s to 8784h. Default: 0s.
+	The check fails if no trap has arrived for this long. 0s means no limit. Range: 0s to 8784h. Default: 0s.
 
 *lasts* = _TIME_
-	How long a failure lasts that nobody takes back; 0s is for ever. 0s to 8784h. Default: 0s.
+	Time after which a reported failure expires if no further trap arrives. 0s means never. Range: 0s to 8784h. Default: 0s.
 
 ## check sip
 
-A SIP server is asked by OPTIONS what it can do, which every one answers without a login (RFC 3261). By UDP it is asked
-again after 500 ms, 1 s, 2 s, and then every 4 s. Answers that are not to this question do not count.
+Sends a SIP OPTIONS request, which every server answers without a login (RFC 3261). Over UDP, the request is retransmitted after 500 ms, 1 s and 2 s, and then every 4 s. Responses to other requests are
+ignored.
 
 *address* = _HOST_
-	Of the server. Required.
+	Server to connect to. Required.
 
 *port* = _NUMBER_
-	Of the server. 1 to 65535. Default: 5060.
+	Port of the server. Range: 1 to 65535. Default: 5060.
 
 *transport* = *udp*|*tcp*
-	How it is asked. Default: udp.
+	Transport protocol. Default: udp.
 
 *uri* = _URI_
-	Whom it is asked for, as sip:monitor@example.org. Default: the server itself, sip:ADDRESS:PORT.
+	Request URI, such as sip:monitor@example.org. Default: the server itself, sip:ADDRESS:PORT.
 
 *status* = _LIST_
-	The status codes that are good, each as 200 or 200-399. A server that knows nobody of that name, or wants a login, says
-	404 or 401, and is alive. 8 at most. Default: 200-299.
+	Accepted status codes, each a code such as 200 or a range such as 200-399. A working server may respond with 404 if it does not know the user, or with 401 if it requires a login. At most 8.
+	Default: 200-299.
 
 ## check radius
 
-A user logs in at a RADIUS server, by password (PAP, RFC 2865), and is accepted. It is asked again after 500 ms, 1 s, 2 s,
-and then every 4 s; the server must have this node's address among its clients. The question is signed
-(Message-Authenticator), and so must be the answers: of others it is said in the end that they were *bad-answer*. Most
-servers are *silent* to who has another secret.
+Checks that a RADIUS server accepts a password login (PAP, RFC 2865). The request is retransmitted after 500 ms, 1 s and 2 s, and then every 4 s. The server must list this node's address as a client. The
+request is signed (Message-Authenticator), and the response must be signed too. If only other responses arrive, the probe ends with the reason *bad-answer*. Most servers ignore a client with the wrong
+secret, which gives the reason *silent*.
 
 *address* = _HOST_
-	Of the server. Required.
+	Server to connect to. Required.
 
 *port* = _NUMBER_
-	Of the server. 1 to 65535. Default: 1812.
+	Port of the server. Range: 1 to 65535. Default: 1812.
 
 *user* = _NAME_
-	Who logs in. Required.
+	User to log in as. Required.
 
 *password* = _TEXT_
-	Of the user. It stands in the configuration: let the user have no rights. Default: an empty one.
+	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: an empty password.
 
 *secret* = _TEXT_
-	That this node shares with the server. Required.
+	Secret that this node shares with the server. Required.
+
+# EXAMPLES
+
+Check the web server of a group, and report a successful backup to a *trap* check. *cat* makes bash send one datagram instead of one per line.
+
+```
+group web {
+	nodes = {alpha, beta}
+	service nginx { }
+	address 10.0.0.111/24 { }
+	check http { url = http://10.0.0.111/health  expect = ok  interval = 2s }
+}
+```
+
+```
+printf 'grp=backup\\nsvc=nightly\\nsta=0\\nsum=done\\n' | cat > /dev/udp/10.0.0.111/2583
+```
 
 # SEE ALSO
 
-*haven*(8), *haven.conf*(5), *haven-alerts*(7), *haven-director*(5), *haven-mirror*(5) with *check mirror*
+*haven*(8), *haven.conf*(5), *haven-alerts*(7), *haven-director*(5), *haven-mirror*(5) for *check mirror*
