@@ -2,244 +2,303 @@ haven-alerts(7)
 
 # NAME
 
-haven-alerts - what haven watches, and whom it tells
+haven-alerts - host monitoring and alert notifications in haven
 
 # DESCRIPTION
 
-*haven.conf*(5) names what is watched (*watch*) and who is told (*alert*). This page says what happens in between, and
-then all their settings.
+In *haven.conf*(5), a *watch* section defines hosts and services to monitor, and an *alert* section defines where notifications are sent.
+This page describes how a failure becomes a notification, and then lists the settings of both sections.
 
-# STATES
+# SERVICE STATES
 
-A service of a host is *down* when one of its checks is, *up* when all are, and otherwise stays what it was; *unknown*
-is what nobody has looked at. A node that takes a watch over shows as unknown what it has not seen to be up itself; what
-was down stays down, since when it was, until it is seen to be up.
+A watched service has a separate state on each host. The service is *down* when any of its health checks is down, and *up* when all of them
+are up. Otherwise it keeps its previous state. A service that has not been checked is *unknown*.
 
-What was up becomes *unknown*, too, when a check cannot look any more, *fall* times in a row: a plugin says UNKNOWN or
-was uninstalled, a file with certificates cannot be read. That is told, since nobody would learn now that it fails.
+When a node takes over a watch, it shows a service as unknown until its own checks find the service up. A service that was down stays down,
+with its original failure time, until it is found to be up.
 
-# WHO IS TOLD
+A service that was up also becomes *unknown* when a check cannot be performed *fall* times in a row. This happens, for example, when a
+plugin returns UNKNOWN or has been uninstalled, or when a certificate file is unreadable. haven sends a notification in this case, because a
+failure of the service would now go unnoticed.
 
-An alert is told *down* of a failure once, when all of this has come true:
+# WHEN NOTIFICATIONS ARE SENT
 
-- it has lasted as long as the alert's *after* and *unacknowledged* say;
-- it lies within a *period* of the service, and of the alert;
-- nothing that it *depends* on fails. Since that may be found out later than the failure, a failure behind something
-  else is told only when the slowest check of what it depends on would have failed too; and when that is well again,
-  what is behind it has the time of its own checks to be found well. If the watch moves meanwhile, the next node
-  waits as long again;
-- it is neither silenced nor disabled, and nobody has acknowledged it;
-- it is not *flapping*.
+An alert sends one *down* notification for the failure of a watched service, as soon as all of these conditions hold:
 
-It is told *failing* whenever *every* has passed since, until it is acknowledged; *acknowledged* when that happens; and
-*up* when it is over, if it was told of the failure and asks for *up*, whatever holds by then.
+- The failure has lasted as long as the alert's *after* and *unacknowledged* settings require.
+- The current time is within a *period* of the service and within a *period* of the alert.
+- Nothing that the service *depends* on is failing.
+- The service is neither silenced nor disabled, and nobody has acknowledged the failure.
+- The service is not *flapping*.
 
-Of what has become unknown it is told *unknown*, by the same rules, and *up* or *down* when somebody has looked again.
+The failure of a dependency may be detected later than the failure of the service. The notification is therefore delayed until the slowest
+check of the dependencies would also have failed. When a dependency recovers, the dependent service is given the time that its own checks
+need to find it up. If the watch moves to another node during either delay, that node starts the delay again.
 
-Of nodes and groups, things are told when they happen: *down*, *up*, *moved*, *split*, *blocked*, *fenced*, *quorum*. An
-alert with *unacknowledged* is not told of them.
+After *down*, the alert sends these notifications:
 
-# ONE MESSAGE FOR MANY THINGS
+- *failing*, each time the interval *every* has passed, until the failure is acknowledged.
+- *acknowledged*, when an operator acknowledges the failure.
+- *up*, when the service recovers, provided that the alert reported the failure and its *on* setting includes *up*. Periods, dependencies,
+  silencing, disabling and acknowledgements do not suppress this notification.
 
-A mail, a request or an entry of the log holds all that came within *gather*, so that a dead switch is one message even
-where no *depends* says so; programs are called for each thing. When *most* messages have gone in their time, what comes
-on top waits and becomes one message. News (*up*, *moved*, *acknowledged*) may use three quarters of them, and failures
-are told first, so that the start of a large cluster does not silence what fails after it.
+A service that becomes unknown causes an *unknown* notification under the same rules. *up* or *down* follows when the service can be checked
+again.
 
-# NONE LOST, NONE TWICE
+Events of nodes and groups are reported when they occur: *down*, *up*, *moved*, *split*, *blocked*, *fenced* and *quorum*. An alert that
+sets *unacknowledged* does not report these events.
 
-What is to be told is written to the disk, and handed to the other nodes with the next heartbeats (over links by serial
-line or disk it is not). The leader tells it, and tells the others that it has. What cannot be told, because the mail
-server is down or the program fails, is tried again after a second, two, four, up to a quarter of an hour, by whoever
-leads then. *haven status* says what waits and why. A new leader leaves the one before a second to say what it has told.
-A node that has seen no leader for ten seconds tells what no other node has.
+# BATCHING AND RATE LIMITS
 
-What is refused for good (a mail server's 5xx after the mail, a webhook's 4xx that is about the message) is not sent again:
-the rest is told without it, and it in bare words. An address that a mail server cannot take now, as that of a full
-mailbox, does not keep the mail from the others; it is tried alone for five days. Log and events name both.
+One mail or webhook request contains all notifications that arrive within *gather*. A failed network switch therefore causes one message,
+even if no *depends* setting describes the dependency. Programs are called once for each notification, and the system log receives one entry
+for each notification.
 
-Should the leader die in the moment between being told by a mail server that it has the mail and telling the others,
-about a heartbeat, the next one sends the mail again, with the same Message-ID; programs find the same in *HAVEN_ID*.
+When an alert has sent as many messages as *most* allows, further notifications wait and are then combined into one message. Informational
+notifications (*up*, *moved* and *acknowledged*) may use only three quarters of the limit, and failures are sent first. This keeps the
+startup of a large cluster from holding back the report of a later failure.
 
-What is counted and timed (failures in a row for *after*, *every*, *most*, changes for *flapping*) goes on where the node before
-stopped, by the clocks of both. Of 512 waiting things one is dropped for the next, old news first; the log says so, and *HAVEN_DROPPED* how many.
+# DELIVERY, RETRIES AND FAILOVER
+
+A pending notification is written to disk and replicated to the other nodes with the next heartbeats. It is not replicated over serial or
+disk links. The cluster leader delivers the notification and then informs the other nodes.
+
+If delivery fails, for example because the mail server is down or the program fails, the current leader retries. The delay starts at one
+second and doubles up to 15 minutes. *haven status* shows what is pending and why.
+
+A new leader waits at least one second, so that the previous leader can report what it has delivered. A node that has seen no leader for ten
+seconds delivers the notifications that no other node has.
+
+A message that is rejected permanently is not sent again in the same form. A permanent rejection is a 5xx reply from a mail server after the
+message body, or a 4xx status from a webhook that concerns the message itself. haven sends the other notifications without the rejected one,
+and sends the rejected one without its text.
+
+If a mail server temporarily rejects one recipient, for example because the mailbox is full, the other recipients still receive the mail.
+haven retries that recipient separately for five days. Both kinds of rejection appear in the log and as events.
+
+A duplicate is possible if the leader fails after the mail server has accepted a mail but before the other nodes are informed. This window
+is about one heartbeat long. The next leader then sends the mail again with the same Message-ID. Programs can recognize a duplicate by
+*HAVEN_ID*.
+
+After a failover, counters and timers continue where the previous node left off, based on the clocks of both nodes. This applies to the
+consecutive failures for *after*, to *every* and *most*, and to the state changes for *flapping*.
+
+At most 512 notifications can be pending. When the queue is full, one is dropped for each new one. Retries for a single recipient are
+dropped first, then the oldest informational notifications, then the oldest failures. Each drop is logged, and *HAVEN_DROPPED* gives the
+number.
 
 # JSON
+
+A webhook with *style* = haven receives this object:
 
 ```
 { cluster, id,
   alerts: [{ alert, event, subject, watch, service, host, text, node, time }] }
 ```
 
-_alert_ is a word of *on*; _subject_ a node, a group, or WATCH:SERVICE@HOST, whose parts _watch_, _service_ and _host_
-are; _node_ saw it, at _time_ (UTC). _id_ is the same when a message is tried again. A status of 200 to 299 means that
-it was told.
+- _id_ identifies the message and stays the same when delivery is retried.
+- _alert_ is the notification type, one of the values of the alert's *on* setting.
+- _subject_ is a node, a group, or WATCH:SERVICE@HOST. In the last case, _watch_, _service_ and _host_ contain the three parts.
+- _node_ is the node that observed the event, and _time_ is when it did so, in UTC.
+
+A response status of 200 to 299 counts as successful delivery.
 
 # SETTINGS
 
-These sections stand in *haven.conf*(5).
+These sections are written in *haven.conf*(5).
 
 ## watch
 
-Machines that are watched, whether they belong to the cluster or not. One node runs the checks, and another goes on
-where it stopped: what failed since when, who has acknowledged it and what has been told move along. *haven checks*
-lists all that is watched; *WHO IS TOLD* above says when.
+Defines hosts to monitor. They need not belong to the cluster. One node runs the checks. When another node takes over, it continues with the
+same state: which services have failed and since when, who acknowledged the failures, and which notifications were sent. *haven checks*
+lists all watched services. See also *WHEN NOTIFICATIONS ARE SENT*.
 
 *hosts* = _LIST_
-	Addresses in numbers; names where its checks take names, as a url does. Each service is checked on each of them.
+	Hosts to monitor. Each service is checked on each host. A host is an IP address, or a name if the checks accept names, as a url does.
 	Required.
 
 *on* = _PLACE_
-	Which node runs the checks: *leader*, or *"group NAME"*, the node that runs that group. Default: leader.
+	Node that runs the checks: *leader* for the cluster leader, or *"group NAME"* for the node that runs that group. Default: leader.
 
 *depends* = _LIST_
-	What the hosts are reached through, as _WATCH_:_SERVICE_ or _WATCH_:_SERVICE_@_HOST_: nothing of this watch is told
-	while that fails on all its hosts, or on the one that is named, or while that depends itself on something that
-	fails. Default: nothing.
+	Services through which the hosts are reached, each written as _WATCH_:_SERVICE_ or _WATCH_:_SERVICE_@_HOST_. Failures in this watch are
+	not reported while a dependency is failing. A dependency is failing if it is down on all of its hosts (or on the named host), or if one
+	of its own dependencies is failing. Default: none.
 
 ## watch service
 
-One thing that each host does; it is *down* when one of its checks is.
+A *service* section in a watch defines one service that each host provides. The service is *down* when any of its checks is down.
+
+The checks are the same as in a group (see *haven-checks*(7)), but are written once for all hosts. Omit the setting that names the host to
+connect to. In any other value, *%h* is replaced by the host, as in url = "http://%h/health". In a URL, an IPv6 address is enclosed in
+brackets automatically.
 
 *period* = _LIST_
-	When failures are told: days, then times, as in "mon-fri 8:00-18:00", "sat sun" or "22:00-6:00" (which ends on the
-	next day), in the time of the node. What fails outside of all of them, and still does when one begins, is told
-	then. Default: always.
+	Times at which failures are reported, in the node's local time. Each entry gives days, then times, as in "mon-fri 8:00-18:00", "sat sun"
+	or "22:00-6:00". The last example ends on the next day. A failure outside all periods is reported when the next period begins, if it
+	still persists. Default: always.
 
 *depends* = _LIST_
-	As for the whole watch, for this service. Default: nothing.
+	Dependencies of this service only. The syntax and effect are those of *depends* in *watch*. Default: none.
 
 *flapping* = "_NUMBER_ in _TIME_"
-	So many changes count as flapping: that is told once, and nothing more until it has been quiet for as long. The
-	number is 1 to 16. Default: 6 in 10m.
-
-Its checks are those of a group (*haven-checks*(7)), except that they are written once for all hosts: the word that
-says what to connect to is left out, and *%h* in any other value is replaced by the host, as in
-url = "http://%h/health" (an IPv6 address gets its brackets).
+	Flap detection. A service that changes state _NUMBER_ times within _TIME_ is flapping. This is reported once. Nothing more is reported
+	until the state has been stable for _TIME_. Range of _NUMBER_: 1 to 16. Default: 6 in 10m.
 
 ## alert
 
-Somebody is told. There may be several alerts, of these kinds: *exec*, *mail*, *webhook*, *mon* and *journal*. The
-leader tells, so that each thing is told once; what cannot be told is kept, by every node, and tried again until it can,
-see *NONE LOST, NONE TWICE*.
+Defines a destination for notifications. There can be several alerts, of the types *exec*, *mail*, *webhook*, *mon* and *journal*. The
+leader delivers the notifications, so that each is sent once. Every node keeps undelivered notifications, and delivery is retried until it
+succeeds; see *DELIVERY, RETRIES AND FAILOVER*. The following settings apply to all types.
 
 *name* = _NAME_
-	What status and log call it. Default: its kind, with a number where there are several.
+	Name of the alert in status output and in the log. Default: the alert type, with a number if there are several of that type.
 
 *on* = _LIST_
-	What is told: *down*, a node, a group's service or something watched failed; *up*, it is back; *moved*, a group has
-	another owner; *split*, a split or a second holder of an address was seen; *blocked*, something waits for a
-	person; *failing*, what was told to be down still is (see *every*); *flapping*, it comes and goes; *fenced*, a
-	node was powered off; *quorum*, it was lost; *acknowledged*, somebody takes care of it; *unknown*, nobody can look
-	at something watched any more. Default: all of them.
+	Notification types to send:
+
+	- *down*: a node, a service of a group, or a watched service has failed.
+	- *up*: the node or service has recovered.
+	- *moved*: a group has moved to another node.
+	- *split*: a split brain, or a second holder of an address, was detected.
+	- *blocked*: an operator must intervene.
+	- *failing*: a reported failure persists (see *every*).
+	- *flapping*: a service keeps failing and recovering.
+	- *fenced*: a node was powered off.
+	- *quorum*: quorum was lost.
+	- *acknowledged*: an operator has acknowledged a failure.
+	- *unknown*: a watched service cannot be checked.
+
+	Default: all types.
 
 *for* = _LIST_
-	Only what is about these: a watch, a service of one as _WATCH_:_SERVICE_, a group, a node. Default: everything.
+	Restricts the alert to these subjects. Each is a watch, a watched service (_WATCH_:_SERVICE_), a group or a node. Default: all subjects.
 
 *period* = _LIST_
-	When failures of what is watched are told, as in *watch service*. Default: always.
+	Times at which failures of watched services are reported. The syntax is that of *period* in *watch service*. Default: always.
 
 *after* = _NUMBER_, _TIME_ or *"*_NUMBER_ *in* _TIME_*"*
-	A failure of what is watched is told after so many failures in a row of one of its checks (its *fall* is the least),
-	seen one by one, or when it has lasted so long. With *"3 in 30m"* the failures need not be in a row: what fails
-	is told once it has failed three times within half an hour, as mon's *alertafter 3 30m* has it; 1 to 16, and counted anew
-	by the node that looks after another. Default: 1.
+	Threshold for reporting the failure of a watched service. It has three forms:
+
+	- _NUMBER_ (1 to 1000): one of the service's checks has failed this many times in a row. Individual probes are counted, and the
+	  check's *fall* is the effective minimum.
+	- _TIME_: the failure has lasted this long.
+	- "_NUMBER_ in _TIME_" (1 to 16 failures): the failures need not be consecutive. With *"3 in 30m"*, a failing service is reported once
+	  it has failed three times within half an hour, like *alertafter 3 30m* in mon. This count restarts when another node takes over the
+	  watch.
+
+	Default: 1.
 
 *every* = _TIME_
-	How often a failure that lasts is told again (*failing*), until it is acknowledged; 0s is never. 0s to 8760h.
+	Interval between reminders (*failing*) while a failure persists and is not acknowledged. 0s disables reminders. Range: 0s to 8760h.
 	Default: 0s.
 
 *unacknowledged* = _TIME_
-	Escalation: only failures are told that have lasted so long and that nobody has acknowledged by then, and their
-	ends. 0s to 8760h. Default: 0s.
+	Escalation delay. The alert reports only failures that have lasted this long without being acknowledged, and the recovery from those
+	failures. Range: 0s to 8760h. Default: 0s.
 
 *most* = "_NUMBER_ in _TIME_"
-	No more messages than this; what comes on top waits and then becomes one. The number is 1 to 1000.
-	Default: 60 in 1h.
+	Rate limit: at most _NUMBER_ messages are sent within _TIME_. Further notifications wait and are then combined into one message. Range
+	of _NUMBER_: 1 to 1000. Default: 60 in 1h.
 
 *timeout* = _TIME_
-	After this, a delivery is given up, and tried again later. 100ms to 1h. Default: 30s.
+	Delivery timeout. An attempt that takes longer is aborted and retried later. Range: 100ms to 1h. Default: 30s.
 
 ## alert exec
 
-A program is called for each thing that is told. Its environment, and its standard input as lines NAME=value, say what:
-*HAVEN_ALERT* (one word of *on*), *HAVEN_EVENT*, *HAVEN_SUBJECT* (the node, group, or WATCH:SERVICE@HOST), *HAVEN_TEXT*,
-*HAVEN_CLUSTER*, *HAVEN_NODE* (which saw it), *HAVEN_TIME* (UTC), *HAVEN_ID* (the same whenever it is tried again) and
-*HAVEN_DROPPED* (how many before it could never be told). It has been told when the program's exit status is 0. It runs as
-root, with all that root may do, as those of *alert mon* do; *runuser*(1) in front of it changes that.
+Runs a program for each notification. Exit status 0 counts as successful delivery. The program runs as root with full privileges, as do the
+scripts of *alert mon*. To run it as another user, prefix the command with *runuser*(1).
+
+The program receives these variables in its environment, and also on standard input as NAME=value lines:
+
+- *HAVEN_ALERT*: the notification type, one of the values of *on*.
+- *HAVEN_EVENT*: the event kind.
+- *HAVEN_SUBJECT*: the node, the group, or WATCH:SERVICE@HOST.
+- *HAVEN_TEXT*: the message text.
+- *HAVEN_CLUSTER*: the cluster name.
+- *HAVEN_NODE*: the node that observed the event.
+- *HAVEN_TIME*: the time of the event, in UTC.
+- *HAVEN_ID*: an identifier that stays the same when delivery is retried.
+- *HAVEN_DROPPED*: the number of earlier notifications that were dropped without being delivered.
 
 *command* = _COMMAND_
 	The program and its arguments. Required.
 
 ## alert mail
 
+Sends notifications by SMTP.
+
 *to* = _LIST_
-	Addresses, as "ops@example.org" or "Night Shift <night@example.org>". Required.
+	Recipients, such as "ops@example.org" or "Night Shift <night@example.org>". Required.
 
 *from* = _ADDRESS_
-	The sender. Default: haven at the whole host name of the node that sends, which is also its greeting.
+	Sender address. Default: the user haven at the fully qualified host name of the sending node. The node also uses that host name in its
+	SMTP greeting.
 
 *server* = _URL_
-	Who takes the mail: smtp://HOST[:PORT], or smtps://HOST[:PORT] where TLS comes first. Default: smtp://localhost.
+	Mail server, as smtp://HOST[:PORT], or as smtps://HOST[:PORT] for TLS from the first byte. Default: smtp://localhost.
 
 *tls* = _WORD_
-	Whether the connection becomes encrypted (STARTTLS): *try*, where the server can, without a look at its
-	certificate; *require*, with a certificate that is right; *off*. Default: try.
+	Whether STARTTLS is used. *try* encrypts the connection if the server supports it, without verifying the certificate. *require* requires
+	encryption and a valid certificate. *off* does not use STARTTLS. Default: try.
 
 *user* = _NAME_
-	For the login. Default: no login.
+	User name for SMTP authentication. Requires *password-file*. Default: no authentication.
 
 *password-file* = _PATH_
-	Its first line is the password. Default: none.
+	File whose first line is the password. With an smtp:// server, this requires *tls* = require. Default: none.
 
 *ca* = _PATH_
-	A file with the certificates that may have signed the server's. Default: those of the system.
+	File of trusted CA certificates for verifying the server. Default: the system's certificates.
 
 *gather* = _TIME_
-	What comes within this time becomes one mail. 0s to 1h. Default: 5s.
+	Batching window. Notifications that arrive within this time are sent in one mail. Range: 0s to 1h. Default: 5s.
 
 ## alert webhook
 
-JSON is posted; see *JSON*.
+Sends notifications as JSON in an HTTP POST request; see *JSON*.
 
 *url* = _URL_
-	Where to; http or https. Required.
+	The http or https URL to post to. Required.
 
 *style* = *haven*|*slack*|*mattermost*|*teams*|*discord*|*google-chat*
-	What reads it: *haven* is the JSON of this page; the others are services for teams, whose incoming webhook gets a
-	text (*teams*: one of Workflows gets a card). Default: haven.
+	Payload format. *haven* is the format described under *JSON*. The other values send a text message to the incoming webhook of that chat
+	service; *teams* sends a card to a Workflows webhook. Default: haven.
 
 *header* = _LIST_
-	Headers to add, as "X-Team: ops". Default: none.
+	Additional request headers, such as "X-Team: ops". Default: none.
 
 *proxy* = _URL_
-	What the request goes through, as http://proxy.example.org:3128. The environment names none. Default: none.
+	Proxy for the request, such as http://proxy.example.org:3128. Proxy settings in the environment are not used. Default: none.
 
 *token-file* = _PATH_
-	Its first line is sent as the bearer token. Default: none.
+	File whose first line is sent as the bearer token. Requires an https *url*. Default: none.
 
 *ca* = _PATH_
-	A file with the certificates that may have signed the server's. Default: those of the system.
+	File of trusted CA certificates for verifying the server. Default: the system's certificates.
 
 *gather* = _TIME_
-	What comes within this time becomes one request. 0s to 1h. Default: 1s.
+	Batching window. Notifications that arrive within this time are sent in one request. Range: 0s to 1h. Default: 1s.
 
 ## alert mon
 
-An alert script of *mon*(8) is called as mon calls it: with -s, -g, -h, -t, -u for a recovery and -a for an
-acknowledgement, its own arguments behind them, and MON_ variables. Its standard input begins with the names of the
-hosts that fail.
+Runs a *mon*(8) alert script with mon's calling convention. The script receives the options -s, -g, -h and -t, plus -u for a recovery or -a
+for an acknowledgement. Its own arguments follow these options. The MON\_ variables are set in its environment. Its standard input begins
+with the names of the failed hosts.
 
 *command* = _COMMAND_
 	The script and its own arguments. Required.
 
 ## alert journal
 
-An entry in the system's log: in systemd's journal, with fields that have the names and values of the variables of *alert
-exec* but *HAVEN_DROPPED*, so that *journalctl HAVEN_ALERT=down* finds them; where there is none, by syslog. It has been told when one of the
-two has taken it. It takes no settings of its own.
+Writes each notification to the systemd journal or, if there is no journal, to syslog. The notification counts as delivered when either has
+accepted it. Journal entries have fields with the same names and values as the variables of *alert exec*, except *HAVEN_DROPPED*. For
+example, *journalctl HAVEN_ALERT=down* lists the failures. This alert type has no settings of its own.
 
-# EXAMPLE
+# EXAMPLES
+
+Monitor two web servers behind a router. While the router is down, failures of the web servers are not reported. The operators receive a
+reminder every four hours, and a failure that nobody acknowledges within 30 minutes is escalated.
 
 ```
 watch routers {
