@@ -6,10 +6,345 @@ haven-director - load balancing: virtual services in front of pools of real serv
 
 # DESCRIPTION
 
-A *director* is a resource of a group in *haven.conf*(5); its words stand below (SETTINGS). While the group runs on a node, that
-node's kernel (IPVS, or nftables) spreads the connections to the *virtual* services over the *real* servers of their pools. The servers
-are checked all the time, by every node of the group: a server that fails leaves the table, and who takes over knows
-already who works. A server that nobody has looked at yet is used.
+A *director* is a load balancer. It is a resource of a group in *haven.conf*(5), and its settings are listed under *SETTINGS*. Clients
+connect to a *virtual* service. The kernel of the node that runs the group distributes these connections, with IPVS or nftables, over the
+backend servers (*real* servers) in the pools of the service.
+
+The director on the node that runs the group is the _active director_. The directors on the other nodes of the group are _standby
+directors_. The _table_ is the kernel's list of virtual services and their real servers.
+
+Every node of the group runs health checks on the real servers continuously. A server that fails is removed from the table, and a node that
+takes over already knows which servers are healthy. A server that has not been checked yet is used.
+
+Write the director before the *address* resources of the group, so that the table is in place before packets arrive at the virtual IP
+addresses. With IPVS, a node that is eligible to take over already has the table (see *FAILOVER*).
+
+# FORWARDING METHODS
+
+*masq*
+	NAT. The director rewrites the destination of each packet to the address and port of the server, and reverses the translation in the
+	replies. The replies must therefore pass through the director. Add the director's internal address (192.168.0.1 in the first example
+	under *EXAMPLES*) to the group, and make it the gateway of the servers. The nodes need *net.ipv4.ip_forward = 1*.
+
+*direct*
+	Direct routing. The director forwards packets unchanged to a server on the same network. The server replies to the client directly,
+	from the virtual IP address. The server must have that address on its loopback interface and must not advertise it. If haven also runs
+	on the server, the *realserver* resource sets this up. The server must use the same port as the virtual service.
+
+*tunnel*
+	Like *direct*, but the packets are encapsulated (*ipip*, *gue* or *gre*), so the server can be on any network. The server decapsulates
+	the packets, and needs the virtual IP address as described for *direct*.
+
+# DIRECTORS THAT ARE ALSO REAL SERVERS
+
+Two machines can share the load and act as each other's standby. This requires two groups. One group runs *everywhere* and contains the
+resource *realserver* _ADDRESS_ and the service. The other group contains the *director*, with *forward = direct*, and the *address*.
+
+Both the active and the standby director then act as real servers. The virtual IP address is always on the loopback interface of both
+nodes. On the active director it is also on the network interface, and only that node answers ARP requests and neighbor solicitations.
+
+While such a node is the standby director, its table lists the node itself as the only server of that service. Otherwise the standby
+director would balance the packets from the active director a second time, and the two would send packets back and forth. A node
+recognizes itself among the real servers by the addresses of its interfaces and by its *realserver* resources.
+
+Before *realserver* adds the address, it raises *net.ipv4.conf.all.arp_ignore* to 1 and *arp_announce* to 2. When the last *realserver*
+resource on a node stops, it restores the previous values, even after a crash. If the address is removed or a value is lowered while the
+resource runs, haven restores it within 10 seconds. For tunnels, the tunnel interface (*tunl0*) must also be up, with *rp_filter* 0 or 2.
+
+# HEALTH CHECKS AND QUORUM
+
+A server is healthy while all checks of its pool are up for that server. With *failed = remove*, a failed server is removed from the table.
+With *failed = quiesce*, it is _quiesced_: it stays in the table with weight 0.
+
+A virtual service goes down when fewer than *quorum-down* of its servers are healthy. It comes up again when *quorum* servers are healthy.
+Drained servers do not count. This quorum is unrelated to the cluster quorum.
+
+While a service that has a *fallback* is down, the fallback server receives the new connections, and the remaining healthy servers finish
+their open connections. Without a fallback, the remaining healthy servers continue to receive connections.
+
+Before maintenance on a server, run *haven drain* to stop sending new connections to it. *haven lvs* shows the connections that remain.
+Draining applies only to the node on which you run the command, so run it on the standby directors too.
+
+# PERSISTENT AND UDP CLIENTS
+
+IPVS remembers the server to which it sent a client. It remembers a client of a persistent service for *persistence* seconds. It remembers
+a UDP client that sends from one port for five minutes after the last packet. By default, the kernel keeps sending such a client to the
+same server even if that server has failed or is drained.
+
+To prevent this, a director sets *net.ipv4.vs.expire_nodest_conn* and *net.ipv4.vs.expire_quiescent_template* to *1*. The effects are:
+
+- When a server is removed from the table, both types of client move to another server immediately.
+- When a server is drained or quiesced, a persistent client moves with its next connection. Open connections continue.
+- A drained server keeps a UDP client that continues to send from the same port.
+
+A failed server is removed from a UDP service even with *failed = quiesce*, because a UDP client never opens a new connection. Services
+with *one-packet* are the exception.
+
+Both kernel settings affect every user of IPVS in the network namespace. haven sets them once, when it creates the first table after IPVS
+was loaded, and does not reset them on exit. To keep persistent clients on a drained server until their session ends, set
+*expire_quiescent_template* to *0* afterwards. haven leaves that value unchanged until the machine is rebooted or the module is reloaded.
+
+# TABLE OWNERSHIP
+
+haven owns the virtual services that are named in the configuration. Every ten seconds it compares the kernel's table with the
+configuration, reverts outside changes, and logs that it did so. Other virtual services are left alone, unless *sweep = yes*.
+
+When the group is stopped with *haven stop*, its virtual services are removed on all nodes, and nothing else is removed. The services are
+also removed from a node that is put in standby mode (*haven standby*) and from a node on which haven stops. With IPVS, a director whose
+group moves to another node keeps the services in its table.
+
+A reload applies only the differences. Connections to servers that remain in the configuration are not affected.
+
+# LDIRECTORD FILES
+
+The *ldirectord* setting names files in the format of *ldirectord*(8). The director serves their virtual services in addition to those in
+*haven.conf*(5). A server from such a file is added to the table only after its health check has succeeded.
+
+Each file is checked for changes every two seconds. If the file contains *autoreload = yes*, it is read again when it has changed.
+Otherwise it is read at the next reload. The maximum file size is 8 MiB.
+
+A file that is invalid, or was damaged by a power failure, does not stop a running director. The table stays as it was, and the log and
+*haven events* report the location of the error. A director that has never had a valid file does not start, so its group moves to another
+node. The director reads the file once it has been corrected.
+
+*haven-ldirectord*(8) serves the same files without a cluster. Its manual page describes the differences from ldirectord.
+
+# FAILOVER
+
+With IPVS, every node that is eligible to take over keeps the table in its kernel, based on its own health checks. On such a node,
+*haven lvs* reports that the director is ready to take over. No client packets reach this table, because the virtual IP addresses are on
+another node. The exception is a connection that the standby node itself makes to a virtual service: it goes directly to a real server.
+
+If a standby node has the virtual IP address for any reason other than its own *realserver* resource, the service is left out of that
+node's table. *haven lvs* reports this.
+
+With *sync-interface*, the active director sends its connection state to the standby directors. Open connections then continue through the
+director that takes over, with any forwarding method. The kernel sends the state unencrypted by multicast (224.0.0.81, UDP port 8848), so
+use a network that is dedicated to the directors.
+
+A connection is synchronized when it is established, so that new connections also survive a failover, and then every ten seconds while it
+is in use. Each update takes about 40 bytes. For this purpose haven sets *net.ipv4.vs.sync_threshold* to *0 0*, *sync_refresh_period* to
+*10* and *sync_retries* to *1*.
+
+A standby director that returns does not receive the updates that it missed. A connection that was opened during its absence is
+synchronized when the connection is next used. To let active connections survive a failback too, delay the failback by 15 seconds
+(*failback = after 15s*).
+
+The schedulers *sh* and *mh* choose the same server for the same client on every director. If any service uses one of them, haven sets
+*net.ipv4.vs.sloppy_tcp* and *sloppy_sctp* to *1*, so that the kernel picks up a connection from a packet in mid-stream. Connections then
+survive a failover even without *sync-interface*, as long as the set of healthy servers is the same.
+
+# NFTABLES BACKEND
+
+With *backend = nft*, nftables balances the load instead of IPVS. This backend supports only NAT (*forward = masq*), and uses a dedicated
+nftables table, _haven.GROUP.DIRECTOR_. It requires a kernel with nftables and conntrack, and haven must be built with libnftables. The
+settings, health checks and commands are the same as with IPVS, with these exceptions:
+
+- The schedulers are *rr*, *wrr* (the default), *sh* and *mh*, because nftables does not count connections. *sh* and *mh* are identical:
+  both use a hash of the client address that moves few other clients when a server is added or removed.
+- *haven check* rejects firewall marks, services on all ports, *one-packet*, *persistence-engine*, *connections*, direct routing and
+  tunnels. With *backend = auto*, these are rejected when the director starts, and only if it selects nftables. In that case the schedulers
+  *lc*, *wlc*, *sed* and *nq* distribute connections by weight.
+- A server with weight 0, whether drained or quiesced, keeps its connections. The connections of a removed server are terminated, and the
+  client notices this when it sends its next packet. A persistent client of such a server is assigned to another server.
+- *sync-interface* is rejected, because connections are not synchronized. The node that takes over learns of each connection from its next
+  packet. A packet from the server is sufficient if that server belongs to only one service. With *sh* and *mh*, a packet from the client
+  is also sufficient. As a result, most TCP connections survive a failover with these two schedulers, and many survive with the others.
+  Connections do not survive with *masquerade* or with persistence.
+- A fallback on a loopback address means the director node itself. The fallback server must listen on all addresses of the node.
+- Packets and bytes are not counted. Connections are counted from the conntrack table (*net.netfilter*). Make sure that this table is large
+  enough (*nf_conntrack_max*).
+
+# SETTINGS
+
+## director
+
+*director* _NAME_ { } defines a load balancer. The kernel's table on a node is set up while the group runs there, and is updated according
+to the health checks of the pools. Write the director before the addresses of the group. The director then starts before packets arrive,
+and stops after they have ceased.
+
+*backend* = _WORD_
+	Kernel facility that distributes the connections. *ipvs* selects IPVS. *nft* selects nftables, which is intended for kernels without
+	IPVS and supports only *forward = masq* (see *NFTABLES BACKEND*). *auto* selects IPVS if the kernel has it when the director starts,
+	and nftables otherwise. Default: ipvs.
+
+*masquerade* = *yes*|*no*
+	Enables source NAT with nftables. The servers then see the director as the client, so they do not need the director as their gateway.
+	Not allowed with *backend = ipvs*. Default: no.
+
+*sync-interface* = _NAME_
+	Network interface for connection synchronization. The active director sends its connection state over this interface, so that open
+	connections survive a failover (see *FAILOVER*). Only one director in the configuration can have this setting, because the kernel
+	synchronizes all connections. Default: none. Connections are not synchronized.
+
+*sync-id* = _NUMBER_
+	Identifier that distinguishes several pairs of directors on the same network. Range: 0 to 255. Default: 0.
+
+*ldirectord* = _LIST_
+	Absolute paths of files in *ldirectord.cf* format, whose virtual services this director also serves (see *LDIRECTORD FILES*). The
+	check types are those of *haven-ldirectord*(8). The files are read at startup, by *haven check*, and by each *haven reload*, which
+	reports what has changed in them. An invalid file leaves the table unchanged. Host names in the files are resolved through
+	_/etc/hosts_ only. Each file can be at most 8 MiB. Default: none.
+
+*sweep* = *yes*|*no*
+	Whether to remove virtual services that other programs have set up in this kernel. Allowed only if the configuration has no other
+	director. Default: no.
+
+## realserver
+
+*realserver* _ADDRESS_ { } in a group makes the node a real server for that virtual IP address, for directors that use direct routing or a
+tunnel. The resource adds the address to the loopback interface and does not advertise it on the network.
+
+IPv4 requires *net.ipv4.conf.*_DEVICE_*.arp_ignore* to be at least 1 and *arp_announce* to be at least 2. haven raises these values, and
+restores the original ones when the last *realserver* resource on the node has stopped. The group usually runs *everywhere*. Another group
+can contain an *address* resource with the same address.
+
+*device* = _NAME_
+	Network interface on which ARP replies for the address are suppressed. Not applicable to IPv6.
+	Default: none. Replies are suppressed on all interfaces.
+
+## pool
+
+A pool is a set of real servers that provide the same service. A pool can contain up to 1024 servers. The forwarding, tunnel, weight and
+connection settings of a pool apply to every server in it that does not override them.
+
+A pool accepts the same health checks as a group (*check tcp* and so on), but each check is written once for all servers. Omit the address
+to connect to, and omit the port if it is the port of the server. In any other value, *%h* is replaced by the address of the server and
+*%p* by its port, as in url = "http://%h:%p/health". A server is healthy while all its checks are up. A server that has not been checked
+yet is used.
+
+*forward* = _WORD_
+	Forwarding method. With *masq*, the director rewrites packets to the address and port of the server, and replies pass through the
+	director. With *direct*, the director forwards packets unchanged, and the server replies to the client directly. *tunnel* works like
+	*direct*, but through a tunnel. See *FORWARDING METHODS*. Default: masq.
+
+*tunnel* = _WORD_
+	Encapsulation used with *forward = tunnel*: *ipip*, *gue* or *gre*. Default: ipip.
+
+*tunnel-port* = _NUMBER_
+	UDP port of a *gue* tunnel. A *gue* tunnel requires a port other than 0, and the other tunnel types do not accept one.
+	Range: 0 to 65535. Default: 0.
+
+*tunnel-checksum* = _WORD_
+	Checksum mode of *gue* and *gre* tunnels: *none*, *full* or *remote*. Default: none.
+
+*weight* = _NUMBER_
+	The server's share of new connections, relative to the other servers. A server with weight 0 receives no new connections.
+	Range: 0 to 65535. Default: 1.
+
+*connections* = _NUMBER_
+	Upper connection threshold. A server that has this many concurrent connections receives no new ones. 0 means no limit.
+	Range: 0 to 1000000000. Default: 0.
+
+*connections-again* = _NUMBER_
+	Lower connection threshold. A server that has reached *connections* receives new connections again when it has no more than this
+	many. The value must not exceed *connections*. 0 means three quarters of *connections*. Range: 0 to 1000000000. Default: 0.
+
+## real
+
+*real* _ADDRESS_[:_PORT_] { } defines one server of a pool. If the port is omitted, the server uses the port of the virtual service. The
+two ports can differ only with *forward = masq*. A setting that is omitted here is inherited from the pool; the defaults below apply if the
+pool omits it too.
+
+*forward* = _WORD_
+	Forwarding method. With *masq*, the director rewrites packets to the address and port of the server, and replies pass through the
+	director. With *direct*, the director forwards packets unchanged, and the server replies to the client directly. *tunnel* works like
+	*direct*, but through a tunnel. See *FORWARDING METHODS*. Default: masq.
+
+*tunnel* = _WORD_
+	Encapsulation used with *forward = tunnel*: *ipip*, *gue* or *gre*. Default: ipip.
+
+*tunnel-port* = _NUMBER_
+	UDP port of a *gue* tunnel. A *gue* tunnel requires a port other than 0, and the other tunnel types do not accept one.
+	Range: 0 to 65535. Default: 0.
+
+*tunnel-checksum* = _WORD_
+	Checksum mode of *gue* and *gre* tunnels: *none*, *full* or *remote*. Default: none.
+
+*weight* = _NUMBER_
+	The server's share of new connections, relative to the other servers. A server with weight 0 receives no new connections.
+	Range: 0 to 65535. Default: 1.
+
+*connections* = _NUMBER_
+	Upper connection threshold. A server that has this many concurrent connections receives no new ones. 0 means no limit.
+	Range: 0 to 1000000000. Default: 0.
+
+*connections-again* = _NUMBER_
+	Lower connection threshold. A server that has reached *connections* receives new connections again when it has no more than this
+	many. The value must not exceed *connections*. 0 means three quarters of *connections*. Range: 0 to 1000000000. Default: 0.
+
+## virtual
+
+*virtual* _ADDRESS_:_PORT_ { } defines a virtual service, the address and port to which clients connect. *virtual mark:*_NUMBER_ defines a
+service that matches all packets with that firewall mark. Write an IPv6 address in brackets and in quotes. A service without a port matches
+all ports and requires *persistence*.
+
+*protocol* = _WORD_
+	Transport protocol of a service that is defined by an address: *tcp*, *udp* or *sctp*. Default: tcp.
+
+*family* = _WORD_
+	Address family of a service that is defined by a firewall mark: *ipv4* or *ipv6*. Default: ipv4.
+
+*pool* = _LIST_
+	Pools whose servers handle this service. Several services can share a pool. Required.
+
+*scheduler* = _NAME_
+	Algorithm that chooses the server for a new connection, given as the name of a kernel scheduler: *wlc*, *wrr*, *lc*, *rr*, *sed*,
+	*nq*, *sh*, *mh*, *dh*, *fo*, *ovf*, *lblc* or *lblcr*. With *sh*, *mh* and *dh*, IPVS assigns no server to a client whose server has
+	weight 0 (drained or quiesced). With *sh* and *mh*, the scheduler flag *fallback* assigns another server to such a client.
+	Default: wlc; wrr with backend = nft.
+
+*scheduler-flags* = _LIST_
+	Options of the *sh* and *mh* schedulers. With *fallback*, a client is assigned to another server if its own server accepts no more
+	connections or has weight 0. With *port*, the client's port is included in the hash. *flag-3* is not used by any scheduler.
+	Default: none.
+
+*one-packet* = *yes*|*no*
+	Whether to choose a server separately for each packet. Requires *protocol = udp*. Default: no.
+
+*persistence* = _TIME_
+	Persistence timeout, in whole seconds. A client that has no open connections stays assigned to its server for this long. If the server
+	is drained or quiesced, the client moves to another server with its next connection (see *PERSISTENT AND UDP CLIENTS*). 0s disables
+	persistence. Range: 0s to 744h. Default: 0s.
+
+*persistence-mask* = _NUMBER_
+	Prefix length by which clients are grouped for persistence. All clients in one network of this size count as one client. With 0, each
+	client is treated separately. The maximum for IPv4 is 32. Range: 0 to 128. Default: 0.
+
+*persistence-engine* = _NAME_
+	Alternative way to identify clients for persistence. *sip* identifies them by their Call-ID. Default: none.
+
+*fallback* = _ADDRESS_:_PORT_
+	Server that receives the new connections while the service is down.
+	Default: none. The remaining real servers continue to receive connections.
+
+*fallback-forward* = _WORD_
+	Forwarding method for the fallback server: *masq*, *direct* or *tunnel*. Default: masq.
+
+*failed* = _WORD_
+	Action for a server that fails its health checks. With *remove*, the server is removed from the table and its connections end. With
+	*quiesce*, the server stays in the table with weight 0 and receives no new connections. A UDP service without *one-packet* removes the
+	server in both cases. Default: remove.
+
+*slow-start* = _TIME_
+	Time over which the weight of a recovered server rises to its configured value. Range: 0s to 1h. Default: 0s.
+
+*quorum* = _NUMBER_
+	Number of healthy servers that the service needs to come up. Range: 1 to 1024. Default: 1.
+
+*quorum-down* = _NUMBER_
+	Threshold for marking the service down. The service goes down when fewer than this many servers are healthy. The value must not exceed
+	*quorum*. 0 means the value of *quorum*. Range: 0 to 1024. Default: 0.
+
+# KERNEL MODULES
+
+With *backend = ipvs*, the kernel loads the *ip_vs* module and the scheduler modules (such as *ip_vs_wlc*) on demand. If a module is
+missing, the director fails to start and reports the reason, and the group moves to another node.
+
+# EXAMPLES
+
+Two directors balance HTTP over two real servers with NAT. Clients connect to 10.0.0.111, and the servers use 192.168.0.1 as their
+gateway. Connections are synchronized over eth1. If both servers fail, a local server on port 8080 receives the new connections.
 
 ```
 group lb {
@@ -28,282 +363,29 @@ group lb {
 }
 ```
 
-The director stands before the addresses: its table is in place before packets come to them. On a node that may take
-over, IPVS has it already (see *FAILING OVER*).
-
-# HOW PACKETS REACH THE SERVERS
-
-*masq*
-	The director rewrites the packets to the server's address and port, and the answers back. The answers must come
-	through it: its inner address (192.168.0.1 above) belongs into the group too, and is the servers' gateway. The nodes
-	need *net.ipv4.ip_forward = 1*.
-
-*direct*
-	The packets go to the server as they are, in the same network; it answers the client itself, from the virtual
-	address, which it has on its loopback interface and tells nobody of: that is what the resource *realserver* does, where haven
-	runs on the server, too. Ports cannot differ.
-
-*tunnel*
-	As *direct*, wrapped (*ipip*, *gue* or *gre*), so that the server may be anywhere. It unwraps them, and has the virtual
-	address as above.
-
-# REAL SERVERS THAT ARE DIRECTORS
-
-Two machines can share the load and back each other up: a group that runs *everywhere* has the resource *realserver*
-_ADDRESS_ and the service; another group has the *director* with *forward = direct*, and the *address*. The standby
-director serves as a real server; the active one serves, too. The address is on the loopback interface of both all the
-time, and on the active one's network interface as well: only there ARP and neighbour solicitations are answered.
-
-On standby, the kernel of such a node has nobody but the node itself in the table of that service: else it would
-balance once more what the active director sends to it, and so would the active one. It knows itself by the addresses of
-its interfaces, and by its *realserver* resources.
-
-*realserver* raises *net.ipv4.conf.all.arp_ignore* to 1 and *arp_announce* to 2, before the address is added, and when the
-last one of a node has stopped, puts back what was there before, also after a crash. What somebody takes away meanwhile
-is restored within 10 seconds. For a tunnel, the tunnel's interface (*tunl0*) must be up besides, with *rp_filter* 0 or 2.
-
-# WHO WORKS
-
-A server *works* while all checks of its pool are up for it. With *failed = remove* one that does not leaves the table,
-with *failed = quiesce* it stays with weight 0. A service is down when fewer than *quorum-down* of its servers work, and up
-again with *quorum*. While it is down, and has a *fallback*, that gets the new connections, and the servers that still
-work end what they have begun; without one, they go on.
-
-Before a server is worked on, *haven drain* gives it no new connections, and *haven lvs* shows those that are left.
-
-# CLIENTS THAT IPVS REMEMBERS
-
-The kernel remembers where a client was sent: a persistent one for *persistence* seconds, one that sends by UDP from one port for
-five minutes after its last packet. By itself it goes on sending it there when that server is dead or drained. So a
-director sets *net.ipv4.vs.expire_nodest_conn* and *net.ipv4.vs.expire_quiescent_template* to *1*, and both go elsewhere: at once when
-their server has left the table, a persistent one with its next connection when its server is drained or quiet. What is
-open goes on. A server that fails leaves a table for UDP also with *failed = quiesce*, since by UDP nobody begins anew. A drained one keeps a
-client that goes on sending from one port.
-
-Both settings are for all that use IPVS in this network namespace. They are set once, when the first table is made after IPVS was
-loaded, and stay when haven ends. Who wants persistent clients to stay with a drained server until their session is
-over sets the second one to *0* afterwards, and haven leaves it so until the machine, or the module, starts anew.
-
-# WHOSE TABLE IT IS
-
-What the configuration names is haven's: every ten seconds the kernel's table is compared with it, and what somebody
-has changed is restored, with a line in the log. Other virtual services are left alone, unless *sweep = yes*. When the
-group stops for good (*haven stop*), its services are removed on all nodes, and nothing else; likewise on a node that is
-put on standby (*haven standby*), or on which haven stops. A director that gives its group away keeps them.
-
-A reload changes what differs: connections to servers that stay are not touched.
-
-# FILES OF LDIRECTORD
-
-*ldirectord* names files as *ldirectord*(8) has them. Their services stand beside those of the configuration. A server of
-such a file comes into the table once its check has found it up, not before. Each file is looked at every two seconds: with
-*autoreload = yes* it is read anew when it has changed, else with the next reload; 8 MiB are the most. A file that is wrong stops nobody, nor one
-that a power cut has damaged: the table stays as it was, and the log and *haven events* say where. A director that never had a good file does not start, so
-that its group goes to another node, and reads the file once it is mended. *haven-ldirectord*(8) does the same without a
-cluster, and says what is different from ldirectord.
-
-# FAILING OVER
-
-Every node that may have to take over has the table in its kernel, with what its own checks say, and *haven lvs* says there
-that it is ready to. No packet comes to it, for the addresses are elsewhere, but for connections that this node itself
-makes to a virtual service: they go straight to a server. Where the virtual address is on a standby node for any other
-reason than a *realserver* resource of its own, the service is not in its table; *haven lvs* says so.
-
-With *sync-interface*, the active director tells the others which connections there are, and they go on through the one
-that takes over, whatever the mode. The kernel does that by multicast (224.0.0.81, UDP port 8848) in clear text:
-use a network of the directors' own. A connection is told of once it is made, so that young ones survive too, and then
-every ten seconds while it is in use: *net.ipv4.vs.sync_threshold* is set to *0 0*, *sync_refresh_period* to *10*,
-*sync_retries* to *1*. That costs about 40 bytes each time.
-
-Nobody is told of the past. A connection that began while a standby was away is told of once it is used again: so that
-those in use survive the way back too, let 15 seconds pass before it (*failback = after 15s*).
-
-The schedulers *sh* and *mh* find the same server for the same client on every director. With one of them in the plan
-*net.ipv4.vs.sloppy_tcp* and *sloppy_sctp* are set to *1*, so that the kernel takes up a connection from a packet in its midst,
-and connections go on without *sync-interface*, too, while the servers that work are the same.
-
-# WITHOUT IPVS
-
-With *backend = nft* nftables does the work, by NAT alone (*forward = masq*), in a table of its own, _haven.GROUP.DIRECTOR_.
-It needs a kernel with nftables and conntrack, and haven built with libnftables. The words, checks and commands are the
-same, but for these:
-
-- Schedulers are *rr*, *wrr* (the default), *sh* and *mh*; nftables does not count connections. *sh* and *mh* are one: a hash
-  of the client's address that moves few other clients when a server comes or goes.
-- Firewall marks, all ports at once, *one-packet*, *persistence-engine*, *connections*, direct routing and tunnels are
-  refused, by *haven check*; with *backend = auto* by the start, as far as it comes to nftables, where *lc*, *wlc*, *sed*
-  and *nq* then go by the weights.
-- A server with weight 0, drained or quiet, keeps its connections; of one that is removed they are ended, and the
-  client hears of it with its next packet. A persistent client of such a server gets another one.
-- *sync-interface* is refused: connections are told to nobody. Who takes over learns of each from its next packet: from a
-  server's, if that server stands behind one service only, and with *sh* and *mh* from the client's, too. So TCP
-  connections mostly go on with these two, and many with the others; not with *masquerade*, nor persistent ones.
-- A fallback on a loopback address is the director itself, which has to listen on all its addresses.
-- Packets and bytes are not counted, and connections by *net.netfilter*'s conntrack table: see that it is large enough
-  (*nf_conntrack_max*).
-
-# SETTINGS
-
-## director
-
-*director* _NAME_ { } balances load: the kernel's IPVS table of this node is set up while the group runs here, and follows
-what the checks of its pools say. Write it before the group's addresses:
-then the table is in place before packets come, and is taken away after they have ceased.
-
-*backend* = _WORD_
-	What spreads the connections: *ipvs*; *nft*, nftables, for kernels without IPVS, which only rewrites addresses
-	(forward = masq), see WITHOUT IPVS; *auto*, IPVS where the kernel has it at the start. Default: ipvs.
-
-*masquerade* = *yes*|*no*
-	With nftables: whether the servers see the director as the client, so that they need not have it as their gateway.
-	Default: no.
-
-*sync-interface* = _NAME_
-	The network over which the active director tells the others of its connections, so that these go on there when it
-	fails. Default: none, connections are not told.
-
-*sync-id* = _NUMBER_
-	Tells several pairs of directors in one network apart. 0 to 255. Default: 0.
-
-*ldirectord* = _LIST_
-	Absolute paths of files as *ldirectord.cf* has them: their virtual services are served too, with checks of the types
-	connect, ping, on, off, and negotiate for http, https, dns and none. 8 MiB each at most. Read at the start, by each
-	*haven reload*, which says what has changed in them, and by *haven check*; a wrong file leaves the table as it is. Hosts
-	stand in them as addresses. Default: none.
-
-*sweep* = _YES_
-	Whether virtual services that others have set up in this kernel are removed. Default: no.
-
-## realserver
-
-*realserver* _ADDRESS_ { } in a group makes the node a real server of that address, for directors that send packets on as
-they are or through a tunnel: the address is on the loopback interface, and the network is told nothing of it. IPv4
-needs *net.ipv4.conf.*_DEVICE_*.arp_ignore* of 1 and *arp_announce* of 2 at least; they are raised, and are as they were
-found when the last of these resources has stopped here. The group mostly runs *everywhere*; an *address* resource of
-the same address may stand in another group.
-
-*device* = _NAME_
-	The network interface that does not answer for the address. Not for IPv6. Default: no interface does.
-
-## pool
-
-Real servers that do the same. What a pool says of *forward*, *tunnel*, *weight* and connections goes for all servers in
-it that say nothing else. Its checks, *check tcp* and so on, are those of a group, except that they are written once for
-all servers: the address that they connect to is left out, and the port where it is the server's; in any other value,
-*%h* is replaced by the server's address, and *%p* by its port, as in url = "http://%h:%p/health". A server works while
-all its checks are up; before it has been looked at, it is used. There may be 1024 servers in a pool.
-
-*forward* = _WORD_
-	How packets reach the server: *masq*, rewritten to its address and port, and its answers pass through the director;
-	*direct*, sent on as they are, and it answers the client itself; *tunnel*, the same through a tunnel. Default: masq.
-
-*tunnel* = _WORD_
-	With forward = tunnel: *ipip*, *gue* or *gre*. Default: ipip.
-
-*tunnel-port* = _NUMBER_
-	The UDP port of a *gue* tunnel. 0 to 65535. Default: 0.
-
-*tunnel-checksum* = _WORD_
-	Of *gue* and *gre* tunnels: *none*, *full* or *remote*. Default: none.
-
-*weight* = _NUMBER_
-	Its share of the new connections; with 0 it gets none. 0 to 65535. Default: 1.
-
-*connections* = _NUMBER_
-	So many at once, and it gets no more. 0 is without limit. 0 to 1000000000. Default: 0.
-
-*connections-again* = _NUMBER_
-	When it has no more than so many, it gets some again. 0 is three quarters of *connections*. 0 to 1000000000.
-	Default: 0.
-
-## real
-
-*real* _ADDRESS_[:_PORT_] { } is one server of a pool. Without a port it has that of the virtual service; without
-forward = masq it has to. What is not written here is as the pool says.
-
-*forward* = _WORD_
-	How packets reach the server: *masq*, rewritten to its address and port, and its answers pass through the director;
-	*direct*, sent on as they are, and it answers the client itself; *tunnel*, the same through a tunnel. Default: masq.
-
-*tunnel* = _WORD_
-	With forward = tunnel: *ipip*, *gue* or *gre*. Default: ipip.
-
-*tunnel-port* = _NUMBER_
-	The UDP port of a *gue* tunnel. 0 to 65535. Default: 0.
-
-*tunnel-checksum* = _WORD_
-	Of *gue* and *gre* tunnels: *none*, *full* or *remote*. Default: none.
-
-*weight* = _NUMBER_
-	Its share of the new connections; with 0 it gets none. 0 to 65535. Default: 1.
-
-*connections* = _NUMBER_
-	So many at once, and it gets no more. 0 is without limit. 0 to 1000000000. Default: 0.
-
-*connections-again* = _NUMBER_
-	When it has no more than so many, it gets some again. 0 is three quarters of *connections*. 0 to 1000000000.
-	Default: 0.
-
-## virtual
-
-*virtual* _ADDRESS_:_PORT_ { } is what clients connect to; *virtual mark:*_NUMBER_ is all that the firewall has given that
-mark. An IPv6 address stands in brackets, and in quotes. Without a port, and with persistence, it is all ports.
-
-*protocol* = _WORD_
-	Of an address: *tcp*, *udp* or *sctp*. Default: tcp.
-
-*family* = _WORD_
-	Of a mark: *ipv4* or *ipv6*. Default: ipv4.
-
-*pool* = _LIST_
-	Pools whose servers stand behind it. Several services may share one. Required.
-
-*scheduler* = _NAME_
-	How the next server is found, by the name of a scheduler in the kernel: *wlc*, *wrr*, *lc*, *rr*, *sed*, *nq*, *sh*, *mh*,
-	*dh*, *fo*, *ovf*, *lblc*, *lblcr*. With *sh*, *mh* and *dh* IPVS gives nobody to those clients whose server has
-	weight 0, drained or quiet; with the flag *fallback* of *sh* and *mh* it gives them another. Default: wlc; wrr with backend = nft.
-
-*scheduler-flags* = _LIST_
-	Of *sh* and *mh*: *fallback*, a client whose server takes no more, or has weight 0, gets another; *port*, the client's port counts, too.
-	*flag-3* is nobody's yet. Default: none.
-
-*one-packet* = _YES_
-	With protocol = udp: each packet finds its own server. Default: no.
-
-*persistence* = _TIME_
-	How long a client without connections stays with its server, in whole seconds. A client whose server is drained or
-	quiet goes elsewhere with its next connection (CLIENTS THAT IPVS REMEMBERS). 0s to 744h.
-	Default: 0s.
-
-*persistence-mask* = _NUMBER_
-	All clients of one network of so many bits are one; 0 is each by itself. 0 to 128. Default: 0.
-
-*persistence-engine* = _NAME_
-	What else tells clients apart: *sip*, by their Call-ID. Default: none.
-
-*fallback* = _ADDRESS_:_PORT_
-	A server that takes the new connections while the service is down. Default: none; whoever is left goes on.
-
-*fallback-forward* = _WORD_
-	How packets reach that: *masq*, *direct* or *tunnel*. Default: masq.
-
-*failed* = _WORD_
-	What becomes of a server that does not work: *remove*, it leaves the table and its connections end; *quiesce*, it
-	stays with weight 0 and gets no new ones, but by UDP it leaves the table all the same. Default: remove.
-
-*slow-start* = _TIME_
-	How long the weight of a server that works again takes to rise to its own. 0s to 1h. Default: 0s.
-
-*quorum* = _NUMBER_
-	So many working servers make the service up. 1 to 1024. Default: 1.
-
-*quorum-down* = _NUMBER_
-	Fewer than so many make it down; 0 is fewer than *quorum*. 0 to 1024. Default: 0.
-
-# KERNEL
-
-With *backend = ipvs* the module *ip_vs* and those of the schedulers (*ip_vs_wlc*) are loaded by the kernel as needed. Where they are missing,
-the start fails with a word about it, and the group goes to another node.
+Two nodes, with the addresses 10.0.0.1 and 10.0.0.2, are both directors and real servers:
+
+```
+group servers {
+    nodes = {alpha, beta}
+    everywhere = yes
+    realserver 10.0.0.111 { }
+    service nginx { }
+}
+group lb {
+    nodes = {alpha, beta}
+    director web {
+        pool both {
+            forward = direct
+            real 10.0.0.1:80 { }
+            real 10.0.0.2:80 { }
+            check http { url = "http://%h:%p/" }
+        }
+        virtual 10.0.0.111:80 { pool = both  scheduler = sh }
+    }
+    address 10.0.0.111/24 { device = eth0 }
+}
+```
 
 # SEE ALSO
 
