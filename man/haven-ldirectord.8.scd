@@ -2,7 +2,7 @@ haven-ldirectord(8)
 
 # NAME
 
-haven-ldirectord - balance load as an ldirectord.cf says, without a cluster
+haven-ldirectord - standalone load balancer that reads ldirectord.cf files
 
 # SYNOPSIS
 
@@ -10,115 +10,157 @@ haven-ldirectord - balance load as an ldirectord.cf says, without a cluster
 
 # DESCRIPTION
 
-*haven-ldirectord* is called as *ldirectord*(8) is, and does what that does, with the director of *havend*(8): it sets up the
-kernel's table of virtual services (IPVS), checks the real servers, and takes those out that do not work. So what calls
-ldirectord, a line of _haresources_ or an init script, goes on when it calls this one: make
-_/etc/ha.d/resource.d/ldirectord_ a link to it. How that is done without a stop, and how heartbeat goes too, if it shall, stands in
-_docs/from-ldirectord.md_.
+*haven-ldirectord* is a replacement for *ldirectord*(8) with the same command line. It uses the load balancer (director) of *havend*(8),
+but needs no cluster. It sets up the kernel's table of virtual services (IPVS), runs health checks on the real servers, and takes failed
+servers out of service.
 
-Where a director of *havend*(8) follows the same file (*ldirectord* in *haven-director*(5)), nothing is done behind its back:
-*status* says which director that is and whether it is active, *start* and *stop* are done if that is so already, and
-else refused, with a word on whom to ask. A havend that starts is waited for; while it runs and does not say, all is refused. A
-daemon that was there first, as at a boot, gives way: it ends within *checkinterval*, and havend has the table. It goes on where havend
-keeps none, for the group is stopped or never comes to this node.
+Anything that calls ldirectord, such as a line in _haresources_ or an init script, can call *haven-ldirectord* instead. To switch, make
+_/etc/ha.d/resource.d/ldirectord_ a link to *haven-ldirectord*. _docs/from-ldirectord.md_ describes how to do this without downtime, and
+how to replace heartbeat as well.
 
-_CONFIG_ is looked for as _/etc/ha.d/CONFIG_, _/etc/ha.d/conf/CONFIG_ and _CONFIG_; without one, _ldirectord.cf_. It is read for
-every command. Each has a daemon of its own, so that one changes without the others.
+_CONFIG_ is searched for as _/etc/ha.d/CONFIG_, _/etc/ha.d/conf/CONFIG_ and _CONFIG_, in that order. The default is _ldirectord.cf_. Every
+command reads the file. Each file has its own daemon, so one file can be changed without affecting the others.
+
+# INTERACTION WITH HAVEND
+
+If a director of *havend*(8) uses the same file (the *ldirectord* setting in *haven-director*(5)), *haven-ldirectord* does not interfere
+with that director:
+
+- *status* reports the name of the director and whether it is active on this node.
+- *start* and *stop* succeed if the director is already in the requested state. Otherwise they are refused, with a message that names the
+  *haven* commands to use instead.
+- If havend is starting, *haven-ldirectord* waits for it. If havend is running but does not answer, all commands are refused.
+
+A *haven-ldirectord* daemon that started before havend, for example at boot, exits within *checkinterval* and leaves the table to havend.
+The daemon keeps running if havend maintains no table on this node, because the group is stopped or can never run there.
 
 # OPTIONS
 
 *-d*, *--debug*
-	Stays in the foreground, and logs to standard error.
+	Stay in the foreground and log to standard error.
 
 *-h*, *-?*, *--help*
-	Says how it is called.
+	Print a usage message.
 
 *-v*, *--version*
-	Prints the version.
+	Print the version.
 
 # COMMANDS
 
 *start*
-	Starts the daemon, if it does not run, and returns when the table is set up: an address that is added next finds it.
+	Start the daemon if it is not running. The command returns when the table is set up, so a virtual IP address can be added immediately
+	afterwards. If the kernel rejects part of the table, the command also returns, and the daemon retries every 3 seconds.
 
 *stop*
-	Ends it. Its services leave the table, but for those with *cleanstop = no*.
+	Stop the daemon. Its virtual services are removed from the table, except those with *cleanstop = no*.
 
 *restart*, *try-restart*
-	Stops and starts it; the second only if it runs.
+	Stop the daemon and start it again. *try-restart* does so only if the daemon is running.
 
 *reload*, *force-reload*
-	Has it read the file anew. Only what differs is changed. If the file is wrong, the log says where, and the old table
-	stands.
+	Make the daemon read the file again. Only the differences are applied. If the file is invalid, the location of the error is reported
+	and the previous table stays in effect.
 
 *status*
-	Says on standard error that it runs, or on standard output that it does not.
+	Report the state of the daemon: on standard error if it is running, and on standard output if it is not.
 
 # EXIT STATUS
 
 0
-	Done; *status*: it runs.
+	Success. For *status*, the daemon is running.
 
 1
-	Not done: no such file, *reload* of what does not run, a wrong command, no IPVS in the kernel; *status*: what the file
-	_/run/ldirectord.NAME.pid_ names is dead, or havend does not say whether it has a director for the file.
+	Failure: the file does not exist, *reload* found no running daemon, the command is invalid, or the kernel has no IPVS. For *status*,
+	the process named in _/run/ldirectord.NAME.pid_ is dead, or havend does not answer whether it has a director for the file.
 
 2
-	The file is wrong: "Error [PID] reading file FILE at line N: ..." on standard error.
+	The file is invalid. "Error [PID] reading file FILE at line N: ..." is printed on standard error.
 
 3
-	*status*: it does not run.
+	For *status*, the daemon is not running.
 
-# THE FILE
+# CONFIGURATION FILE
 
-As ldirectord reads it, with its traps, which files in use rely on: an empty line ends a section, a *#* cuts the rest of a
-section's line off even in quotes, *quiescent* is *no* if nothing is said. What haven does otherwise stands in
-_docs/director.md_, and at the start each is told as a warning where it matters: above all
+The file is parsed as ldirectord parses it, including the quirks that existing files rely on. An empty line ends a section. Within a
+section, *#* starts a comment even inside quotes. *quiescent* defaults to *no*.
 
-- what cannot be seen at a line's end, blanks and the carriage return of Windows, is left out; so is a byte-order mark;
-- a file that is empty, damaged (NUL bytes), no regular file or larger than 8 MiB is refused, and the old table stands;
-- *receive* is looked for in the first MiB of a page;
-- clients do not stay with a dead server: *net.ipv4.vs.expire_nodest_conn* and *expire_quiescent_template* are set to *1*
-  (*haven-director*(5)), and by UDP a dead server leaves the table also with *quiescent = yes*;
-- external checks run as an unprivileged user;
-- *oracle* is only connected to, for there is no asking it without its maker's client.
+_docs/director.md_ lists the differences from ldirectord. Where a difference matters, a warning is printed at startup. The main differences
+are:
 
-Whom it tells and starts:
+- Trailing blanks and Windows carriage returns at the end of a line are ignored. So is a byte-order mark.
+- A file that is empty, damaged (contains NUL bytes), not a regular file or larger than 8 MiB is rejected, and the previous table stays in
+  effect.
+- *receive* is matched against the first MiB of a page.
+- Clients do not stay with a failed server. *net.ipv4.vs.expire_nodest_conn* and *expire_quiescent_template* are set to *1* (see
+  *haven-director*(5)), and a failed server is removed from a UDP service even with *quiescent = yes*.
+- External checks run as an unprivileged user.
+- The *oracle* check only tests that a connection can be made, because a query would require Oracle's client library.
+
+The following directives send notifications, run programs or control the daemon:
 
 *emailalert*, *emailalertfrom*, *emailalertfreq*, *emailalertstatus*, *smtp*
-	One mail to all recipients for each server that goes, becomes quiescent, or is back, and one every *emailalertfreq*
-	seconds for each that is away, looked at every *checkinterval*. By the server *smtp*; without, by _/usr/sbin/sendmail_; without
-	that, by the server at _localhost_. They go one after the other, in the order of what has happened.
+	Email alerts. One message is sent to all recipients whenever a server is removed, quiesced or restored. A reminder is sent every
+	*emailalertfreq* seconds for each server that is still down; the daemon checks for due reminders every *checkinterval*. Messages are
+	sent through the server named by *smtp*. If *smtp* is not set, _/usr/sbin/sendmail_ is used, and if that is missing, the mail server on
+	_localhost_. Messages are sent one at a time, in the order of the events.
 
 *callback*
-	Is run with the file's path when the file has changed, after it has been read anew, and is not waited for.
+	Program to run when the file has changed, with the path of the file as its argument. With *autoreload = yes*, it runs after the file
+	has been read again. The daemon does not wait for the program.
 
 *execute*
-	May stand several times. Those files' daemons are started, reloaded and stopped with this one, after its own table.
+	Another configuration file, whose daemon is started, reloaded and stopped together with this one. This daemon sets up its own table
+	first. The directive can be given several times.
 
 *fallbackcommand*
-	Is run with *start* or *stop*, _ADDRESS:PORT_ and the protocol.
+	Command to run when a virtual service goes down or comes up. Its arguments are *start* (down) or *stop* (up), _ADDRESS:PORT_ and the
+	protocol.
 
 *monitorfile*
-	Gets a line when a check says something new, and now and then beside that.
+	File that records health check results. A line is appended when a result changes, and occasionally in between.
 
 *supervised*
-	The daemon stays in the foreground, with its log on standard output and no pid file.
+	Keeps the daemon in the foreground. It logs to standard output and writes no PID file.
 
-A *director* of *haven.conf*(5) takes the same files. There, host names are looked up in _/etc/hosts_ only, and *logfile*,
-*emailalert*, *monitorfile*, *callback*, *execute* and *supervised* are havend's own business: its log, *haven events*, and
-*alert*.
+A *director* in *haven.conf*(5) accepts the same files, with two differences. Host names are resolved through _/etc/hosts_ only. The
+directives *logfile*, *emailalert*, *monitorfile*, *callback*, *execute* and *supervised* have no effect; use the log of havend,
+*haven events* and *alert* instead.
 
 # FILES
 
 _/var/log/ldirectord.log_
-	The log, unless *logfile* says otherwise.
+	The log file, unless *logfile* names another.
 
 _/run/ldirectord.NAME.pid_
-	The daemon of each file. ldirectord's own daemon is known by it, too.
+	PID file of the daemon for each configuration file. A running daemon of the original ldirectord is also recognized by this file.
 
 _/run/haven-ldirectord/_
-	What was found by checks, so that a restart begins with it.
+	Saved health check results, from which a restarted daemon resumes.
+
+# EXAMPLES
+
+The file _/etc/ha.d/conf/www_ balances HTTP over two real servers with direct routing:
+
+```
+checkinterval=1
+autoreload=yes
+virtual=10.0.0.111:80
+        real=10.0.0.11:80 gate
+        real=10.0.0.12:80 gate 3
+        service=http
+        request="index.html"
+        receive="Page of"
+        scheduler=wrr
+        protocol=tcp
+```
+
+Start the daemon for this file, then show its state and the kernel's table:
+
+```
+haven-ldirectord www start
+haven-ldirectord www status
+ipvsadm -Sn
+```
 
 # SEE ALSO
 
