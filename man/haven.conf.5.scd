@@ -2,7 +2,7 @@ haven.conf(5)
 
 # NAME
 
-haven.conf - the configuration of a haven cluster
+haven.conf - configuration file of a haven high-availability cluster
 
 # SYNOPSIS
 
@@ -10,570 +10,627 @@ _/etc/haven/haven.conf_
 
 # DESCRIPTION
 
-One file, the same on every node. It names the cluster, its nodes, and groups of resources, each of which is to run on
-one node. *havend*(8) refuses to start on any mistake in it, and *haven reload* then changes nothing; *haven check*
-reports them, 100 at most, each with its file and line. *haven check --print* prints it in full, with every default.
+The configuration file is the same on every node. It defines the cluster, its nodes, and groups of resources. Each group runs on one node,
+called its owner. One node, the leader, makes the decisions for the cluster.
+
+If the file contains any error, *havend*(8) refuses to start and *haven reload* changes nothing. *haven check* reports up to 100 errors,
+each with its file and line. *haven check --print* prints the full configuration, including all defaults.
+
+A node sends no heartbeats while a reload applies the new configuration. This takes about 100 ms with 1000 virtual services of ten real
+servers each. *haven check* warns if the pause is long compared with the failure timeout, *dead*.
 
 # SYNTAX
 
-The file is made of sections, and settings in them:
+The file consists of sections, which contain settings:
 
 ```
-kind name {
-	word  = value
-	other = {value, value}
+type name {
+	setting = value
+	list    = {value, value}
 }
 ```
 
-Ends of lines mean no more than blanks. What follows *#* or *//* up to the end of the line is a comment, and so is what
-stands between */\** and *\*/*. Every word may stand once in its section. What order sections stand in means nothing,
-but for the resources of a group. While what a reload has read takes the old one's place, no heartbeat leaves the node: for
-a tenth of a second with a thousand virtual services of ten servers each. *haven check* says when that is much for *dead*.
+A line break is equivalent to a space. A comment extends from *#* or *//* to the end of the line, or from */\** to *\*/*. Each setting may
+appear once per section. The order of sections does not matter, except for the resources of a group.
 
-The file is UTF-8; a byte-order mark is skipped. Outside of quotes, typographic quotes and blanks that only look like one
-are refused: editors and web pages put such in by themselves. A file that everybody may write is refused, included ones as
-well: root does what they say.
+The file is encoded in UTF-8; a byte-order mark is skipped. Typographic quotation marks and characters that only look like a space are
+rejected outside quotes, because editors and web pages insert them automatically. A world-writable file is rejected, whether it is the main
+file or an included one, because haven acts on its contents as root.
 
-*Values.* A value that holds a blank or one of *= , ; # { } ( ) + \** stands in double quotes. In them, *\\"* is a quote,
-*\\\\* a backslash, *\\$* a dollar sign. Between single quotes, *\\'* and *\\\\* alone are not what they are. Variables are not
-replaced.
+*Values.* A value that contains a space or one of *= , ; # { } ( ) + \** must be enclosed in double quotes. Within double quotes, *\\"* is a
+quote, *\\\\* a backslash and *\\$* a dollar sign. Within single quotes, *\\'* and *\\\\* are the only escape sequences. Variables are not
+expanded.
 
-*Lists.* Several values stand in braces, parted by commas. A list of one may leave out the braces.
+*Lists.* A list is enclosed in braces, with commas between the values. The braces are optional for a single value.
 
-*Times.* A number and a unit: *us*, *ms*, *s*, *m*, *h*, *d*. Examples: 500ms, 90s, 1.5h. Only 0 needs no unit.
+*Times.* A time is a number followed by one of the units *us*, *ms*, *s*, *m*, *h* or *d*, for example 500ms, 90s or 1.5h. Only 0 may be
+written without a unit.
 
-*Addresses.* IPv4 or IPv6, in numbers. Names are not looked up: an address must be known when nothing else works.
+*Addresses.* Addresses are numeric IPv4 or IPv6 addresses. Host names are not resolved, because the addresses must be known even when no
+other service works.
 
-*Names.* Letters, digits, '.', '\_' and '-', a letter or digit first; 31 characters at most.
+*Names.* A name consists of up to 31 letters, digits, '.', '\_' and '-', and begins with a letter or digit.
 
-*Commands.* An absolute path and its arguments, parted by blanks. Single and double quotes and backslashes work as in a
-shell, but no shell reads it: variables, pipes and redirections are refused. Where they are wanted, call a shell:
-"/bin/sh -c 'date > /run/started'".
+*Commands.* A command is an absolute path followed by space-separated arguments. Single quotes, double quotes and backslashes work as in a
+shell, but no shell runs the command: variables, pipes and redirections are rejected. To use them, call a shell explicitly: "/bin/sh -c
+'date > /run/started'".
 
-*include("*_FILE_*")* outside of all sections reads another file as if it stood there; a relative path begins where the
-including file lies. A pattern, as in *include("conf.d/\*.conf")*, is all files that fit, by name; none may fit, but the
-directory must be there. 64 files at most, each once.
+*include("*_FILE_*")*, written outside all sections, inserts another file at that point. A relative path starts from the directory of the
+including file. A pattern, as in *include("conf.d/\*.conf")*, includes all matching files, sorted by name. The pattern need not match any
+file, but the directory must exist. At most 64 files are read, and each may be read only once.
 
-# SECTIONS
+# CLUSTER, HEARTBEAT LINKS AND TIMEOUTS
 
 ## cluster
 
-*cluster* _NAME_ is there once. Its settings are the same for all nodes. *warn*, *start-wait*, *gate* and *ungated-wait*
-change with *haven reload*; *heartbeat* and *dead* too, but only together on all nodes (below), and nodes come and go
-the key changes in three steps and the links of a node one by one (all: *reload* in *haven*(8)); the others and the kind of
-arbiter change while havend is stopped on all of them.
+The *cluster* _NAME_ section appears exactly once, and its settings are the same on all nodes.
+
+The cluster name, *port*, *multicast-group*, *multicast-ttl* and the arbiter type can be changed only while havend is stopped on all nodes.
+The other settings of this section can be changed with *haven reload*. A change of *heartbeat* or *dead* takes effect on all nodes together,
+as described under *dead*. While the cluster runs, you can also add and remove nodes, rotate the key in three steps, and change the links of
+a node one at a time. For these procedures, see *reload* in *haven*(8).
 
 *key* = _PATH_
-	The file with the cluster's key, made by *haven keygen*. It is read when havend starts, and at each *haven reload*. It may
-	hold two keys, a line each: all is sealed with the first, and both are accepted. Default: /etc/haven/key.
+	File containing the cluster key, created by *haven keygen*. The file is read when havend starts and at each *haven reload*. It may contain
+	two keys, one per line: the first encrypts and authenticates everything that the node sends, and both are accepted.
+	Default: /etc/haven/key.
 
 *profile* = *default*|*fast*|*wan*|*auto*
-	Sets *heartbeat* and *dead* together where they are not given: *default* is 100ms and 500ms, *fast* 20ms and
-	100ms, *wan* 500ms and 5s. A new cluster whose file names none of *profile*, *heartbeat*, *dead* and *warn* has *auto*; not so
-	one that was founded with times, or by an earlier release. Default: default.
+	Selects the heartbeat timing. Three profiles supply fixed values for *heartbeat* and *dead*, unless these are set explicitly: *default*
+	uses 100ms and 500ms, *fast* 20ms and 100ms, and *wan* 500ms and 5s.
 
-	Such a new cluster, too, has 100ms and 500ms for as long as one node's file names these, or a node runs an earlier release.
+	With *auto*, the cluster tunes both values automatically, starting from the configured values or their defaults. It keeps *dead* between
+	170ms (see *dead-least*) and 1s. Each node keeps eight days of delay measurements: for the messages of other nodes on each link, for its
+	own scheduling, and for the replies of a witness. The cluster lowers *dead* by one step per minute as long as a delay long enough to be
+	mistaken for a node failure is expected less than once in ten years. It raises *dead* immediately when a delay exceeds what that target
+	allows. *haven status* shows what prevents a shorter timeout, and *haven events* shows each change. The timeout stays at 500ms or more with
+	*arbiter disk*, *etcd* or *fence*, with a *fence* or *watchdog* section, and with databases. It does not change while a node is offline.
 
-	With *auto* the cluster finds both by itself, from 170ms (*dead-least*) to 1s for *dead*; it begins with what is given, or the default.
-	Each node notes for eight days how late others are heard on each link, how late it wakes itself, and how late a
-	witness answers. *dead* goes down by a step a minute for as long as something so late that it would be a death is
-	expected less than once in ten years; it goes up at once when anything comes later than that allows. *haven status*
-	says what keeps it from being shorter, *haven events* each change. It stays at 500ms or more with *arbiter disk*,
-	*etcd* or *fence*, with a *fence* or *watchdog* section, and with databases; and as it is while a node is offline.
+	The profile of a new cluster defaults to *auto*, provided that its file sets none of *profile*, *heartbeat*, *dead* and *warn*. Such a
+	cluster nevertheless uses 100ms and 500ms as long as the file of any node sets these values, or any node runs a release that lacks this
+	automatic default. The fixed *default* profile is used if the file omits *profile* but sets one of the other three, if it set any of the
+	four when the cluster was created, or if such a release created the cluster. Default: default. For a new cluster without timing settings,
+	the default is *auto*.
 
 *heartbeat* = _TIME_
-	How often each node tells all others that it lives. 10ms to 10s. Default: 100ms.
+	Interval at which each node sends a heartbeat to all other nodes. A *profile* can change the default or tune the value. Range: 10ms to 10s.
+	Default: 100ms.
 
 *dead* = _TIME_
-	Silence on all links for so long counts as death. At least three heartbeats, better five: a busy machine is
-	late now and then, and below 100ms it needs a core to spare. 30ms to 5m. Default: 500ms.
+	Failure timeout. A node is declared offline when no heartbeat arrives on any link for this long. The timeout must be at least three
+	heartbeat intervals. Five are recommended, because a busy machine is occasionally delayed. A timeout below 100ms requires a spare CPU core.
 
-	The cluster has one *heartbeat* and one *dead*, whatever the files say. A file that says another proposes it: once
-	all nodes are online and have reloaded the same file, the leader brings it into force, in steps and with nothing
-	interrupted; less *dead* takes as long as the old one lasts. Until then *haven status* shows both, and *haven
-	events* for which node it waits.
+	The cluster uses a single value each for *heartbeat* and *dead*, even if the files of the nodes differ. A different value in a file is only
+	a proposal. When all nodes are online and have reloaded the same file, the leader applies the new value in steps, without interrupting
+	service. Lowering *dead* takes as long as the old timeout. Until the change is complete, *haven status* shows both values and
+	*haven events* shows which node the leader is waiting for.
+
+	Range: 30ms to 5m. Default: 500ms. With the *auto* profile, which is the default for a new cluster, 500ms is only the initial value. The
+	default is 100ms with the *fast* profile and 5s with the *wan* profile.
 
 *dead-least* = _TIME_
-	With *profile = auto*: how short *dead* may become, from 30ms on, and not below 500ms where *auto* stays there. A *dead* of
-	30ms wants more than a hundred heartbeats a second, 80ms as many as *fast*. 0s stands for 170ms, for which ten a second are
-	enough; with more than some 170 addresses for more, up to 500ms, so that a restarted core adopts them in time. 0s to 1s.
-	Default: 0s.
+	Lower bound for automatic tuning of *dead*; requires an explicit *profile = auto*. A nonzero value must be at least 30ms, or at least 500ms
+	in configurations for which *auto* keeps that minimum. A timeout of 30ms requires more than 100 heartbeats per second, and 80ms requires as
+	many as the *fast* profile. 0s selects 170ms, for which ten heartbeats per second are enough. With more than about 170 virtual IPs, 0s
+	selects a higher bound, up to 500ms, so that a restarted haven-core process can adopt all addresses in time. Range: 0s to 1s. Default: 0s.
 
 *warn* = _TIME_
-	Silence of one link that is warned of, between *heartbeat* and *dead*. 1ms to 5m. Default: 60% of *dead*.
+	A warning is issued when no heartbeat arrives on one link for this long. The value must lie between *heartbeat* and *dead*.
+	Range: 1ms to 5m. Default: 60% of *dead*.
 
 *start-wait* = _TIME_
-	With a weak arbiter, or none: how long a node that starts waits for the others before it goes on alone.
-	0s to 1h. Default: 10s.
+	With a weak arbiter (*ping* or *none*), the time that a starting node waits for the other nodes before it proceeds alone. Range: 0s to 1h.
+	Default: 10s.
 
 *port* = _NUMBER_
-	The UDP port of the heartbeat. 1 to 65535. Default: 694.
+	UDP port for heartbeats. Range: 1 to 65535. Default: 694.
 
 *multicast-group* = _LIST_
-	What multicast links are sent to: one group for IPv4, one for IPv6, or both. Clusters may share a group.
-	Default: 239.255.6.94 and ff12::694, of those that a node needs.
+	Destination of heartbeats on multicast links: one IPv4 group, one IPv6 group, or one of each. Several clusters may share a multicast group.
+	Default: 239.255.6.94 and ff12::694, each only if a node needs it.
 
 *multicast-ttl* = _NUMBER_
-	How many networks multicast may come through: 1 stays in its own, each router on the way takes one more. 1 to 255.
-	Default: 1.
+	Number of networks that a multicast heartbeat may cross. With 1 it stays on the local network; add one for each router on the path.
+	Range: 1 to 255. Default: 1.
 
 *operators* = _LIST_
-	Who may order, beside root: users, groups as _@ops_, or numbers, and *@* before a group's; for those of a directory
-	service, numbers. Each order stands in the events, with who gave it. Default: root alone.
+	Users who, in addition to root and members of group ID 0, may give commands that change the cluster. Each of up to 16 entries is a user
+	name, a group name such as _@ops_, a user ID, or *@* followed by a group ID. Use IDs for accounts from a directory service. Each command is
+	recorded in the event log with the user who gave it. Default: none.
 
 *viewers* = _LIST_
-	Who may look (*haven-socket*(7)), beside the operators; or *everybody* on the machine. Default: nobody else.
+	Users who, in addition to the operators, may query the cluster (see *haven-socket*(7)). The value *everybody* allows all local users.
+	Default: none.
 
 *lockers* = _LIST_
-	Who may take locks (*haven lock* in *haven*(8)), beside the operators; or *everybody* on the machine. Default: nobody else.
+	Users who, in addition to the operators, may acquire locks (see *haven lock* in *haven*(8)). The value *everybody* allows all local users.
+	Default: none.
 
 *gate* = *try*|*require*|*off*
-	The lease gate: a program in the kernel (eBPF) that drops what is sent to a floating address, asks for it or
-	comes from it as soon as this node's lease is over, also when nothing of haven runs any more. *try* uses it
-	where the kernel permits it; elsewhere the address goes by its lifetime in the kernel, which counts whole
-	seconds, and a node of which all haven processes stand still may answer up to 2 s too long; *haven status*
-	says which it is. With *require* a node takes no address without it. See havend(8). Default: try.
+	Controls the lease gate, an eBPF filter in the kernel. A node may hold virtual IPs only while its cluster lease is valid. As soon as the
+	lease expires, the filter drops packets to and from each virtual IP, and address resolution requests for it, even if no haven process is
+	running. *try* uses the filter if the kernel permits it. Without the filter, an address is removed when its lifetime in the kernel expires.
+	That lifetime counts whole seconds, so a node on which all haven processes hang may answer for up to 2 s too long. *haven status* shows
+	which method is in use. With *require*, a node takes no virtual IP without the filter. *off* disables the filter. See *havend*(8).
+	Default: try.
 
 *ungated-wait* = _TIME_
-	For clusters in which the gate may be missing: how long, after the lease of a silent node is over, another node waits
-	before it takes its groups, so that nobody answers any more in their addresses' name. 2.5s is enough and the least; with
-	0s nobody waits. Not with *gate = require*, where there is nothing to wait for. 0s to 1m. Default: 0s.
+	Additional failover delay for clusters in which the lease gate may be unavailable. After the lease of an unresponsive node has expired,
+	another node waits this long before it takes over the groups, so that the old owner has stopped answering for their virtual IPs. 0s
+	disables the wait. Any other value must be at least 2.5s, which is sufficient. A wait is not allowed with *gate = require*, which makes it
+	unnecessary. Range: 0s to 1m. Default: 0s.
 
 ## node
 
-*node* _NAME_, one for each machine, 16 at most. The name is that of the host, with or without its domain, or
-what *havend -n* says.
+Each machine has one *node* _NAME_ section; a cluster has at most 16. _NAME_ is the host name, with or without its domain, or the name given
+with *havend -n*.
 
-A node may have *check* sections, as a group has (*haven-checks*(7)): its own health, looked at by itself. While one of
-them is down, nothing is placed on the node that can be elsewhere, and what it runs moves; what no other node can
-run better stays. So what fails on all nodes at once moves nothing. That node's *haven status* names the check.
+Like a group, a node may contain *check* sections (see *haven-checks*(7)). The node runs these health checks on itself. While one of them is
+down, no group is placed on the node if it can run elsewhere, and the node's groups move away. A group stays if no other node is better able
+to run it, so a check that fails on all nodes at once moves nothing. *haven status* on the affected node names the check.
 
-By what the nodes hear each other: a node has *address* or one of the settings after it, better two of them that share no
-cable and no switch. 8 links at most in all. *haven status* shows each.
+The settings *address*, *multicast*, *broadcast* and *serial* define the heartbeat links. A node needs at least one link. Two links that
+share no cable and no switch are recommended, and at most 8 are allowed in total. *haven status* shows each link.
 
 *address* = _LIST_
-	The machine's own addresses, one for each link: the first addresses of all nodes make the first link, the
-	second ones the second. So all nodes name as many, in the same order. 8 at most. Default: none.
+	The node's own addresses, one per link. The first addresses of all nodes form the first link, the second addresses the second link, and so
+	on. All nodes must therefore list the same number of addresses, in the same order.
 
-	From the second on they may be link-local, such as fe80::5054:ff:fe12:3456 of a cable that has no other: on whichever
-	interface has it, which must be one alone. Such a link is for heartbeats; files, databases and invitations go by the first.
+	Any address but the first may be link-local, such as fe80::5054:ff:fe12:3456 on a cable that has no other address. Exactly one interface
+	must have that address. Such a link carries only heartbeats; file mirroring, database replication and invitations use the first link. At
+	most 8 addresses. Default: none.
 
 *multicast* = _LIST_
-	The machine's own addresses on the interfaces where heartbeats go to *multicast-group*. Paired as *address* is,
-	and the same address may stand there. Of use where a network carries multicast better than unicast: what is said
-	is no shorter, since each node is told what concerns it alone. 8 at most. Default: none.
+	The node's own addresses on the interfaces that send heartbeats to *multicast-group*. They form links in the same way as in *address*, and
+	an address may appear in both settings. Use multicast if the network carries it better than unicast. It does not reduce traffic, because
+	each node is sent information that concerns only that node. At most 8 addresses. Default: none.
 
 *broadcast* = _LIST_
-	The same by IPv4 broadcast: addresses with the prefix of their network, such as 192.168.7.1/24. 8 at most. Default: none.
+	Like *multicast*, but uses IPv4 broadcast. Write each address with the prefix length of its network, such as 192.168.7.1/24. At most 8
+	addresses. Default: none.
 
 *serial* = _LIST_
-	Ends of serial lines, each a device, its speed if that is not 115200, and the node at its other end where it does
-	not follow: with one other node that has a serial line it does. As in "/dev/ttyS0", "/dev/ttyS0 38400" or
-	"/dev/ttyUSB0 115200 gamma". A cable of three wires does (a null modem); no modem line is looked at. A second line
-	between two nodes is paired with the second one there. No getty may run on it:
-	*systemctl disable --now serial-getty@ttyS0*. At a speed at which two heartbeats do not fit into *dead* the file
-	is refused, and *haven check* says how much of the line a heartbeat takes. 8 at most. Default: none.
+	The node's serial heartbeat lines. Each entry gives the device, the speed unless it is 115200, and the node at the other end, which may be
+	omitted if only one other node has a serial line. Examples are "/dev/ttyS0", "/dev/ttyS0 38400" and "/dev/ttyUSB0 115200 gamma". A
+	three-wire null modem cable is sufficient, because the modem control lines are ignored. If two nodes share a second line, their second
+	entries are paired. No getty may run on the device; disable it with *systemctl disable --now serial-getty@ttyS0*. The file is rejected if
+	the line is too slow to carry two heartbeats within *dead*. *haven check* reports how much of the line's capacity a heartbeat uses. At most
+	8 lines. Default: none.
 
 *capacity* = _NUMBER_
-	The sum of *load* that it carries; 0 is without limit. See *ROOM*. 0 to 1000000. Default: 0.
+	Maximum total *load* of the groups on this node; 0 means no limit. See *CAPACITY AND PLACEMENT*. Range: 0 to 1000000. Default: 0.
+
+# QUORUM AND SPLIT BRAIN
+
+An arbiter is the quorum tiebreaker of a cluster with an even number of nodes. The strong arbiters (*disk*, *witness*, *etcd* and *fence*)
+prevent split brain, in which a group runs on both sides of a network partition. The weak arbiters (*ping* and *none*) do not.
 
 ## arbiter none
 
-Where nothing is said. An odd number of nodes needs no arbiter: whoever has a majority decides. Of two nodes, the
-survivor goes on when all links are silent; a network split can then run a group twice.
+This is the default. A cluster with an odd number of nodes needs no arbiter, because the majority decides. In a two-node cluster, a node
+continues alone when heartbeats stop on all links, so a network partition can cause a group to run on both nodes.
 
 ## arbiter ping
 
-For an even number of nodes. Where the votes are even, those go on who reach the targets. This makes a split less
-harmful and does not rule out that both sides go on.
+A weak arbiter for an even number of nodes. When the votes are tied, the nodes that can reach the targets continue. This makes a partition
+less harmful, but both sides may still continue.
 
 *target* = _LIST_
-	Addresses that answer a ping while the network is well, such as the router's; no node's and no floating one.
-	8 at most. Required.
+	Addresses that answer ping while the network is healthy, such as the router's. Node addresses and virtual IPs are not allowed. At most 8
+	addresses. Required.
 
 ## arbiter disk
 
-For an even number of nodes that share a disk. A small area of it, made once by *haven disk init*, holds a third vote:
-of two nodes that do not hear each other at most one gets it, so no group ever runs twice. Losing the disk alone changes
-nothing while the nodes hear each other.
+A strong arbiter for an even number of nodes that share a disk. A small area of the disk, initialized once with *haven disk init*, holds a
+third vote. If two nodes cannot communicate, at most one obtains the vote, so a group never runs twice. Losing only the disk has no effect
+as long as the nodes can communicate.
 
-The disk is asked when a voter is missing. The first time it then has to be written and read within what the nodes'
-lease has left after one and a half *heartbeat*, 290 ms by default, or what runs stops until it answers. From then on it
-has timing of its own: each writing and reading may take up to 2.4 s by default, for the *dead* of the disk is longer than
-that of the cluster. *haven check* says both figures, *haven disk measure* how long the device takes. It is read
-once in each *heartbeat*, by a process of its own, _haven-disk_, that nothing else waits for.
+The disk's vote is requested when a voting node is missing. The first write and read must then complete within the time that remains of the
+cluster lease after one and a half *heartbeat* intervals, 290 ms by default. Otherwise the running groups stop until the disk responds.
+After that, the disk has its own timing: each write and read may take up to 2.4 s by default, because the disk's *dead* is longer than the
+cluster's. *haven check* reports both limits, and *haven disk measure* reports the latency of the device. A separate process, _haven-disk_,
+reads the disk once per *heartbeat* interval and blocks no other process.
 
-Nodes may come and go while the cluster runs as far as the area has room: *haven disk init --nodes*.
+Nodes can be added and removed while the cluster runs, as long as the area has room for them; see *haven disk init --nodes*.
 
 *device* = _PATH_
-	The block device, by a name that is the same after each boot, such as _/dev/disk/by-id/..._; or a file on a file
-	system that all nodes mount and that knows direct I/O. Required.
+	The block device, under a name that is stable across reboots, such as _/dev/disk/by-id/..._. It can also be a file on a file system that
+	all nodes mount and that supports direct I/O. Required.
 
 *dead* = _TIME_
-	For how long what a leader has written there binds the others. Longer, and paths may take longer to fail over while
-	a node is missing; but who follows a leader that lived by the disk, and died too, takes its groups only after that
-	time. What fails first is taken over within the cluster's *dead* all the same. No less than that; 0s stands for 5s,
-	or the cluster's *dead* where that is longer. Cannot change while the cluster runs. 0s to 1h. Default: 0s.
+	Duration of the lease that the leader writes to the disk, which the other nodes must respect. A longer lease gives storage paths more time
+	to fail over while a node is missing. However, if a leader that depends on the disk's vote also fails, its successor takes over the groups
+	only after this time. Failover after the first failure still occurs within the cluster's *dead*. The value must not be less than the
+	cluster's *dead*; 0s selects 5s or the cluster's *dead*, whichever is longer. It cannot be changed while the cluster runs. Range: 0s to 1h.
+	Default: 0s.
 
 *link* = yes|no
-	Whether the nodes hear each other over the disk, too: then they stay one cluster when every network between them
-	is gone. Default: yes.
+	Whether the disk also serves as a heartbeat link. If so, the nodes remain one cluster even when all networks between them fail.
+	Default: yes.
 
 ## arbiter witness
 
-For an even number of nodes: a third machine votes that runs nothing of the cluster (*haven-witness*, see
-*havend*(8)). This is a strong arbiter: whatever happens to the network, no group runs twice. Losing the witness alone
-changes nothing; *haven status* then says that the next failure stops the service. A new cluster begins once a
-majority of its nodes has met: of two, both.
+A strong arbiter for an even number of nodes. The witness is a third machine that votes but runs none of the cluster's resources (see
+*haven-witness* in *havend*(8)). No network failure can cause a group to run twice. Losing only the witness has no effect on the service,
+but *haven status* then warns that the next failure will stop it. A new cluster starts once a majority of its nodes have made contact; in a
+two-node cluster, both are required.
 
 *address* = _LIST_
-	The witness's addresses. Several are several ways to the same witness, not several witnesses. 8 at most. Required.
+	Addresses of the witness. Multiple addresses are alternative paths to one witness, not multiple witnesses. At most 8 addresses. Required.
 
 *port* = _PORT_
-	Its UDP port, 1 to 65535. Default: 6941.
+	UDP port of the witness. Range: 1 to 65535. Default: 6941.
 
 ## arbiter etcd
 
-For an even number of nodes where an etcd cluster of version 3.4 or later runs elsewhere: one key of it holds the third
-vote, swapped only by whoever saw it last. This is a strong arbiter. It is asked by a process of its own, _haven-etcd_,
-that has no privileges. Deleting the key takes the vote away until a leader that does not need it has written it anew; an older copy of
-it that is put back counts as deleted, once a node asks that was told more. While a node is down the vote stands in a second
-key for most of the time, with _!_ behind the name. An etcd with authentication (users and roles) cannot be used. One that is
-full cannot give a new vote: let it compact itself (_--auto-compaction-retention_).
+A strong arbiter for an even number of nodes, using an external etcd cluster of version 3.4 or later. One etcd key holds the third vote. The
+key is updated by compare-and-swap, so only a node that has seen its latest value can change it. A separate unprivileged process,
+_haven-etcd_, communicates with etcd. While a node is down, the vote is kept most of the time in a second key, whose name has _!_ appended.
+
+If the key is deleted, the vote is unavailable until a leader that does not need the vote has written the key again. A key restored from an
+older backup is treated as deleted as soon as a node that has seen a newer value queries it. etcd authentication (users and roles) is not
+supported. An etcd cluster whose storage is full cannot grant a new vote, so enable automatic compaction (_--auto-compaction-retention_).
 
 *endpoint* = _LIST_
 	URLs of members of one etcd cluster, such as https://10.0.0.9:2379. They are tried in turn. Required.
 
 *key-prefix* = _TEXT_
-	What the key's name begins with; the cluster's name follows. Default: /haven/.
+	Prefix of the key name. The cluster name is appended to it. Default: /haven/.
 
 *ca* = _PATH_
-	With https: certificates that may have signed the members'. Default: the system's.
+	With https, the file of CA certificates used to verify the etcd members. Default: the system's CA certificates.
 
 *cert* = _PATH_
-	This node's certificate, where etcd wants one. Default: none.
+	This node's client certificate, if etcd requires one. Default: none.
 
 *cert-key* = _PATH_
-	Its private key. Default: none.
+	Private key of the client certificate. Default: none.
+
+# FENCING
 
 ## watchdog
 
-*watchdog* { } makes every node hold a watchdog (*softdog*, or better a chip such as iTCO_wdt): a device that resets the
-machine when it is not fed. It is fed while the node's lease holds or nothing is held that must not be twice. So a
-frozen node is reset, and the others, who know that its watchdog was armed, may start *exclusive = data* elsewhere once two
-times *timeout* and *reset* are over, with a margin for clocks: two times, for Linux feeds a watchdog once more when its
-holder is killed. Some drivers disarm it then: *haven status* says so, the others do not count on it, and *nowayout=1* as an
-option of the driver's module mends it. With a weak arbiter, or none, its time proves nothing, for the
-other side of a split goes on feeding it. A watchdog cannot change while havend runs. Once armed, only a clean end of
-havend disarms it.
+With a *watchdog* { } section, every node uses a watchdog: a device that resets the machine when it stops receiving keepalives. *softdog*
+works, but a hardware watchdog such as iTCO_wdt is better. haven sends keepalives while the node's lease is valid or the node holds no
+exclusive resource, so a node that hangs is reset. The other nodes know that its watchdog was armed. They may start its groups with
+*exclusive = data* after twice the *timeout*, plus *reset*, plus a margin for clock differences. The timeout counts twice because Linux
+sends one more keepalive when the process that holds the device is killed.
+
+Some drivers disarm the watchdog when that process is killed. *haven status* reports this, and the other nodes then do not rely on the
+watchdog. To fix it, load the driver module with the option *nowayout=1*. With a weak arbiter (*ping* or *none*), expiry of the timeout
+proves nothing, because the other side of a partition continues to send keepalives to its watchdog. The watchdog settings cannot be changed
+while havend runs. Once armed, the watchdog is disarmed only by a clean shutdown of havend.
 
 *device* = _PATH_
-	The device. No other program may hold it: check RuntimeWatchdogSec in *systemd-system.conf*(5). Default: /dev/watchdog.
+	The watchdog device. No other program may have it open; check RuntimeWatchdogSec in *systemd-system.conf*(5). Default: /dev/watchdog.
 
 *timeout* = _TIME_
-	Unfed for so long, it resets the machine. Whole seconds; the device may know only some. A node that lost its lease
-	has so long to stop its data, too: longer stops end in a reset. Data starts elsewhere the sooner the shorter this is.
-	1s to 1h. Default: 10s.
+	The watchdog resets the machine if it gets no keepalive for this long. The value must be whole seconds, and the device may support only
+	certain values. A node that has lost its lease also has this long to stop its data resources; a longer stop ends in a reset. A shorter
+	timeout lets data resources start sooner on another node. Range: 1s to 1h. Default: 10s.
 
 *reset* = _TIME_
-	How long the reset itself may take until nothing of the machine reaches disk or network. 0s to 1h. Default: 5s.
+	Maximum time that the reset itself takes, until no more I/O from the machine reaches a disk or the network. Range: 0s to 1h. Default: 5s.
 
 ## fence
 
-*fence* _NAME_ is a device that switches the power of nodes, and the agent that speaks to it: a program of the
-fence-agents' convention, which reads *KEY=VALUE* lines from its standard input, with the action among them. A node that
-falls silent while it may hold *exclusive = data* is powered off, and the group starts elsewhere when that is certain:
-*off* said that it worked, and a *status* query after it says off. Nodes not heard since havend's own start are left alone
-with a weak arbiter, and for *start-wait* otherwise. One node is powered off three times within ten minutes at most,
-then only by *haven fence*. 64 devices at most.
+A *fence* _NAME_ section defines a fence device, which switches the power of nodes, and the agent that controls it. The agent follows the
+fence-agents convention: it reads *KEY=VALUE* lines, including the action, from standard input. At most 64 devices can be defined.
+
+A node that stops responding while it may hold a group with *exclusive = data* is powered off. The group starts on another node once this is
+confirmed: the *off* action has succeeded, and a subsequent *status* query reports that the power is off. A node that has not been in
+contact since the local havend started is not fenced if the arbiter is weak; otherwise it is not fenced until *start-wait* has passed. A
+node is powered off automatically at most three times in ten minutes. Beyond that limit, only *haven fence* powers it off.
 
 *agent* = _PROGRAM_
-	Its name, found in /usr/sbin, or an absolute path; or *disk*, the poison pill below. Required.
+	The fence agent: the name of a program in /usr/sbin, an absolute path, or *disk* for the poison pill described below. Required.
 
 *node* = _LIST_
-	The nodes whose power it switches. Required.
+	Nodes whose power the device controls. Required.
 
 *level* = _NUMBER_
-	A node's devices of level 1 are used all together, as two power supplies have to be; when one of them fails, those
-	of the next level are tried. 1 to 9. Default: 1.
+	Order in which a node's devices are used. All devices of level 1 are used together, as is necessary for two power supplies. If one of them
+	fails, the devices of the next level are tried. Range: 1 to 9. Default: 1.
 
 *option* = _LIST_
-	*KEY=VALUE* for the agent, in quotes, such as *"ip=192.168.7.21"* or *"lanplus=1"*. Its manual names them. Default: none.
+	Quoted *KEY=VALUE* parameters for the agent, such as *"ip=192.168.7.21"* or *"lanplus=1"*. The agent's manual lists them. Default: none.
 
 *plug* = _LIST_
-	*NODE=PLUG*: which plug, port or virtual machine of the device is the node's. Default: none, for devices that have
-	one only.
+	Entries of the form *NODE=PLUG*, which map each node to its plug, port or virtual machine on the device. A device that has only one plug
+	needs no entry. Default: none.
 
 *password-file* = _PATH_
-	Its first line is given to the agent as *password*. It must belong to root, and nobody else may read it. Default: none.
+	File whose first line is passed to the agent as *password*. It must be owned by root and not be readable by others. Default: none.
 
 *user* = _NAME_
-	The agent runs as this user, without any privilege; *nobody* will do for those that only use the network. Default: root.
+	Runs the agent as this user, without privileges. The user *nobody* is sufficient for agents that only use the network. Default: root.
 
 *timeout* = _TIME_
-	A call that has not ended by then counts as failed. 1s to 1h. Default: 60s.
+	A call of the agent that has not finished within this time has failed. Range: 1s to 1h. Default: 60s.
 
 *delay* = _TIME_
-	With a weak arbiter two nodes may power each other off: the one without data, then the one further down in the
-	order of names, waits this long before; the first in that order, if it is without data, twice as long. 0s to 1h.
-	Default: 5s.
+	Delay that keeps two nodes from powering each other off at the same time, which is possible with a weak arbiter. In a two-node cluster, the
+	node whose name sorts first fences immediately if it holds exclusive data, and otherwise waits twice this long. The other node waits this
+	long. In a larger cluster, the wait is a multiple of this value: nodes that hold exclusive data go first, and ties are broken by name.
+	Range: 0s to 1h. Default: 5s.
 
 *action* = *reboot*|*off*
-	*reboot* switches it on again once it was off for certain. Default: reboot.
+	With *reboot*, the node is powered on again once it is confirmed to be off. With *off*, it stays off. Default: reboot.
 
 *confirm* = *yes*|*no*
-	*no* believes *off* without a status query, for devices that know none. Default: yes.
+	Whether a status query must confirm the *off* action. Use *no* for devices that have no status query. Default: yes.
 
-With *agent* = *disk*, nodes that share a disk reset each other by it, as sbd does: who wants a node off writes a pill for
-it on the disk of *arbiter disk*, or on that of *option* = *{"device=/dev/disk/by-id/..."}*, prepared with *haven disk
-init*. A process of its own, _haven-pill_, reads there once a second, and goes on when the network is cut or the core is
-frozen; it has the machine reset at once. That is believed when the node has said on the disk that it took the pill, and
-its own *watchdog*, which is not fed any more, has had its time, or when it shows that it has booted since. A node that
-does not read its pills, for it is dead or cut off from the disk too, is not off by that: the next *level* is tried, and
-what its *watchdog* frees is freed all the same. A pill is for one boot of the machine: nobody has to clear it. It takes
-*watchdog*, a *timeout* of two times the watchdog's, its *reset* and ten seconds, and no more than the disk: of *option*
-only *device* counts. Neither *action* = off nor *arbiter fence* can rest on it, for the node comes back.
+With *agent* = *disk*, nodes that share a disk reset each other through it, as with sbd. To fence a node, another node writes a poison pill
+for it to the disk. This is the device of *arbiter disk*, or the one named by *option* = *{"device=/dev/disk/by-id/..."}*, initialized with
+*haven disk init*. On each node a separate process, _haven-pill_, reads the disk once per second, even if the network is down or haven-core
+hangs. When it finds a pill, it resets the machine immediately. A pill applies to one boot of the machine, so it does not have to be
+cleared.
+
+The reset is confirmed in one of two ways. Either the node has acknowledged the pill on the disk and its *watchdog*, which gets no more
+keepalives, has had time to expire; or the node shows that it has rebooted since. A node that does not read its pill, because it has failed
+or has also lost the disk, is not considered fenced. The next *level* is then tried, and groups that can fail over on the strength of the
+node's *watchdog* still do so.
+
+The poison pill requires a *watchdog* section, and a *timeout* of at least twice the watchdog's timeout, plus its *reset*, plus ten seconds.
+It needs no device but the disk, and *device* is the only *option* that it uses. It cannot be used with *action* = off or *arbiter fence*,
+because the node restarts.
 
 ## arbiter fence
 
-For two nodes that can both be powered off (*fence*). When one is silent, the other has its power switched off, and goes
-on once that is certain: no split ever runs anything twice. The price: after any loss of the other node everything
-stops until its power is off. After a cut of all links the node that led is the faster one, by *delay*. A node that
-starts alone waits for the other, or for *haven confirm-off*. It takes no settings.
+A strong arbiter for two nodes that can both be powered off (see *fence*). When one node stops responding, the other powers it off and
+continues once that is confirmed, so a partition never causes a group to run twice. The cost is that after any loss of the other node, all
+groups stop until that node's power is off. If all links fail, the node that was the leader fences first, with a head start set by *delay*.
+A node that starts alone waits for the other node or for *haven confirm-off*. This arbiter has no settings.
+
+# GROUPS AND FAILOVER
 
 ## group
 
-*group* _NAME_ holds resources and checks. Its resources run together on one node, are started in the order in which
-they stand and stopped in reverse. 64 groups at most, with 32 resources and 8 checks each.
+A *group* _NAME_ section contains resources and health checks. The resources run together on one node. They are started in the order listed
+and stopped in reverse order. There can be at most 64 groups, each with up to 32 resources and 8 checks.
 
 *nodes* = _LIST_
-	The nodes that may run it, in order of preference. Required.
+	Nodes that may run the group, in order of preference. Required.
 
 *preference* = _LIST_
-	By how much each of *nodes* is preferred, in their order, less the *penalty* of its checks that are down: the highest number
-	gets the group, and gets it back as *failback* says. 0 to 10000 each. Default: none, all are 0, and the order counts.
+	A score for each entry of *nodes*, in the same order. The *penalty* of each of a node's checks that is down is subtracted from its score.
+	The node with the highest score gets the group, and gets it back as specified by *failback*. Without this setting, all scores are 0 and the
+	order of *nodes* decides. Range: 0 to 10000 each. Default: none.
 
 *failback* = *auto*|*manual*|*"after* _TIME_*"*
-	Whether it returns to a better node that is well again: at once, never by itself, or when the node has been
-	well for so long. Default: auto.
+	Whether the group returns to a preferred node that has recovered: immediately (*auto*), never automatically (*manual*), or after the node
+	has been healthy for _TIME_. Default: auto.
 
 *restart* = *"*_NUMBER_ *in* _TIME_*"*
-	How often a resource that failed is started again in place before the group moves. 0 to 100 times. Default: 3 in 5m.
+	Number of times within _TIME_ that a failed resource is restarted on the same node before the group fails over. Range: 0 to 100 times.
+	Default: 3 in 5m.
 
 *forgive* = _TIME_
-	When a node on which the group failed may run it again. 0s is never, until *haven clear*. 0s to 8760h. Default: 0s.
+	Time after which a node on which the group failed may run it again. With 0s, the node is excluded until *haven clear*. Range: 0s to 8760h.
+	Default: 0s.
 
 *exclusive* = *address*|*data*
-	What must never be there twice. *address*: it harms nobody when its services run on two nodes for a moment.
-	*data*: it does, as with a database or a disk. After a silent death such a group starts elsewhere only once the
-	node was powered off, reset by its watchdog, or *haven confirm-off* says so. Refused where a network split could
-	run it twice: with an even number of nodes it takes *fence* for all of them, or *accept-split*. Default: address.
+	What must never be active on two nodes at once. Use *address* if it is harmless for the group's services to run on two nodes briefly. Use
+	*data* if it is harmful, as with a database or a disk. If the owner of such a group stops responding, the group starts elsewhere only after
+	the owner has been powered off, reset by its watchdog, or declared off with *haven confirm-off*. The value *data* is rejected if a network
+	partition could run the group twice: with an even number of nodes and a weak arbiter, it requires either *fence* devices for all of the
+	group's nodes or *accept-split*. Default: address.
 
 *accept-split* = *yes*|*no*
-	Takes the risk that a split runs exclusive data twice. Default: no.
+	Accepts the risk of split brain for a group with exclusive data. Default: no.
 
 *on-stop-failure* = *block*|*reset*
-	What follows when it cannot be stopped. *block*: it stays where it is, is started nowhere else, and stopping is
-	tried again. *reset*: the node resets itself, at once through the kernel and by its watchdog if that fails, so that
-	the group starts elsewhere; everything else on the node goes down with it. Default: block.
+	Action to take if the group cannot be stopped. With *block*, the group stays on its node and is not started elsewhere, and the stop is
+	retried. With *reset*, the node resets itself so that the group can start elsewhere: immediately through the kernel, or by its watchdog if
+	that fails. Everything else on the node goes down with it. Default: block.
 
 *load* = _NUMBER_
-	What it takes of its node's *capacity*, in whatever unit suits: cores, gigabytes, hundredths of a machine.
-	0 to 65535. Default: 1.
+	Amount of its node's *capacity* that the group uses, in a unit of your choice, such as CPU cores, gigabytes or percent of a machine.
+	Range: 0 to 65535. Default: 1.
 
 *priority* = _NUMBER_
-	Who gets room first where it is scarce: the higher number. See *ROOM*. 0 to 1000. Default: 0.
+	When capacity is scarce, groups with a higher priority are placed first. See *CAPACITY AND PLACEMENT*. Range: 0 to 1000. Default: 0.
 
 *with* = _LIST_
-	Groups that it shares a node with. All that are joined so are one unit: they move together, by the list of nodes,
-	the failback and the wishes of the one that names no other; where one of them fails, none of them stays. A
-	group that is stopped with *haven stop* leaves the unit until it is started. Named may also be a group that
-	runs *everywhere*: then this one goes only where that one has not failed. Default: none.
+	Groups that must run on the same node as this group (colocation). All groups linked in this way form a unit and move together. The unit
+	follows the node list, failback setting and requested moves of the group that names no other group. If one group of the unit fails on a
+	node, all of them leave that node. A group stopped with *haven stop* leaves the unit until it is started again. The list may also name a
+	group that runs *everywhere*; this group is then placed only on nodes where that group has not failed. Default: none.
 
 *apart* = _LIST_
-	Groups that it never shares a node with, not even where one of them then cannot run at all. It holds for both,
-	whoever names it. Default: none.
+	Groups that must never run on the same node as this group (anti-colocation), even if one of them then cannot run at all. The constraint
+	applies to both groups, whichever declares it. Default: none.
 
 *after* = _LIST_
-	Groups that must be started, on whatever node, before it is started; of one that runs *everywhere*, on the same
-	node. They are stopped after it: *haven stop* of one of them stops it too, first. It orders starts and stops and
-	nothing else: when the other fails and starts again elsewhere, this one goes on meanwhile. Default: none.
+	Groups that must be running, on any node, before this group starts. A listed group that runs *everywhere* must be running on the same node.
+	The listed groups are stopped after this group: *haven stop* on one of them stops this group first. The setting only orders starts and
+	stops. If a listed group fails and restarts on another node, this group keeps running. Default: none.
 
 *everywhere* = *yes*|*no*
-	It runs on all of *nodes* at once, except those in standby, and needs no majority to do so. No address may be in
-	it, and nothing that is exclusive. For what each node needs for itself, and for services that stand by warm
-	for a group that goes *with* it. To change it, *haven stop* the group, *haven reload* on all nodes, *haven start* it:
-	where it ran everywhere it is started only when every node has been heard to run none of it. A node that is gone
-	is taken out of the files, and then said to be off (*haven confirm-off*); with the file of before it would run the
-	group by itself when it is switched on again. Default: no.
+	Runs the group on all of its *nodes* at once, except those in standby. Such a group does not need quorum, and cannot contain a virtual IP
+	or anything else that is exclusive. Use it for services that each node needs locally, and for services that run as a warm standby for a
+	group placed *with* this one.
+
+	To change this setting, run *haven stop* for the group, *haven reload* on all nodes, and then *haven start*. A group that ran everywhere
+	starts only after every node has reported that it runs no part of the group. If a node is gone, remove it from the configuration files and
+	then declare it off with *haven confirm-off*. If that node were powered on with the old file, it would start the group on its own.
+	Default: no.
 
 *notify* = _COMMAND_
-	Called as root on each of *nodes* when its part in the group changes, as keepalived calls its own, with four words more:
-	INSTANCE, the group's name, MASTER, BACKUP, FAULT (it cannot serve) or STOP (havend leaves), and the node's *preference*.
-	Nothing waits for it, and the last call says what is; a new core may say it again. Default: none.
+	Command run as root on each of the group's *nodes* when that node's role in the group changes. As with keepalived's notify scripts, four
+	arguments are appended: INSTANCE, the group name, the state, and the node's *preference*. The state is MASTER, BACKUP, FAULT (the node
+	cannot serve the group) or STOP (havend is shutting down). haven does not wait for the command, and the last call always reports the
+	current state. A restarted haven-core may repeat that call. Default: none.
 
 *reads* = _NAME_
-	A group with a database (*haven-databases*(5)): this one runs where a copy of it can be read, and where it is written only if
-	there is no other. Default: none.
+	Names a group that contains a database (see *haven-databases*(5)). This group then runs on a node that has a readable replica of the
+	database. It runs on the primary only if no such replica is available. Default: none.
 
 *lag* = _TIME_
-	By how much that copy may be behind. 5s to 1h. Default: 10s.
+	With *reads*, the maximum replication lag of the replica. Range: 5s to 1h. Default: 10s.
+
+# RESOURCES: VIRTUAL IPS AND SERVICES
 
 ## address
 
-*address* _ADDRESS_*/*_PREFIX_ in a group is a floating address. The node that runs the group has it, and tells the
-neighbours. What the node itself begins comes from its own addresses, as long as it has one there: an IPv6 address is made
-deprecated for that (RFC 4862). When it leaves a node by plan, TCP connections to it are ended first, so that clients with a
-request under way are told at once, where the kernel can do that (CONFIG_INET_DIAG_DESTROY). No more than 1024 may come to
-one node, whatever fails (*LIMITS*).
+An *address* _ADDRESS_*/*_PREFIX_ section in a group defines a virtual IP (VIP), also called a floating address. The group's owner
+configures the address and announces it to its neighbors. Connections that the node initiates use the node's own addresses, as long as it
+has one on that network; to achieve this, an IPv6 virtual IP is marked as deprecated (RFC 4862). In a switchover (a planned move), TCP
+connections to the address are terminated first, so that clients with a request in progress find out immediately. This requires kernel
+support (CONFIG_INET_DIAG_DESTROY). No combination of failures may bring more than 1024 virtual IPs to one node; see *LIMITS*.
 
-For hosts whose IPv6 router this is, the address may be link-local, such as fe80::1/64 with its *device*: the router that
-they know then moves with it. Each interface takes another one.
+If the cluster is the IPv6 router for other hosts, the virtual IP may be link-local, such as fe80::1/64, and then requires *device*. The
+router address that the hosts know then moves with the group. Use a different link-local address for each interface.
 
 *device* = _INTERFACE_
-	The network interface to put it on, by its name or an alternative one (altname in *ip address*). Default: the one that
-	has an address in the same network.
+	Network interface on which to configure the address, given by its name or an alternative name (altname in *ip address*). Default: the
+	interface that has an address in the same network.
 
 *verify* = _LIST_
-	Neighbours that are asked after a move whether they have learned of it. 8 at most. Default: none.
+	Neighbors that are probed after a move to verify that they have learned the new location of the address. At most 8 addresses.
+	Default: none.
 
 *label* = _NAME_
-	IPv4: what *ip address* shows behind the interface's name, as in eth0:web. Both together have 15 characters at most. A
-	new label counts from the next taking on. Default: none.
+	For IPv4, the label that *ip address* shows after the interface name, as in eth0:web. The two together are limited to 15 characters. A new
+	label takes effect the next time a node acquires the address. Default: none.
 
 *route* = _LIST_
-	Routes that are there as long as the address is, over its interface and with the address as their source: "NETWORK via
-	GATEWAY", "NETWORK" for neighbours, *default* for all networks. Where others lead there too, the smaller metric is
-	taken: "NETWORK via GATEWAY metric NUMBER"; without it, the route is the first. So with "default via 10.0.0.254" what
-	the node begins comes from the floating address. A route that cannot be set is told in *haven events* and tried again;
-	the address stays. 16 at most. Default: none.
+	Routes that are added and removed with the virtual IP. They use its interface, and have the virtual IP as their source address. Write
+	"NETWORK via GATEWAY", or "NETWORK" for a directly connected network; the network *default* matches all destinations. If several routes
+	have the same destination, the lowest metric wins. Set the metric with "NETWORK via GATEWAY metric NUMBER"; a route without one takes
+	precedence. With "default via 10.0.0.254", for example, connections that the node initiates come from the virtual IP. A route that cannot
+	be added is reported in *haven events* and retried, and the address stays configured. At most 16 routes. Default: none.
 
 *table* = _NUMBER_
-	The routes stand in this routing table, and what comes from the address goes by it first (*ip rule*, priority 32000): answers
-	leave through the router of their own network, while the node keeps its default route. Without *route*, the table is one
-	that you fill. 1 to 2147483647, and not 253 to 255. Default: the main table.
+	Routing table for the entries of *route*. Packets from the virtual IP are looked up in this table first (*ip rule*, priority 32000).
+	Replies therefore leave through the router of their own network, while the node keeps its default route. Without *route*, you must fill the
+	table yourself. Range: 1 to 2147483647, except 253 to 255. Default: the main table.
 
 ## service
 
-*service* _UNIT_ in a group is a unit of *systemd*(1), by any of its names; ".service" may be left out. It should not be
-enabled: haven starts it. Name the unit that runs the server: Debian's _postgresql_ only starts others, and stays active when
-_postgresql@15-main_ dies. One unit may stand in several groups only if these have no node in common.
+A *service* _UNIT_ section in a group manages a *systemd*(1) unit. Any name of the unit can be used, and ".service" may be omitted. The unit
+should not be enabled, because haven starts it. Name the unit that actually runs the server: Debian's _postgresql_ only starts other units,
+and stays active when _postgresql@15-main_ fails. A unit may appear in several groups only if those groups have no node in common.
 
-A unit that dies is started again as *restart* of the group says; one that somebody stops, too: use *haven stop* or *haven
-maintenance*. Where systemd restarts it itself (Restart=), it is given *start-timeout* to be up for good. A unit that somebody
-starts where its group is not is told in *haven events* and *haven status*; with *exclusive = data* it is stopped again, but
-not under *haven maintenance*.
+A unit that fails is restarted according to the group's *restart* setting. So is a unit that is stopped manually; use *haven stop* or
+*haven maintenance* instead. If systemd restarts the unit itself (Restart=), the unit has *start-timeout* to come up and stay up. A unit
+that is started on a node that does not own its group is reported in *haven events* and *haven status*. With *exclusive = data* it is also
+stopped, except during *haven maintenance*.
 
 *warm* = *yes*|*no*
-	It may run on the new node before the old one has stopped it, which makes a planned move shorter. Default: no.
+	Allows the service to run on the new node before the old node has stopped it, which shortens a switchover. Default: no.
 
 *start-timeout* = _TIME_
-	When its start counts as failed. 10ms to 1h. Default: 60s.
+	A start that takes longer than this has failed. Range: 10ms to 1h. Default: 60s.
 
 *stop-timeout* = _TIME_
-	When its stop counts as failed. 10ms to 1h. Default: 60s.
+	A stop that takes longer than this has failed. Range: 10ms to 1h. Default: 60s.
 
 ## process
 
-*process* _NAME_ in a group is a program that stays in the foreground. haven starts it and notices when it ends.
-No script or ocf of the group has its name.
+A *process* _NAME_ section in a group manages a program that stays in the foreground. haven starts the program and detects when it exits. No
+*script* or *ocf* resource in the group may have the same name.
 
 *command* = _COMMAND_
 	The program and its arguments. Required.
 
 *user* = _NAME_
-	Run as this user and with its groups. Default: root.
+	Runs the program as this user, with the user's groups. Default: root.
 
 *directory* = _PATH_
-	Its working directory. Default: /.
+	Working directory of the program. Default: /.
 
 *environment* = _LIST_
-	Settings "NAME=VALUE" for it. Default: none.
+	Environment variables for the program, each written as "NAME=VALUE". Default: none.
 
 *stop-signal* = _SIGNAL_
-	What asks it to end, such as INT or QUIT. Within *start-timeout* of its start it is asked again, after
-	1s, 2s, 4s and so on, since a program may miss a signal while it begins. Default: TERM.
+	Signal that asks the program to exit, such as INT or QUIT. A program may miss a signal during startup. Within *start-timeout* of its start,
+	the signal is therefore repeated after 1s, 2s, 4s and so on. Default: TERM.
 
 *ready-after* = _TIME_
-	It counts as started when it has lived so long. 0s to 1h. Default: 100ms.
+	The program is considered started once it has run for this long. Range: 0s to 1h. Default: 100ms.
 
 *warm* = *yes*|*no*
-	As of a service. Default: no.
+	Same as for a *service*. Default: no.
 
 *start-timeout* = _TIME_
-	As of a service. 10ms to 1h. Default: 60s.
+	Same as for a *service*. Range: 10ms to 1h. Default: 60s.
 
 *stop-timeout* = _TIME_
-	After this, it is killed. 10ms to 1h. Default: 60s.
+	The program is killed if it has not exited after this time. Range: 10ms to 1h. Default: 60s.
 
 ## script
 
-*script* _NAME_ in a group is a program that is called to start something, to stop it, and to tell whether it runs.
+A *script* _NAME_ section in a group names a program that haven calls to start a service, to stop it, and to query its status.
 
 *command* = _COMMAND_
-	The script, and in heartbeat's style its leading arguments. Required.
+	The script and, for the *heartbeat* style, the arguments that precede the action. Required.
 
 *style* = *lsb*|*heartbeat*
-	*lsb*: called with the action alone, as those in _/etc/init.d_; what its exit status means is said by the Linux Standard
-	Base. *heartbeat*: called with its arguments, then the action, as those in _/etc/ha.d/resource.d_. Default: lsb.
+	Calling convention. An *lsb* script, like those in _/etc/init.d_, is called with the action only, and its exit status is interpreted
+	according to the Linux Standard Base. A *heartbeat* script, like those in _/etc/ha.d/resource.d_, is called with its arguments followed by
+	the action. Default: lsb.
 
 *status-interval* = _TIME_
-	How often its status is asked. 0s is never. 0s to 24h. Default: 10s.
+	Interval between status queries; 0s disables them. Range: 0s to 24h. Default: 10s.
 
 *status-timeout* = _TIME_
-	When one look at its status counts as failed. 10ms to 1h. Default: 20s.
+	A status query that takes longer than this has failed. Range: 10ms to 1h. Default: 20s.
 
 *warm* = *yes*|*no*
-	As of a service. Default: no.
+	Same as for a *service*. Default: no.
 
 *start-timeout* = _TIME_
-	As of a service. 10ms to 1h. Default: 60s.
+	Same as for a *service*. Range: 10ms to 1h. Default: 60s.
 
 *stop-timeout* = _TIME_
-	As of a service. 10ms to 1h. Default: 60s.
+	Same as for a *service*. Range: 10ms to 1h. Default: 60s.
+
+# STORAGE, DATABASES, LOAD BALANCING AND HEALTH CHECKS
 
 ## filesystem, gluster, mirror, nfs, ocf, drbd, postgresql, mariadb
 
-*filesystem* _PATH_ in a group is on a disk that all its nodes see, and *nfs* _NAME_ serves it: *haven-filesystem*(5); *mirror* _DIRECTORY_ has its files on
-each node, and *gluster* _VOLUME_ lets each of them write: *haven-mirror*(5); *ocf* _NAME_ is run by a resource
-agent, as under Pacemaker: *haven-agents*(5); *drbd* _NAME_ is a disk that two nodes keep alike, and *postgresql* _NAME_ and *mariadb*
-_NAME_ have a copy on each node: *haven-databases*(5).
+These sections appear in a group. *filesystem* _PATH_ mounts a disk shared by all of the group's nodes, and *nfs* _NAME_ exports it; see
+*haven-filesystem*(5). *mirror* _DIRECTORY_ replicates files to each node, and *gluster* _VOLUME_ lets every node write them; see
+*haven-mirror*(5). *ocf* _NAME_ is managed by a resource agent, as under Pacemaker; see *haven-agents*(5). *drbd* _NAME_ replicates a disk
+between two nodes, and *postgresql* _NAME_ and *mariadb* _NAME_ replicate a database to each node; see *haven-databases*(5).
 
 ## director, realserver
 
-*director* _NAME_ { } in a group balances load over pools of real servers, and *realserver* _ADDRESS_ { } makes the node one of
-them: *haven-director*(5), with all settings of both.
+In a group, *director* _NAME_ { } balances load over pools of real servers, and *realserver* _ADDRESS_ { } makes the node a real server. See
+*haven-director*(5) for the settings of both.
 
 ## check, watch, alert, web
 
-*check* _KIND_ in a group looks from the node that runs it whether it serves: *haven-checks*(7). *watch* _NAME_ names machines
-that are looked at, whether they belong to the cluster or not, and *alert* _KIND_ who is told of what happens:
-*haven-alerts*(7).
-*web* { } makes every node answer load balancers and monitoring: *haven-web*(5).
+In a group, *check* _KIND_ defines a health check that the owner runs to verify that the service works; see *haven-checks*(7). *watch*
+_NAME_ lists machines to monitor, inside or outside the cluster, and *alert* _KIND_ defines who is notified of events; see
+*haven-alerts*(7). *web* { } makes every node answer HTTP requests from load balancers and monitoring systems; see *haven-web*(5).
 
-# ROOM
+# CAPACITY AND PLACEMENT
 
-No node carries more *load* than its *capacity*, whatever fails. All groups are placed together, in this order: higher
-*priority* first; among equals those that are on a fit node before those that are on none; then by name. Each keeps its
-node, returns to a better one as its *failback* says, or goes to the first node of its list that is fit and has room.
-Who finds no room takes that of groups of lower priority; who finds none even so is *stopped*, and *haven explain* says
-what each node lacks. For the sake of a failback, of *haven move*, or of a group that matters as much, nobody is
-disturbed. *haven prove* shows beforehand where everything goes when one or two nodes fail.
+The total *load* on a node never exceeds its *capacity*, whatever fails. All groups are placed together, in order of descending *priority*.
+At equal priority, groups that are already on an eligible node come first; remaining ties are broken by name. Each group keeps its node,
+returns to a preferred node according to *failback*, or goes to the first node in its list that is eligible and has enough free capacity.
+
+A group that fits nowhere displaces groups of lower priority. If it still does not fit, it is *stopped*, and *haven explain* shows what each
+node lacks. No group is displaced for a failback, for *haven move*, or for a group of equal priority. *haven prove* shows in advance where
+each group goes if one or two nodes fail.
 
 # LIMITS
 
-What is more is refused, with its line: 8 MiB of a file, 64 files; 64 groups, each with 32 resources and 8 checks; 64 fence
-devices; 16 alerts; 64 watches, each with 256 hosts and 16 services, 4096 services of hosts in all; in a director 1024 pools,
-1024 virtual services and 1024 servers in a pool, 16384 servers in all. A witness votes for 256 clusters.
+A configuration that exceeds one of these limits is rejected, and the error names the line: 8 MiB per file and 64 files; 64 groups, each
+with 32 resources and 8 checks; 64 fence devices; 16 alerts; 64 watches, each with 256 hosts and 16 services, and 4096 pairs of host and
+service in total; 1024 pools and 1024 virtual services per director, 1024 servers per pool, and 16384 servers in total. A witness can vote
+for up to 256 clusters.
 
-*Floating addresses.* 1024 may come to one node when others fail: those of all groups that have it in *nodes*, as far as its
-*capacity* has room for them. What is to be *apart* counts in full.
+*Virtual IPs.* At most 1024 virtual IPs may end up on one node when other nodes fail. The count covers all groups that list the node in
+*nodes*, as far as they fit into its *capacity*. Groups that are kept *apart* are still counted in full.
 
-# EXAMPLE
+# EXAMPLES
 
-Two web servers, one of them serving. Clients know 10.0.0.111 only. The machines hear each other over the clients'
-network and over a cable of their own; should both fail, whoever still reaches the router goes on. When nginx fails more
-than three times in five minutes, or alpha dies, beta takes over; alpha gets the group back when it has been well for a
+This example has two web servers, of which one is active. Clients use only the virtual IP 10.0.0.111. The nodes exchange heartbeats over the
+client network and over a dedicated cable. If both links fail, any node that can still reach the router continues. The group fails over to
+beta if nginx fails more than three times in five minutes, or if alpha fails. It returns to alpha once alpha has been healthy for one
 minute.
 
 ```
@@ -590,7 +647,8 @@ group web {
 alert exec { command = /usr/local/bin/page-me  on = {down, split, blocked} }
 ```
 
-More stand in _docs/examples_: two that take over from each other; with a witness, a disk, fence devices; a director.
+The directory _docs/examples_ has more examples: two nodes that are each other's standby; clusters with a witness, a shared disk or fence
+devices; and a director.
 
 # FILES
 
@@ -598,4 +656,5 @@ _/etc/haven/haven.conf_, _/etc/haven/key_
 
 # SEE ALSO
 
-*haven-agents*(5), *haven-alerts*(7), *haven*(8), *havend*(8), *haven-checks*(7), *haven-databases*(5), *haven-director*(5), *haven-filesystem*(5), *haven-mirror*(5)
+*haven-agents*(5), *haven-alerts*(7), *haven*(8), *havend*(8), *haven-checks*(7), *haven-databases*(5), *haven-director*(5),
+*haven-filesystem*(5), *haven-mirror*(5)
