@@ -2,106 +2,152 @@ haven-socket(7)
 
 # NAME
 
-haven-socket - how programs ask havend, and order
+haven-socket - control socket protocol of havend
 
 # DESCRIPTION
 
-*havend*(8) listens on three local stream sockets in _/run/haven_. Each line, both ways, is one JSON object.
+*havend*(8) listens on three Unix domain stream sockets in _/run/haven_. In both directions, each line is one JSON object. A request is
+either a query, which changes nothing, or a command that changes the cluster. The settings *operators*, *viewers* and *lockers* in
+*haven.conf*(5) control access.
 
 _haven.sock_
-	For orders and questions: root, and the *operators* of *haven.conf*(5); its *viewers* may ask.
+	Accepts commands and queries from root and the *operators*. If *operators* is set, the *viewers* may also send queries here.
 
 _view.sock_
-	For questions alone, whoever asks: the *viewers*, the operators and root.
+	Accepts only queries, regardless of the user. It is available to the *viewers*, the operators and root.
 
 _locks.sock_
-	For programs that take a lock: see below.
+	Accepts lock requests from the *lockers*, the operators and root. See *LOCKS*.
 
-32 clients at a time are served on each; a client that neither asks nor reads for 30 s is let go. Requests of one client are
-answered in order. Programs that only want to know whether a group is here need neither: *haven active* in *haven*(8), or
-libhaven, _haven.h_.
+_haven.sock_ and _view.sock_ each serve up to 32 clients at a time. A client that neither sends a request nor reads a response for 30 s is
+disconnected, unless it has read everything and is waiting for havend. The requests of each client are answered in order.
+
+A program that only needs to know whether a group is active on this node does not need a socket. It can use *haven active* (see *haven*(8))
+or the libhaven library (_haven.h_).
 
 # REQUESTS
 
-A request is an object with the member *command*, and what that needs. An unknown member is refused, and so is the whole request.
+A request is an object with the member *command* and the members that the command requires. If a request contains an unknown member, the
+whole request is rejected. In the tables, optional members are shown in brackets.
+
+## Queries
 
 [[ *command*
 :[ *members*
-:[ *answer*
+:[ *response*
 |  status
-:  -
-:  { ok, *view* }: as *haven status --json* prints it
+:  none
+:  { ok, *view* }: the cluster status, as printed by *haven status --json*
 |  watch
-:  -
-:  { *view* } at once, after each change, and every second
+:  none
+:  { *view* }, sent immediately, after each change, and every second
 |  events
-:  count, after, follow, all
-:  { *event* } each, then { ok }; with follow: true they go on
+:  [count, after, follow, all]
+:  One { *event* } per event, then { ok }. With follow: true, new events continue to be sent instead of { ok }.
 |  explain
 :  group
 :  { ok, *text* }
 |  foresee
-:  node, group
-:  { ok, *cases* }: which groups would go where, and why, if that node failed (*what* is "loss") or were put in standby; without members, for each node; with a group, if that were moved to the node
+:  [node, group]
+:  { ok, *cases* }: a simulation, described below
 |  checks
-:  -
-:  { ok, *checks* }: as *haven checks --json*
+:  none
+:  { ok, *checks* }, as printed by *haven checks --json*
 |  lvs
-:  -
-:  { ok, *lvs* }: as *haven lvs --json*
+:  none
+:  { ok, *lvs* }, as printed by *haven lvs --json*
+
+For *events*, *count* is the number of most recent events to return (0 to 1000, default 20), and *after* excludes events up to and including
+the given event number. If *all* is true, the events of all nodes are returned; this cannot be combined with *follow* or *after*.
+
+The *foresee* query reports which groups would move to which nodes, and why. With *node* alone, it simulates the failure of that node
+(*what* is "loss") and putting the node in standby (*what* is "standby"). Without members, it does so for every node. With both *group* and
+*node*, it simulates moving the group to that node (*what* is "move").
+
+## Commands
+
+These requests correspond to the commands of the same name in *haven*(8). havend responds with { ok, *text* } when the command is done.
+
+[[ *command*
+:[ *members*
 |  move
-:  group, node, who
-:  { ok, *text* }, when it is done; so have all orders
+:  group, [node, accept\_loss, who]
 |  stop, start, clear
 :  group
-:  -
 |  unlock
-:  group: a lock's name
-:  -
-|  standby, online
-:  node, for, who
-:  -
+:  group (the name of the lock)
+|  standby
+:  node, [for, who]
+|  online
+:  node, [who]
 |  maintenance
-:  on, for, text, who
-:  -
-|  reload, confirm, restart
-:  for (reload)
-:  -
+:  on, [for, text, who]
+|  reload
+:  [for]
+|  confirm, restart
+:  none
+|  fence, confirm-off
+:  node, [text]
+|  ack, disable
+:  about, [text, who]
+|  silence
+:  about, for, [text, who]
+|  enable
+:  about, [who]
+|  drain, undrain
+:  server
+|  drill
+:  group, [text, for, who]
 
-Others are those of *haven*(8), with its words as members. *for* is a time such as "2h", *after* the number of an event.
+The member *for* is a duration such as "2h"; for *reload*, it is the time allowed for *confirm*. The members *on* and *accept_loss* are
+Booleans. The member *who* names the person who gives the command, *about* names a monitored object such as "web:http", and *server* is an
+address with an optional port.
 
-# ANSWERS
+# RESPONSES
 
-What was done or is answered has *ok*: true; what was not has *ok*: false and *error*, which says why and what to do. Both end
-with *version*, the release of the havend that answers. *status* also has *api*, the version of this language, which is 1:
-within it members are added and never renamed or given another meaning. Leave out what you do not know.
+A successful response has *ok*: true. A failed one has *ok*: false and the member *error*, which gives the reason and what to do. Both end
+with *version*, the release of the responding havend.
+
+The response to *status* also has *api*, the protocol version, which is 1. Within a protocol version, members may be added, but they are
+never renamed and their meaning never changes. Clients should ignore members that they do not know.
 
 # LOCKS
 
-On _locks.sock_ a connection is one wish for one lock. It ends the wish, and gives the lock back, when it is closed; the kernel does
-that for a program that dies. The program says
+On _locks.sock_, each connection represents one request for one lock. Up to 128 clients can be connected at a time. Closing the connection
+cancels the request and releases the lock. If a program dies, the kernel closes its connection. To request a lock, send:
 
 ```
 {"lock": "reports"}
 ```
 
-and may add *grace*: how many milliseconds it needs to end its work when the lock is taken away, 10000 if it says nothing. havend
-answers with { lock, state }: *waiting*, with the *node* that has it ("" if none has); *held*, with the *token*; *leaving*, when the
-program is to end its work and close. Or { ok: false, error }, and it closes. After a restart of havend the program connects again and
-adds the *token* to its wish, within 5 s.
+The optional member *grace* is the number of milliseconds that the program needs to finish its work if the lock is revoked. The maximum is
+one hour, and the default is 10000. havend responds with { lock, state }, where *state* is one of the following:
 
-Until when the lock is held does not stand here but in memory that *haven_lock()* of libhaven reads (_haven.h_): a program that goes by the
-socket alone works on for too long when havend stands still. It has the token then, as its store should.
+*waiting*
+	The lock has not been granted yet. The member *node* names the node that holds it, or is "" if no node does.
+
+*held*
+	The program holds the lock. The member *token* is the fencing token, a number in a string, which increases with each holder.
+
+*leaving*
+	The program must finish its work and close the connection.
+
+On an error, havend sends { ok: false, error } and closes the connection. After a restart of havend, a program that holds a lock must
+reconnect within 5 s and add the *token* to its request.
+
+The protocol does not report when the lock expires. That time is published in shared memory, which *haven_lock()* in libhaven reads (see
+_haven.h_). A program that relies on the socket alone therefore continues to work for too long if havend hangs. Its only protection in that
+case is the token, which its data store should check.
 
 # EXAMPLES
 
-In a shell, with *socat*(1):
+List each group and its node from a shell, using *socat*(1):
 
 ```
 echo '{"command": "status"}' | socat - UNIX-CONNECT:/run/haven/view.sock | jq -r '.view.groups[] | .name + " " + .node'
 ```
 
-In Python, each event as it happens:
+Print each event as it occurs, in Python:
 
 ```
 import json, socket
