@@ -2,7 +2,7 @@ haven-web(5)
 
 # NAME
 
-haven-web - a haven cluster over HTTP: its page, health addresses, metrics
+haven-web - HTTP dashboard, health check endpoints and metrics of a haven cluster
 
 # SYNOPSIS
 
@@ -15,91 +15,100 @@ web {
 
 # DESCRIPTION
 
-With a *web* section in *haven.conf*(5) every node answers browsers, load balancers and monitoring over HTTP, by *haven-web*,
-a process of its own without privileges. Without the section nothing of it runs.
+If *haven.conf*(5) contains a *web* section, every node answers HTTP requests from browsers, load balancers and monitoring systems. The
+server is *haven-web*, a separate unprivileged process. It does not run without this section.
 
-The page at _http://NODE:6942/_ shows whether all is well, where everything runs and since when, what happened on all nodes,
-and where groups would go if a node failed. It follows the cluster as it changes, and loads nothing from elsewhere.
+The dashboard at _http://NODE:6942/_ shows whether the cluster is healthy, where each group runs and since when, the events of all nodes,
+and where groups would move if a node failed. It updates as the cluster changes and loads nothing from other sites.
 
-It orders nothing, unless *users* are named: who has logged in, over TLS, may move groups, put nodes in standby and
-begin maintenance, and sees before what that will do. Each order is in *haven events* with the name of who gave it.
+The dashboard is read-only unless *users* is set. A user who has logged in over TLS can move groups, put nodes in standby and start
+maintenance, and is shown the effect of the command beforehand. Each command is recorded in *haven events* with the user's name.
 
 # SECTIONS
 
 ## web
 
-*web* { } is there once, without a name. It changes with *haven reload*.
+The *web* { } section has no name and may appear once. Changes take effect with *haven reload*.
 
 *address* = _LIST_
-	Where it listens: an address of each node, for all have one file. Those that a machine does not have do no harm there; one that
-	comes later is served then. Default: 127.0.0.1, and nobody else can ask.
+	Addresses to listen on. Because all nodes share one file, list an address of each node. An address that a node does not have causes no
+	error, and is served if the node acquires it later. The default allows only local connections. At most 8 addresses. Default: 127.0.0.1.
 
 *port* = _NUMBER_
-	Its TCP port. 1 to 65535. Default: 6942.
+	TCP port for HTTP. Range: 1 to 65535. Default: 6942.
 
 *hosts* = _LIST_
-	Names by which it may be called. Addresses in numbers, *localhost* and the names of the nodes always do; any other is
-	refused, for a page in a browser could else read it under a name of its own. Default: none.
+	Additional host names that clients may use to reach the server. Numeric addresses, *localhost* and the node names are always accepted. Any
+	other name is rejected, because a foreign web page could otherwise read the server's responses under its own host name (DNS rebinding).
+	Default: none.
 
 *trusted* = _LIST_
-	Addresses that may read metrics and the status, beside those of the machine itself. All others are told no more than
-	whether a node or a group is well. Default: none.
+	Client addresses that may read the metrics and the status, in addition to the local machine. Other clients can only find out whether a node
+	or a group is healthy. At most 16 addresses. Default: none.
 
 *certificate* = _PATH_
-	File with a certificate in PEM, and its chain: the page and all else can then be had over TLS, too. It is read again when it
-	changes; one that cannot be used leaves the one before in force. Default: none.
+	PEM file containing the server certificate and its chain. If it is set, the dashboard and all other paths are also available over TLS. The
+	file is read again when it changes. If the new certificate is unusable, the previous one stays in effect. Default: none.
 
 *key* = _PATH_
-	File with the certificate's key, which root alone need be able to read. Default: the certificate's file.
+	File containing the private key of the certificate. It only needs to be readable by root. Default: the *certificate* file.
 
 *tls-port* = _NUMBER_
-	The TCP port for TLS; *port* goes on as it is. 1 to 65535. Default: 6943.
+	TCP port for HTTPS. Plain HTTP remains available on *port*. Range: 1 to 65535. Default: 6943.
 
 *users* = _PATH_
-	Who may log in, and then read everything and order: a file with a line _NAME:HASH_ for each, as *haven password* prints it, or
-	*htpasswd -B*. It is read again when it changes; whose line has changed has to log in again. A login ends
-	when no page of it was open for an hour, and after twelve; *haven reload* and a restart of havend end none. Needs *certificate*.
-	Default: none, and nobody orders from here.
+	File of users who may log in, and can then read everything and give commands. It contains one _NAME:HASH_ line per user, as printed by
+	*haven password* or *htpasswd -B*. The file is read again when it changes, and a user whose line has changed must log in again. A session
+	ends when none of its pages has been open for one hour, and at the latest after twelve hours. Sessions survive *haven reload* and a restart
+	of havend. This setting requires *certificate*. Without a users file, no commands are accepted over HTTP. Default: none.
 
 # PATHS
 
-Each takes *GET*, *HEAD* and *OPTIONS*, the way in which HAProxy asks, with the same status. Those for load balancers answer
-*200* yes, *503* no, *404* there is no such group, with a line of text.
+Every path accepts *GET*, *HEAD* and *OPTIONS* (the method that HAProxy uses), and returns the same status code for all three.
+
+## Health checks for load balancers
+
+These paths are available to all clients. They return one line of text with status *200* if the condition is true, *503* if it is false, or
+*404* if the group does not exist.
 
 */group/*_NAME_*/active*
-	Whether the group runs on this node. As *haven active* (*haven*(8)), right also while havend is being replaced or is
-	dead.
+	The group is running on this node. The result is the same as that of *haven active* (see *haven*(8)), and is also correct while havend is
+	being replaced or has died.
 
 */group/*_NAME_*/replica*
-	Whether this node has a copy of the group's database that follows, and has all that was acknowledged: for reading.
+	This node has a replica of the group's database that is replicating from the primary and has all acknowledged writes. Use this path to
+	route read queries.
 
 */node*
-	Whether this node is online, not in standby, and the cluster has a quorum here.
+	This node is online, is not in standby, and has quorum.
 
-Only for the machine itself and *trusted* addresses:
+## Dashboard, metrics and status
+
+These paths are available only to the local machine, to *trusted* addresses, and to users who have logged in over TLS.
 
 */*
-	The page, for browsers.
+	The dashboard. If *users* is set, any client can load the page over TLS in order to log in.
 
 */metrics*
-	For Prometheus. Names begin with *haven_*; each line has its help.
+	Metrics for Prometheus. Their names begin with *haven_*, and each has a help text.
 
 */status*
-	What *haven status --json* prints.
+	The output of *haven status --json*.
 
 */events*
-	The last 100 events of this node, a list of what *haven events --json* prints.
+	The last 100 events of this node, as a list of the objects that *haven events --json* prints.
 
 */timeline*, */checks*, */lvs*, */foresee*, */explain?group=*_NAME_
-	What *haven events --all*, *checks*, *lvs* and *explain* say; where groups would go if each node failed. Those and more are
-	explained in *haven-socket*(7).
+	The information shown by *haven events --all* (*/timeline*), *haven checks*, *haven lvs* and *haven explain*. The path */foresee* reports,
+	for each node, where groups would move if that node failed. See *haven-socket*(7) for these and other queries.
 
 */live*
-	Each line that *watch* and *events* of *haven-socket*(7) answer, as it comes (server-sent events). For 64 at once.
+	A stream of server-sent events that carries each response to the *watch* and *events* queries of *haven-socket*(7) as it arrives. Up to 64
+	clients can be connected at a time.
 
 # EXAMPLES
 
-Somebody who may order from the page, with a certificate that is made for trying:
+Create a self-signed certificate for testing and a user who can give commands from the dashboard. The last line belongs in _haven.conf_:
 
 ```
 openssl req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=alpha -keyout /etc/haven/web.pem -out /etc/haven/web.pem
@@ -108,7 +117,8 @@ haven password anna >>/etc/haven/web-users
 web { address = {10.0.0.1, 10.0.0.2}  certificate = /etc/haven/web.pem  users = /etc/haven/web-users }
 ```
 
-HAProxy sends connections to the node that has the group *db*. With *address* as in the synopsis it may ask from anywhere:
+Configure HAProxy to send connections to the node that runs the group *db*. With *address* set as in the synopsis, HAProxy can run its
+health checks from any host:
 
 ```
 backend db
@@ -119,7 +129,8 @@ backend db
 	server beta 10.0.0.2:5432 check
 ```
 
-Prometheus, whose address is *trusted*. Each cluster has a job of its own; _docs/examples_ has alert rules, and a dashboard for Grafana:
+Configure Prometheus to scrape the nodes. Its address must be listed in *trusted*. Use a separate job for each cluster. The directory
+_docs/examples_ contains alert rules and a Grafana dashboard.
 
 ```
 scrape_configs:
