@@ -95,7 +95,10 @@ static void become_user(const char *user)
                 _exit(CANNOT_RUN);
         }
         if (initgroups(user, pw->pw_gid) == -1 || setgid(pw->pw_gid) == -1 || setuid(pw->pw_uid) == -1) {
-                say("cannot become user %s: %s", user, strerror(errno));
+                say("cannot become user %s: %s%s", user, strerror(errno),
+                    errno == EPERM
+                            ? "; this requires CAP_SETUID and CAP_SETGID (--cap-add SETUID --cap-add SETGID)"
+                            : "");
                 _exit(CANNOT_RUN);
         }
         setenv("HOME", pw->pw_dir, 0);
@@ -121,6 +124,7 @@ static void open_journal(const char *name)
 
 static void __attribute__((noreturn)) run_command(const struct guard *g)
 {
+        pid_t guard = getppid();
         sigset_t none;
 
         setsid();
@@ -130,6 +134,9 @@ static void __attribute__((noreturn)) run_command(const struct guard *g)
         write_file("/proc/self/oom_score_adj", "0");
         if (g->user)
                 become_user(g->user);
+        /* Without a PID namespace the command would survive a killed guard. A change of user clears this setting. */
+        if (!g->is_init && (prctl(PR_SET_PDEATHSIG, SIGKILL) == -1 || getppid() != guard))
+                _exit(CANNOT_RUN);
         if (g->log_name)
                 open_journal(g->log_name);
         if (g->directory && chdir(g->directory) == -1) {
@@ -189,8 +196,9 @@ static void __attribute__((noreturn)) stand_over(const struct guard *g, int sign
                 while (read(signals, &info, sizeof(info)) == sizeof(info)) {
                         if (info.ssi_signo == SIGCHLD)
                                 reap(g);
-                        else
-                                kill(g->child, (int)info.ssi_signo);
+                        else if (kill(g->child, (int)info.ssi_signo) == -1 && errno == EPERM)
+                                say("cannot signal %s: another user's process requires CAP_KILL (--cap-add KILL)",
+                                    g->command[0]);
                 }
         }
 }

@@ -6,6 +6,7 @@
  * /proc/PID/stat), by which the next core finds it. */
 #include "base/file.h"
 #include "base/log.h"
+#include "base/privilege.h"
 #include "base/text.h"
 #include "child/ordinary.h"
 #include "resource/cgroup.h"
@@ -51,6 +52,7 @@ struct process {
         struct loop_timer *remind; /* to ask it again to end, */
         span pause;                /* after so long */
         bool killed;               /* this stop has come to SIGKILL */
+        bool kill_denied;          /* the last attempt to kill the command was not permitted */
         char cgroup[CGROUP_PATH];
         char log_name[2 * NAME_SIZE]; /* GROUP/NAME */
         char record[PATH_MAX];
@@ -258,8 +260,45 @@ static int spawn_contained(struct process *p, int go)
         return spawn_guard(p, go, false);
 }
 
+static bool has_pid_namespace(const struct process *p)
+{
+        char path[48];
+        struct stat own, guard;
+
+        snprintf(path, sizeof(path), "/proc/%d/ns/pid", (int)p->pid);
+        return stat("/proc/self/ns/pid", &own) == 0 && stat(path, &guard) == 0 && own.st_ino != guard.st_ino;
+}
+
+/* Kills the children of the guard and their process groups. The guard is a subreaper, so its children include
+ * daemons that have detached. Returns false if permission to kill one of them is denied. */
+static bool kill_guard_children(const struct process *p)
+{
+        char path[64];
+        bool permitted = true;
+        int pid;
+
+        snprintf(path, sizeof(path), "/proc/%d/task/%d/children", (int)p->pid, (int)p->pid);
+        FILE *children = fopen(path, "re");
+        if (!children)
+                return true;
+        /* The file belongs to the guard only if the guard still exists after the file was opened. */
+        if (syscall(SYS_pidfd_send_signal, p->pidfd, 0, NULL, 0) == 0)
+                while (fscanf(children, "%d", &pid) == 1 && pid > 1) {
+                        kill(-pid, SIGKILL);
+                        if (kill(pid, SIGKILL) == -1 && errno == EPERM)
+                                permitted = false;
+                }
+        fclose(children);
+        return permitted;
+}
+
 static void kill_all(struct process *p)
 {
+        /* With neither a cgroup nor a PID namespace, as in most containers, killing the guard ends nothing else.
+         * If the command cannot be killed, the guard must stay: its end would be reported as a completed stop. */
+        p->kill_denied = !p->cgroup[0] && p->pidfd != -1 && !has_pid_namespace(p) && !kill_guard_children(p);
+        if (p->kill_denied)
+                return;
         int error = resource_cgroup_kill(p->cgroup);
 
         if (error)
@@ -514,6 +553,13 @@ static bool expired(struct resource *r)
         p->find = NULL;
         if (r->state != RESOURCE_STOPPING)
                 return false;
+        if (p->killed && p->kill_denied) {
+                char cause[PRIVILEGE_TEXT];
+
+                resource_say(r, RESOURCE_EV_STOP_FAILED, "cannot kill the process: %s",
+                             privilege_explain(CAP_KILL, -EPERM, cause));
+                return true;
+        }
         if (p->killed) {
                 resource_say(r, RESOURCE_EV_STOP_FAILED,
                              "is there even after SIGKILL, stuck in the kernel (pid %d)", p->pid);

@@ -1,5 +1,6 @@
 #include "supervisor/supervisor.h"
 
+#include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "supervisor/cgroup.h"
@@ -174,7 +175,17 @@ void release_gate(struct supervisor *s)
                 log_warning("gate: cannot be taken off every interface: %s", strerror(-error));
 }
 
-/* As process 1 of a container every orphan of it is our child, not only the core's: then those are let be. */
+static bool is_core_or_guard(int pid)
+{
+        char path[32], name[32] = "";
+
+        snprintf(path, sizeof(path), "/proc/%d/comm", pid);
+        return file_read(path, name, sizeof(name) - 1) > 0 &&
+               (strcmp(name, "haven-core\n") == 0 || strcmp(name, "haven-guard\n") == 0);
+}
+
+/* Process 1 of a container inherits every orphan in it, including those of unrelated programs. It therefore kills
+ * only the core and the guards, whose commands end with them. Such a container often has no cgroup to kill. */
 static unsigned children_kill(const struct supervisor *s)
 {
         char path[64];
@@ -182,11 +193,11 @@ static unsigned children_kill(const struct supervisor *s)
         int pid;
 
         snprintf(path, sizeof(path), "/proc/self/task/%d/children", (int)getpid());
-        FILE *children = getpid() == 1 ? NULL : fopen(path, "re");
+        FILE *children = fopen(path, "re");
         if (!children)
                 return 0;
         while (fscanf(children, "%d", &pid) == 1) {
-                if (cgroup_lives_on(s->ledger->cgroup_root, pid))
+                if ((getpid() == 1 && !is_core_or_guard(pid)) || cgroup_lives_on(s->ledger->cgroup_root, pid))
                         continue;
                 kill(pid, SIGKILL);
                 alive++;
