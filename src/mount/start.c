@@ -1,4 +1,5 @@
 #include "agent/agent.h"
+#include "base/privilege.h"
 #include "base/text.h"
 #include "mount/ext.h"
 #include "mount/layers.h"
@@ -196,6 +197,12 @@ static void mount_it(const struct work *w)
         argv[n] = NULL;
         if (run(argv, said) == 0)
                 return;
+        if (!privilege_has(CAP_SYS_ADMIN)) {
+                char cause[PRIVILEGE_TEXT];
+
+                fail(AGENT_FAILED, "cannot mount %s: %s", w->device,
+                     privilege_explain(CAP_SYS_ADMIN, -EPERM, cause));
+        }
         explain(w, said);
         char *more = strstr(said, "dmesg(1)"); /* two lines of it say less than one */
         if (more)

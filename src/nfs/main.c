@@ -7,6 +7,7 @@
 #include "agent/agent.h"
 #include "agent/called.h"
 #include "base/file.h"
+#include "base/privilege.h"
 #include "base/text.h"
 #include "nfs/nfs.h"
 
@@ -80,9 +81,15 @@ static void last_words(const struct server *s, char *text, size_t size)
 
 static void must(int result, const char *what)
 {
+        char cause[PRIVILEGE_TEXT];
+        int error = -errno;
+
         if (result != -1)
                 return;
-        fprintf(stderr, "\n0 : haven-nfs :FATAL :%s: %s\n", what, strerror(errno));
+        fprintf(stderr, "\n0 : haven-nfs :FATAL :%s: %s\n", what,
+                error == -EPERM && !privilege_has(CAP_SYS_ADMIN)
+                        ? privilege_explain(CAP_SYS_ADMIN, error, cause)
+                        : strerror(-error));
         _exit(127);
 }
 
