@@ -2,173 +2,256 @@ haven-databases(5)
 
 # NAME
 
-haven-databases - PostgreSQL, MariaDB and DRBD disks with a copy on every node
+haven-databases - replication and failover of PostgreSQL, MariaDB and DRBD disks
 
 # SYNOPSIS
 
-	group shop-db {
-		nodes = {alpha, beta}
-		address 10.0.0.100/24 { }
-		postgresql main { data = /var/lib/postgresql/15/main }
-	}
+```
+group shop-db {
+	nodes = {alpha, beta}
+	address 10.0.0.100/24 { }
+	postgresql main { data = /var/lib/postgresql/15/main }
+}
+```
 
 # DESCRIPTION
 
-A section *postgresql* or *mariadb* in a group of *haven.conf*(5) makes a database of the group's nodes: one is written, the others
-keep copies, and when the one is gone another goes on with all that clients were told to be done. A section *drbd* does that for a
-whole disk, whatever is stored on it.
+A *postgresql* or *mariadb* section in a group of *haven.conf*(5) runs a replicated database on the nodes of that group. The node that
+runs the group is the primary and accepts writes. The other nodes are replicas. When the primary fails, a replica takes over with all
+writes that were acknowledged to clients. A *drbd* section does the same for a whole disk, whatever is stored on it.
+
+In the output of *haven status*, the primary "leads", a replica "follows", and a synchronous replica is "in step". The data on one node
+is called a "copy".
+
+The paths on this page are those of PostgreSQL 15 (Debian 12). Debian 13 has 17 in place of 15.
 
 # SECTIONS
 
 ## postgresql
 
-*postgresql* _NAME_ { } in a group is a PostgreSQL server, version 13 or later, the same on all nodes of the group (tried:
-13.23, 14.23, 15.18, 16.14, 17.10, 18.6, and 19 before its release). It runs on each of them: on the one that runs the group
-it is written, on the others it follows. Each has the data for itself; no disk is shared, and nothing is set up by hand.
-haven starts the server, replicates, lets another take over, and brings back who was away. A write is confirmed to the client when all copies that are
-in step have it, so the failure of a node loses none; one that fails or falls behind is waited for no longer once the cluster
-has taken note of that. What is in step, and how far the others are behind, stands in *haven status*. The address of the
-group is taken when the server there can be written.
+*postgresql* _NAME_ { } in a group defines a PostgreSQL server. All nodes of the group must have the same version, 13 or later (tested
+with 13.23, 14.23, 15.18, 16.14, 17.10, 18.6 and a prerelease of 19). The server runs on every node of the group: as the primary on the
+node that runs the group, and as a replica on the others. Each node stores its own copy of the data. No shared disk is used, and
+replication needs no manual setup. haven starts the servers, sets up replication, performs failover, and resynchronizes a node that
+returns after an absence.
 
-One database at most stands in a group, and its place in it means nothing: it starts first. Its unit of *systemd*(1) is
-disabled (*systemctl disable --now postgresql*), since haven starts it. With an even number of nodes it takes a strong
-arbiter, or *accept-split*, with which a network split lets both sides write and what one of them wrote is lost. See *COPIES*.
+A write is acknowledged to the client when all synchronous replicas have it, so the failure of one node loses no acknowledged write. If a
+replica fails or falls behind, the primary stops waiting for it once the cluster has recorded that the replica is not synchronous.
+*haven status* shows which replicas are synchronous and how far the others lag. The virtual IP of the group is brought up when the
+primary accepts writes.
+
+A group can contain at most one database. The database starts first, regardless of its position in the group. Because haven starts the
+server, disable its *systemd*(1) unit with *systemctl disable --now postgresql*.
+
+A cluster with an even number of nodes requires a strong arbiter (quorum tiebreaker), unless the group sets *accept-split*. With
+*accept-split*, a network partition causes split brain: both sides accept writes, and the writes of one side are lost. See also
+*REPLICATION AND FAILOVER*.
 
 *data* = _PATH_
-	The directory of its data, the same on every node. What one node has there before the first start is what all get;
-	if none has anything, an empty database is made. Required.
+	The data directory, which has the same path on every node. If one node has data there before the first start, that data is
+	copied to all other nodes. If no node has data, haven creates an empty database. Required.
 
 *port* = _NUMBER_
-	TCP port of the server. 0 to 65535. Default: 0. That is what its configuration says, or 5432.
+	The TCP port of the server. 0 selects the port in the server's configuration, or 5432 if none is set there.
+	Range: 0 to 65535. Default: 0.
 
 *config* = _PATH_
-	Its configuration file. Default: _/etc/postgresql/VERSION/NAME/postgresql.conf_ for data in
-	_/var/lib/postgresql/VERSION/NAME_ where that is there, else postgresql.conf in *data*.
+	The server's configuration file. Default: _/etc/postgresql/VERSION/NAME/postgresql.conf_ if *data* is
+	_/var/lib/postgresql/VERSION/NAME_ and that file exists; otherwise _postgresql.conf_ in the data directory.
 
 *programs* = _PATH_
-	The directory of the server's programs, such as _/usr/lib/postgresql/15/bin_. Default: found by the version of the
-	data, or the newest.
+	The directory of the server's executables, such as _/usr/lib/postgresql/15/bin_. Default: the installation that matches the
+	version of the data, or else the newest one.
 
 *user* = _NAME_
-	The server runs as this user, to whom the data belongs. Default: postgres.
+	The user that runs the server and owns the data. Default: postgres.
 
 *start-timeout* = _TIME_
-	When a copy that is to be written and cannot be yet counts as failed. 1s to 1h. Default: 1m.
+	Timeout for becoming the primary. The start fails if the server does not accept writes within this time.
+	Range: 1s to 1h. Default: 1m.
 
 *stop-timeout* = _TIME_
-	When its stop counts as failed. 1s to 1h. Default: 1m.
+	Timeout for stopping. The stop fails if it takes longer. Range: 1s to 1h. Default: 1m.
 
 ## mariadb
 
-*mariadb* _NAME_ { } in a group is a MariaDB server (tried: 10.11.19, 11.8.9), as *postgresql*. Two nodes at a time are in step, the one
-that is written and one more; others follow beside them, and take the place of one that is gone. They execute what they receive
-with four threads, unless *slave_parallel_threads* stands in the server's own files. What would leave something out of a copy there counts for nothing:
-*replicate_do_db* and its like, *slave_skip_errors*, and *binlog_format* = STATEMENT, for which it is MIXED. With *binlog_do_db* or
-*binlog_ignore_db* some changes never leave the node that is written; the status says so.
+*mariadb* _NAME_ { } in a group defines a MariaDB server (tested with 10.11.19 and 11.8.9). The description of *postgresql* applies,
+with the following differences.
+
+The primary has one synchronous replica at a time. Any further replicas are asynchronous, and one of them fills the vacancy when the
+primary or the synchronous replica fails. Replicas apply changes with four threads, unless the server's own configuration sets
+*slave_parallel_threads*.
+
+haven overrides server settings that would make a replica incomplete. It ignores *replicate_do_db*, the related replication filters, and
+*slave_skip_errors*. It replaces *binlog_format* = STATEMENT with MIXED. With *binlog_do_db* or *binlog_ignore_db*, however, some changes
+never leave the primary. *haven status* reports this.
 
 *data* = _PATH_
-	The directory of its data, such as _/var/lib/mysql_. Required.
+	The data directory, such as _/var/lib/mysql_. Required.
 
 *port* = _NUMBER_
-	TCP port of the server. 0 to 65535. Default: 0. That is what its configuration says, or 3306.
+	The TCP port of the server. 0 selects the port in the server's configuration, or 3306 if none is set there.
+	Range: 0 to 65535. Default: 0.
 
 *config* = _PATH_
-	Its configuration file. Default: the one that the server finds by itself.
+	The server's configuration file. Default: the file that the server finds by itself.
 
 *programs* = _PATH_
-	The directory of the server's programs. Default: found.
+	The directory of the server's executables. Default: detected automatically.
 
 *user* = _NAME_
-	The server runs as this user, to whom the data belongs. Default: mysql.
+	The user that runs the server and owns the data. Default: mysql.
 
 *start-timeout* = _TIME_
-	As of *postgresql*. 1s to 1h. Default: 1m.
+	Timeout for becoming the primary. The start fails if the server does not accept writes within this time.
+	Range: 1s to 1h. Default: 1m.
 
 *stop-timeout* = _TIME_
-	As of *postgresql*. 1s to 1h. Default: 1m.
+	Timeout for stopping. The stop fails if it takes longer. Range: 1s to 1h. Default: 1m.
 
 ## drbd
 
-*drbd* _NAME_ { } in a group of two nodes is a disk that both keep alike, by DRBD in the kernel (8.4, as in Debian 12; with 9 only what its
-own programs make of haven's file was tried) and the package drbd-utils. The group's node writes it, usually through a
-*filesystem* of the same group; each block is on both disks before it counts as written:
+*drbd* _NAME_ { } in a group of two nodes defines a disk that is replicated between them by DRBD. It requires the DRBD kernel module and
+the package _drbd-utils_. haven is tested with DRBD 8.4, as in Debian 12. For DRBD 9, the only test is how its utilities interpret the
+resource file that haven generates.
 
-	group files {
-		nodes = {alpha, beta}
-		drbd files { disk = /dev/vg0/files }
-		filesystem /srv/files { device = /dev/drbd0 }
-		address 10.0.0.111/24 { }
-	}
+The node that runs the group is the primary. It writes to the device, usually through a *filesystem* in the same group (see
+*EXAMPLES*). A write completes only when the block is on both disks.
 
-haven writes DRBD's resource file, _/etc/drbd.d/NAME.res_, sets the device up on both nodes and makes it writable on the one that has the group.
-It is what DRBD asks when it loses the other node (its *fence-peer*): writes wait until the cluster has noted that the other copy does not
-count, and only then go on. Two nodes that write are out of the question; if people bring it about, the one that has the group wins, and the
-other takes over its blocks. With an even number of nodes it takes a strong arbiter, as *postgresql* does.
+haven generates the DRBD resource file _/etc/drbd.d/NAME.res_, sets up the device on both nodes, and promotes it on the node that runs
+the group. haven is also the *fence-peer* handler, which DRBD calls when it loses the connection to the other node. Writes are suspended
+until the cluster has recorded that the other copy is out of date, and then resume.
 
-What only the other one had is kept where *disk* is a logical volume: as a snapshot beside it, named by epoch and date, before anything is
-overwritten. So is what a node has whose newest writes were given up by *--accept-loss*. *haven files* lists them, with the commands to look at one and to
-remove it; as long as it is there it takes room, and makes writes slower.
+haven never makes both nodes primary. If an operator causes split brain manually, the data of the node that runs the group wins, and the
+other node is resynchronized from it. A cluster with an even number of nodes requires a strong arbiter, as for *postgresql*.
 
-A backup is put back through *device*, on the node that has the group. DRBD does not notice when the disk below is replaced by an older
-state of itself while it is down, and takes that for what was in step: *drbdadm invalidate NAME*, typed there, copies all anew.
+If *disk* is a logical volume, haven preserves the data that only the losing node had. Before anything is overwritten, haven creates an
+LVM snapshot of the volume, named after the epoch (the number that identifies one period of ownership of the group) and the date. haven
+also creates a snapshot on a node whose newest writes were abandoned with *--accept-loss*. *haven files* lists the snapshots, with the
+commands to inspect and to remove each one. A snapshot takes up space and slows down writes until you remove it.
 
-Nothing is done to a disk that holds anything. One that begins and ends with a megabyte of zeros is prepared by haven, and the first time an
-empty file system is made on it, of the *type* of the *filesystem*, or ext4. For any other the status names the command that prepares it,
-*drbdadm create-md NAME*, which says what becomes of what is there; DRBD needs some megabytes at the end for itself.
+To restore a backup, write it to *device* on the node that runs the group. If the backing disk is reverted to an older state while DRBD
+is down, DRBD does not notice and treats that state as up to date. In that case, run *drbdadm invalidate NAME* on the affected node to
+force a full resynchronization.
+
+haven does not initialize a disk that contains data. A disk counts as empty if its first and last megabyte contain only zeros. haven
+initializes such a disk and, on first use, creates an empty file system on it. The file system has the *type* given in the *filesystem*
+section, or ext4 if there is none. For any other disk, *haven status* shows the command that initializes it, *drbdadm create-md NAME*.
+That command explains what will happen to the existing data. DRBD needs a few megabytes at the end of the disk for its metadata.
 
 *disk* = _PATH_
-	The partition or logical volume below it, on both nodes, of which the smaller one counts. Another one, or another *device*, is
-	taken with *systemctl restart havend*: first on one node, and when that is in step again, on the other. Required.
+	The backing partition or logical volume on both nodes. If the two differ in size, the smaller one determines the size of the
+	device. To apply a change of *disk* or *device*, run *systemctl restart havend* on one node, wait until that node is synchronous
+	again, and then restart the other. Required.
 
 *device* = _PATH_
-	What is mounted instead of it. Several need one each. Default: /dev/drbd0.
+	The DRBD device, which is mounted instead of *disk*. Each *drbd* section needs its own device. Default: /dev/drbd0.
 
 *port* = _NUMBER_
-	TCP port over which the nodes copy; several devices need one each. 1 to 65535. Default: 7789.
+	The TCP port for replication. Each device needs its own port. Range: 1 to 65535. Default: 7789.
 
 *link* = _NUMBER_
-	Over which of the nodes' addresses: 2 is the second in *address* of each *node*, such as a cable between them. 1 to 8. Default: 1.
+	Selects the network for replication by its position in the *address* list of each *node*. For example, 2 selects the second
+	address, which might belong to a direct cable between the nodes. Range: 1 to 8. Default: 1.
 
 *keep* = *yes*|*no*
-	Whether there has to be such a snapshot. A node that has no room for it takes over nothing, and says what is missing, until
-	there is; with *no* what only it has is given up. Without LVM nothing is kept. Default: yes.
+	Whether a snapshot is required before data that only one node has is overwritten. With *yes*, a node that has no space for the
+	snapshot is not resynchronized until there is space, and reports what is missing. With *no*, haven creates no snapshot and
+	discards the data that only this node has. Without LVM, nothing is preserved. Default: yes.
 
 *start-timeout* = _TIME_
-	As of *postgresql*. 1s to 1h. Default: 1m.
+	Timeout for becoming the primary. The start fails if the device is not writable within this time.
+	Range: 1s to 1h. Default: 1m.
 
 *stop-timeout* = _TIME_
-	As of *postgresql*. 1s to 1h. Default: 1m.
+	Timeout for stopping. The stop fails if it takes longer. Range: 1s to 1h. Default: 1m.
 
-# COPIES
+# REPLICATION AND FAILOVER
 
-*First start.* One node has data in *data*: the others copy it, and clients are served meanwhile. None has: an empty database
-is made. Several have: the group is *blocked*, for haven cannot know which one counts, and its status names them and the
-order that chooses (*haven move* with *--accept-loss*).
+## First start
 
-*In step* are the copies without whose confirmation no write is confirmed to a client. One of them takes over when the node
-that is written is gone. Where none of them can be reached, the group is *blocked* until one is back, or until somebody
-accepts the loss: the status says how large it is. So is a group with *arbiter fence* whose node was
-away and is then started alone: it cannot know what the other wrote meanwhile. A copy that was away first gets what it lacks, then counts again.
-What it has and nobody else, which is never more than what no client was told to be done, is taken back.
+The first start depends on how many nodes have data in the directory *data*:
 
-*Full disk.* When less than 24 MB are left where the data or its log lies, the database moves to a copy in step that has room. If none
-has, it stays. The node counts as well again when 64 MB are free.
+- If one node has data, the other nodes copy it. Clients are served during the copy.
+- If no node has data, haven creates an empty database.
+- If several nodes have data, the group is *blocked*, because haven cannot know which data is the right one. The status of the group
+  lists these nodes and the command that selects one of them (*haven move* with *--accept-loss*).
 
-*Reading elsewhere.* A group of its own takes clients that only read to a copy, and leaves the written one to the others:
+## Synchronous replicas and failover
 
-	group shop-read {
-		nodes = {alpha, beta}
-		reads = shop-db
-		lag = 10s
-		address 10.0.0.101/24 { }
-	}
+A replica is synchronous ("in step") if no write is acknowledged to a client before that replica has confirmed it. When the primary
+fails, a synchronous replica takes over. If no synchronous replica is reachable, the group is *blocked* until one returns or an operator
+accepts the data loss. The status shows how large the loss would be.
 
-It runs on a node whose copy follows and is behind by *lag* at most, on the one that is written if there is no such node, and
-goes elsewhere by itself when that changes. Where no copy can be read so, and none is written, it stays where it is. Behind means: so
-long ago the copy had all that the written one had sent.
+With *arbiter fence*, the group is also *blocked* when a node that was down is started alone. That node cannot know what the other node
+wrote in the meantime.
 
-*By hand.* The server's own tools work as ever; but it is *haven stop* that stops it, *haven move* that has another node written
-(a PostgreSQL server first writes out its pages, for 10 seconds at most, while clients are served), and *haven maintenance* that leaves it alone. A server that somebody kills or stops is started again.
+A node that returns first catches up and then becomes synchronous again. Writes that exist only on that node are rolled back. Such
+writes were never acknowledged to a client.
+
+## Full disk
+
+When less than 24 MB is free on the file system that holds the data or its log, the database moves to a synchronous replica that has
+enough space. If there is no such replica, the database stays where it is. The node counts as healthy again when 64 MB is free.
+
+## Read replicas
+
+To take read-only load off the primary, define a separate group with its own virtual IP and the settings *reads* and *lag* (see
+*EXAMPLES* and *haven.conf*(5)). This group runs on a node whose replica is replicating and lags by no more than *lag*. If there is no
+such node, the group runs on the primary. It moves automatically when these conditions change. If there is neither a suitable replica
+nor a primary, the group stays where it is.
+
+The lag of a replica is the time since it last had everything that the primary had sent.
+
+## Switchover and manual operation
+
+The database's own tools work as usual, but use haven to control the server. If the server is killed or stopped by other means, haven
+starts it again.
+
+- *haven stop* stops the database.
+- *haven move* performs a switchover: it makes another node the primary. A PostgreSQL primary first runs a checkpoint for up to 10
+  seconds, during which it continues to serve clients.
+- *haven maintenance* makes haven leave the server alone.
+
+# EXAMPLES
+
+A PostgreSQL primary and replica, with a second virtual IP for clients that only read:
+
+```
+group shop-db {
+	nodes = {alpha, beta}
+	postgresql main { data = /var/lib/postgresql/15/main }
+	address 10.0.0.100/24 { }
+}
+
+group shop-read {
+	nodes = {alpha, beta}
+	reads = shop-db
+	lag = 10s
+	address 10.0.0.101/24 { }
+}
+```
+
+A MariaDB primary and replica:
+
+```
+group blog-db {
+	nodes = {alpha, beta}
+	mariadb main { data = /var/lib/mysql }
+	address 10.0.0.102/24 { }
+}
+```
+
+A file system on a disk that DRBD replicates:
+
+```
+group files {
+	nodes = {alpha, beta}
+	drbd files { disk = /dev/vg0/files }
+	filesystem /srv/files { device = /dev/drbd0 }
+	address 10.0.0.111/24 { }
+}
+```
 
 # SEE ALSO
 
