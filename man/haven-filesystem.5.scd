@@ -2,7 +2,7 @@ haven-filesystem(5)
 
 # NAME
 
-haven-filesystem - a file system on a shared disk, in a group, and an NFS server on it
+haven-filesystem - failover of file systems on shared disks, and of NFS servers
 
 # SYNOPSIS
 
@@ -17,57 +17,221 @@ group files {
 
 # DESCRIPTION
 
-Two servers, one disk array: the node that runs the group has the disk mounted, and the next one mounts it when that node has
-let go of it or is off for certain. It is never mounted twice.
+A *filesystem* section manages a file system on shared storage, such as a disk array that is attached to two servers. The node that runs
+the group (the active node) mounts the file system. Another node mounts it only after the active node has released it or is confirmed to
+be powered off. The file system is never mounted on two nodes at once.
 
 # SECTIONS
 
 ## filesystem
 
-*filesystem* _PATH_ in a group is the file system that is mounted at _PATH_. The directory is made where it is missing. Remove
-it from _/etc/fstab_, or write *noauto* there.
+*filesystem* _PATH_ in a group defines a file system that is mounted at _PATH_. haven creates the mount point if it does not exist.
+Remove the file system from _/etc/fstab_, or give it the *noauto* option there.
 
 *device* = _PATH_
-	The disk, by a name that is the same on all nodes and after each boot: /dev/disk/by-id/..., by-uuid/...; or a volume of
-	LVM, /dev/GROUP/NAME (below). It may come half a minute late. Required.
+	The block device. Use a name that is the same on all nodes and after every boot, such as one in /dev/disk/by-id or
+	/dev/disk/by-uuid, or an LVM logical volume in the form /dev/GROUP/NAME (see *LVM AND ENCRYPTION*). haven waits up to 30 seconds
+	for the device to appear. Required.
 
 *type* = _TEXT_
-	Such as ext4, xfs or btrfs. Default: what it says itself.
+	The file system type, such as ext4, xfs or btrfs. Default: detected from the device.
 
 *options* = _TEXT_
-	Of *mount*(8), such as "noatime,discard". Default: none.
+	Options for *mount*(8), such as "noatime,discard". Default: none.
 
 *guard* = _WORD_
-	What keeps a node that is thought dead from writing: *cluster*, proof that it is off; *reservation*, the disk itself;
-	*lease*, the same proof and a sign of life on the disk (below). Default: cluster.
+	How a node that is presumed to have failed is kept from writing. *cluster* requires proof that the node is powered off.
+	With *reservation*, the disk itself rejects the node's writes. *lease* requires the same proof as *cluster* and adds a disk
+	heartbeat. See *FENCING AND SPLIT BRAIN PROTECTION*. Default: cluster.
 
 *lease* = _PATH_
-	With *guard = lease*, a partition of a megabyte or more, empty, that all nodes see. Default: none.
+	The partition for the disk heartbeat of *guard = lease*. It must be empty, at least one megabyte in size, and visible to all
+	nodes. Default: none.
 
 *key* = _PATH_
-	The disk or volume is encrypted by LUKS: the file with its key, as *cryptsetup --key-file* takes it. The same on all nodes, and
-	readable by root alone. Default: none.
+	The key file of a disk or volume that is encrypted with LUKS, in the format that *cryptsetup --key-file* accepts. The file must
+	be the same on all nodes and readable only by root. Default: none.
 
 *key-command* = _COMMAND_
-	Prints the passphrase instead, on one line, such as a program that asks a key server. Only cryptsetup reads it. Default: none.
+	An alternative to *key*: a command that prints the passphrase on one line, such as a client of a key server. Only cryptsetup
+	reads the output. Default: none.
 
 *monitor-interval* = _TIME_
-	How often it is looked at: whether it is mounted, can be written, and its disk answers. 1s to 24h. Default: 10s.
+	The interval between health checks. A check verifies that the file system is mounted, that it is mounted read-write, and that
+	its disk responds. Range: 1s to 24h. Default: 10s.
 
 *monitor-timeout* = _TIME_
-	When one look counts as failed; two in a row are a failure. 1s to 1h. Default: 20s.
+	Timeout for one health check. The file system counts as failed after two consecutive checks that time out or give no clear
+	result. Range: 1s to 1h. Default: 20s.
 
 *start-timeout* = _TIME_
-	When its start counts as failed. A check of the file system takes as long as it takes. 1s to 1h. Default: 5m.
+	Timeout for mounting. The start fails if it takes longer. A file system check (fsck) is not subject to this timeout.
+	Range: 1s to 1h. Default: 5m.
 
 *stop-timeout* = _TIME_
-	When its stop counts as failed. As long as the disk takes what is still in memory, it goes on. 1s to 1h. Default: 1m.
+	Timeout for unmounting. The stop fails if it takes longer, but haven keeps waiting as long as cached data is still being written
+	to the disk. Range: 1s to 1h. Default: 1m.
 
 ## nfs
 
-*nfs* _NAME_ in a group serves directories to clients of NFS version 4.0 to 4.2. It moves with the group, and clients keep their
-files open and locked: they wait for some seconds and go on. It stands behind the file system and just before the address, for clients have
-to be there within half a minute of its start:
+*nfs* _NAME_ in a group defines an NFS server for protocol versions 4.0 to 4.2. The server moves with the group. During a failover,
+clients wait for a few seconds and then continue with their open files and locks intact.
+
+Place the *nfs* section after the file system and immediately before the virtual IP (see *EXAMPLES*), because clients must be able to
+reconnect within 30 seconds of the server's start. Clients mount the export through the virtual IP of the group. Do not use the *soft*
+mount option, which turns a failover into I/O errors.
+
+Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disable their own service with
+*systemctl disable --now nfs-ganesha*. Users are identified by numeric ID, so the IDs must match on the server and the clients.
+
+*export* = _LIST_
+	The directories that clients may mount. They must be on a file system of the group. A missing directory is created and is owned
+	by root. Required.
+
+*clients* = _LIST_
+	The addresses and networks that may mount the exports, such as 10.0.0.0/24. Default: any host that can reach the server.
+
+*read-only* = yes|no
+	Whether the directories are exported read-only. Default: no.
+
+*squash* = _WORD_
+	Which client users are mapped to the user nobody: *root*, *all* or *none*. Default: root.
+
+*address* = _ADDRESS_
+	Restricts the server to listening on this address. Set it when several groups with an NFS server can run on the same node. The
+	group's *address* section must then precede *nfs*. Default: all addresses.
+
+*port* = _NUMBER_
+	The port on which the server listens. Range: 1 to 65535. Default: 2049.
+
+*state* = _PATH_
+	The directory in which the server stores its client recovery records. It must be on storage that moves with the group.
+	Default: .nfs-NAME on the group's first file system.
+
+*lease* = _TIME_
+	The NFS lease time: how long a disconnected client keeps its locks. After that, programs that hold the locks get errors. After a
+	failover, the server grants new locks once all clients have reclaimed theirs. If a client does not return, the server waits for
+	the lease time plus 30 seconds (the grace period). A value below 10s is treated as 10s, because clients do not renew their leases
+	more often. A value above 2m is treated as 2m. Range: 5s to 1h. Default: 30s.
+
+*monitor-interval* = _TIME_
+	The interval between health checks. If the server exits, haven notices immediately. Range: 1s to 24h. Default: 10s.
+
+*monitor-timeout* = _TIME_
+	The time within which the server must answer a health check. Range: 1s to 1h. Default: 20s.
+
+*start-timeout* = _TIME_
+	Timeout for starting. The start fails if it takes longer. Range: 1s to 1h. Default: 1m.
+
+*stop-timeout* = _TIME_
+	Timeout for stopping. The stop fails if it takes longer. Range: 1s to 1h. Default: 1m.
+
+# FENCING AND SPLIT BRAIN PROTECTION
+
+A group with a file system on a shared disk implicitly has *exclusive = data*. A cluster with an even number of nodes requires a strong
+arbiter (quorum tiebreaker) or fence devices, and *accept-split* is rejected.
+
+When the active node stops responding, another node mounts the disk only after the former is confirmed to be powered off. A *watchdog* or
+*fence* section provides this proof (see *haven.conf*(5)). Otherwise an operator must provide it with *haven confirm-off*.
+
+## SCSI reservations
+
+With *guard = reservation*, haven uses SCSI-3 persistent reservations, so that the disk accepts writes only from the active node. No
+other proof is needed that an unresponsive node is off, and failover does not wait for one. A machine that hangs and later resumes cannot
+write to the disk. Fibre Channel, SAS and iSCSI arrays can provide these reservations. *haven status* shows this mode as "guarded by the
+disk".
+
+- A two-node cluster needs a third vote for this (*arbiter* witness, disk, etcd or fence). With a weak arbiter, the two sides of a
+  network partition would keep taking the disk from each other. In that case, an unresponsive node is therefore powered off first, as
+  with *guard = cluster*.
+- The file system needs a disk of its own, because a reservation covers the whole disk and not a partition.
+- A multipath device is reserved over all its paths, including paths that appear later.
+- Everything that the group writes must be on file systems with a reservation. If the group also contains a file system with another
+  *guard*, or a volume that a resource agent activates, proof that the node is off is required again.
+- A node that loses its reservation stops the group immediately.
+- A machine on which the disk was mounted manually is locked out as well.
+- If the group stops while there is no proof that an unresponsive node has released the disk, the disk stays reserved, and no other
+  machine can write to it. The next start takes over the reservation. A stop releases it once that node has returned, or after
+  *haven confirm-off*.
+- All nodes must run a release that supports *guard = reservation* before you add it to the configuration. Change the setting only while
+  the group is stopped.
+
+haven never preempts the reservation of a machine outside the cluster. The start fails instead, and the error shows that machine's
+reservation key.
+
+## Disk heartbeat
+
+With *guard = lease*, the node that has the file system mounted writes a heartbeat to a small, separate partition four times per second.
+Before a node of this or another cluster mounts the file system, it watches that partition for 1.5 seconds. It refuses to mount while
+another machine is writing heartbeats.
+
+This mode is meant for disks without reservations and for file systems without multiple mount protection, such as xfs. It does not lock
+out any machine. Proof that an unresponsive node is off is required, as with *guard = cluster*.
+
+## Multiple mount protection in ext4
+
+An ext4 file system can also protect itself against manual mounts and against machines outside the cluster. To enable multiple mount
+protection (MMP), run this command while the file system is unmounted:
+
+	tune2fs -O mmp -E mmp_update_interval=1 _DEVICE_
+
+haven then watches the MMP block for two seconds and refuses a disk that another machine has mounted. If the block was left by a node
+that is confirmed to be off, haven clears it. The kernel on its own would wait ten times as long. *haven status* shows which protections
+are in effect.
+
+# LVM AND ENCRYPTION
+
+## Logical volumes
+
+If *device* has the form /dev/GROUP/NAME, the logical volume is active only on the node that runs the group. haven activates the volume
+before mounting it, using the LVM metadata that is on the disk at that time, and deactivates the volume after unmounting it. A volume that
+is specified by any other name must already be active. Prevent LVM from activating the volume on every machine at boot:
+
+	vgchange --setautoactivation n _GROUP_
+
+If the volume group has a system ID (see *lvmsystemid*(7)), LVM itself restricts it to one machine. To use this protection, set
+*system_id_source = "uname"* in the *global* section of _/etc/lvm/lvm.conf_ on all nodes, and run *vgchange --systemid* _NODE_ _GROUP_
+once. haven transfers the system ID when the group moves.
+
+All volumes of a volume group must belong to the same haven group. If LVM uses a devices file, as on Red Hat systems, add the disk to that
+file on every node with *lvmdevices --adddev* _DISK_.
+
+## LUKS encryption
+
+An encrypted device is open, as /dev/mapper/haven-..., while its file system is mounted. Every node needs the package _cryptsetup-bin_.
+
+The device needs no entry in _/etc/crypttab_. If such an entry has opened the device at boot, haven closes that mapping before opening
+its own, unless the mapping is in use. An event identifies the entry.
+
+The key is fetched when a node takes over, so a key server must remain available when the active node fails. By design, LUKS takes a
+second or two to process a passphrase.
+
+# ERRORS AND UNMOUNTING
+
+## File system errors
+
+haven never mounts a file system read-only. A file system that the kernel has made read-only after a disk error counts as failed.
+
+If the kernel continues despite errors (ext4), *haven events* reports the errors, and the next start repairs them. A file system that is
+marked as needing a check is checked with _e2fsck -p_ before it is mounted. *haven status* shows the progress. If the check cannot repair
+the file system, the group moves to another node or waits for an operator.
+
+## Busy file systems
+
+When a file system must be unmounted, haven lists the processes that have files open on it in *haven events*. It sends them SIGTERM, and
+SIGKILL five seconds later. Other processes are not affected. The same applies to processes that still use the file system after a lazy
+unmount (*umount -l*). haven also unmounts the file system in containers and services that have their own mount namespace.
+
+If the file system remains busy, the group is *blocked*, and the reason shows what is using the file system.
+
+## Manual mounts
+
+If the disk is mounted manually on a node that does not run the group, *haven events* and *haven status* report it, but haven leaves the
+mount in place. A file system is destroyed if two machines write to it.
+
+# EXAMPLES
+
+An NFS server on a shared disk:
 
 ```
 group files {
@@ -78,126 +242,24 @@ group files {
 }
 ```
 
-A client mounts it by the group's address: *mount -t nfs4 10.0.0.111:/srv/data/home /home*. Leave *soft* out there: it turns a
-takeover into errors.
+A client mounts the export through the virtual IP:
 
-Each node needs the packages _nfs-ganesha_ and _nfs-ganesha-vfs_, with their own service off: *systemctl disable --now
-nfs-ganesha*. Users are known by their numbers, the same on server and clients.
+```
+mount -t nfs4 10.0.0.111:/srv/data/home /home
+```
 
-*export* = _LIST_
-	Directories that clients may mount, on a file system of the group. One that is missing is made, and is root's. Required.
+An encrypted disk that is protected by SCSI reservations:
 
-*clients* = _LIST_
-	Addresses and networks that may, such as 10.0.0.0/24. Default: everybody who reaches it.
-
-*read-only* = yes|no
-	Clients write nothing. Default: no.
-
-*squash* = _WORD_
-	Which users of clients count as nobody: *root*, *all*, *none*. Default: root.
-
-*address* = _ADDRESS_
-	Listens there alone, for several groups with a server that may come to one node; the *address* of the group then stands before
-	*nfs*. Default: everywhere.
-
-*port* = _NUMBER_
-	Where it listens. 1 to 65535. Default: 2049.
-
-*state* = _PATH_
-	The directory in which it remembers its clients; it has to move with the group. Default: .nfs-NAME on the group's first file
-	system.
-
-*lease* = _TIME_
-	How long a client that is cut off keeps its locks; after that, programs that hold them get errors. After a takeover the server
-	gives out new ones when all clients have claimed theirs; for one that does not come it waits for so long and half a minute
-	more. Less than 10s counts as 10s, for clients do not speak up more often, and more than 2m as 2m. 5s to 1h. Default: 30s.
-
-*monitor-interval* = _TIME_
-	How often it is asked. That it ends is noticed at once. 1s to 24h. Default: 10s.
-
-*monitor-timeout* = _TIME_
-	Until it has to answer. 1s to 1h. Default: 20s.
-
-*start-timeout* = _TIME_
-	When its start counts as failed. 1s to 1h. Default: 1m.
-
-*stop-timeout* = _TIME_
-	When its stop counts as failed. 1s to 1h. Default: 1m.
-
-# WHAT GUARDS IT
-
-The group is *exclusive = data* by itself. With an even number of nodes it takes a strong arbiter or fence devices, and
-*accept-split* is refused. After a silent death another node mounts the disk only when the former one is off for certain:
-*watchdog* and *fence* prove that (*haven.conf*(5)), else a person does, with *haven confirm-off*.
-
-## The disk itself
-
-With *guard = reservation* the disk lets nobody write but the node that has the group, by SCSI-3 persistent reservations. Then
-nothing else has to prove that a silent node is off: another one takes over without waiting for that, and a machine that stood still and
-wakes can write nothing any more. Arrays over Fibre Channel, SAS and iSCSI can do that; *haven status* shows it as "guarded by
-the disk".
-
-- Two nodes need a third vote for that (*arbiter* witness, disk, etcd or fence). With a weak arbiter both sides of a split would take the
-  disk from each other in turn; so there a silent node is powered off first, as with *cluster*.
-- The disk is one for itself: a reservation is of the whole disk, not of a partition.
-- A multipath device is reserved over all its paths, also those that come later.
-- What the group writes lies on such file systems. One of another *guard* in the same group, or a volume that an agent
-  activates, wants the proof again.
-- A node whose reservation is taken away stops the group at once.
-- A machine on which somebody has mounted the disk by hand is shut out, too.
-- When the group stops while nothing proves that a silent node has let go of it, the disk stays reserved, and no other machine can
-  write it. The next start takes it over; a stop after the node has come back, or after *haven confirm-off*, sets it free.
-- All nodes need this release before it is written into the file. It is changed while the group is stopped.
-
-A machine outside of the cluster that has reserved the disk is never shut out: the start fails and names its key.
-
-## A lease on the disk
-
-With *guard = lease* whoever has the file system mounted writes so on a small partition beside it, four times a second. Another machine
-that would mount it, of this cluster or of another one, looks for a second and a half first, and refuses while somebody
-writes there. That is for disks without reservations and file systems without a guard of their own, such as xfs. It shuts nobody
-out: that a silent node is off has to be proved as with *cluster*.
-
-## The file system
-
-An ext4 file system can guard itself as well, against what is done by hand and against machines outside the cluster:
-
-	tune2fs -O mmp -E mmp_update_interval=1 _DEVICE_
-
-while it is unmounted. haven looks for two seconds whether somebody writes the sign of life there, refuses a disk that
-somebody has mounted, and takes away the mark of a node that is dead for certain, for which the kernel alone waits ten times as
-long. *haven status* shows which guards there are.
-
-# VOLUMES AND ENCRYPTION
-
-A volume of LVM that is named /dev/GROUP/NAME is active on the node that has the group, and on no other: it is activated before it
-is mounted, with what LVM has written on the disk by then, and deactivated afterwards. By another name it has to be active already.
-Keep LVM from activating it on all machines when they boot:
-
-	vgchange --setautoactivation n _GROUP_
-
-LVM itself refuses a volume group on every machine but one, where it has a *system ID* (*lvmsystemid*(7)): write *system_id_source =
-"uname"* into the section *global* of _/etc/lvm/lvm.conf_ on all nodes, and type *vgchange --systemid* _NODE_ _GROUP_ once. haven
-passes it on with the group. All volumes of a volume group belong to one group of haven. Where LVM has a list of its disks, as on
-Red Hat's systems, the disk has to be in that of each node: *lvmdevices --adddev* _DISK_.
-
-What is encrypted is open while it is mounted, as /dev/mapper/haven-...; it needs no line in _/etc/crypttab_. What such a line has opened at
-boot is closed before haven opens it, unless somebody uses it: an event names the line. Each node needs the package _cryptsetup-bin_. The key is looked for when a node takes over, so a key server has to outlive the
-node that died. LUKS takes a second or two for a passphrase, on purpose.
-
-# WHAT HAPPENS TO IT
-
-It is never mounted read-only: one that the kernel has made read-only after an error of its disk counts as broken. Where the kernel
-goes on in spite of faults (ext4), *haven events* tells of them, and the next start mends them: what asks to be checked is, with
-_e2fsck -p_, before it is mounted. *haven status* says how far that is. Where it does not help, the group goes to another node or waits
-for a person.
-
-When it is to be unmounted, processes that hold files of it, and no others, are told in *haven events*, asked to end, and
-killed five seconds later; so are those who go on with it after somebody's *umount -l*. Containers and services that see it in a
-mount namespace of their own lose it, too. What stays busy leaves the group *blocked*, and the reason names who has it.
-
-Where somebody mounts the disk by hand on a node that does not have the group, *haven events* and *haven status* say so, and it is left as
-it is: two machines that write one file system destroy it.
+```
+group archive {
+	nodes = {alpha, beta}
+	filesystem /srv/archive {
+		device = /dev/disk/by-id/wwn-0x5000c500a1b2c3d5
+		guard = reservation
+		key = /etc/haven/archive.key
+	}
+}
+```
 
 # SEE ALSO
 
