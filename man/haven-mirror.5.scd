@@ -2,7 +2,7 @@ haven-mirror(5)
 
 # NAME
 
-haven-mirror - files that are on every server of a group
+haven-mirror - replication of directories to every node of a group
 
 # SYNOPSIS
 
@@ -17,78 +17,234 @@ group web {
 
 # DESCRIPTION
 
-The node that has the group changes the files, and every other node of the group has them a moment later, on a disk of its own.
-When the owner fails, the next one goes on with its copy. No shared disk is needed, and no fencing: what a former owner still
-writes is kept aside when it returns.
+A *mirror* section replicates a directory asynchronously. Files are changed on the node that runs the group: the primary, which haven's
+messages call the owner. Every other node of the group is a replica and has the changes on its own disk a moment later. When the
+primary fails, a replica takes over with its copy of the files. Neither a shared disk nor fencing is required. Anything that a former
+primary still writes is quarantined when that node returns (see *QUARANTINED FILES*).
 
-Each file changes at once or not at all. Modes, owners, times, links, ACLs and extended attributes of users go with it. There
-is no moment in which the whole tree changes, so databases are left out: *haven-databases*(5).
+Each file is replaced atomically on a replica. Permissions, owners, timestamps, links, ACLs and user extended attributes are replicated
+with it. Changes to several files are not applied atomically, so databases are excluded. Use *haven-databases*(5) for them.
 
-The kernel tells the owner where something changes. What it does not tell, such as a change through a hard link that is outside of
-the directory, or through a mapping of a file that stays open, is found when everything is looked at: once a minute, and in large
-trees more rarely, a million files once in half an hour. More than half an hour lies between two of those only if one takes three
-minutes.
+The kernel notifies the primary of changes. Some changes cause no notification, such as a write through a hard link outside the
+directory or through a memory mapping of a file that stays open. A periodic full scan finds these changes. The scan runs once a minute,
+and less often in large trees: for a million files, once every half hour. The interval exceeds half an hour only if a scan takes more
+than three minutes.
 
 # SECTIONS
 
 ## mirror
 
-*mirror* _DIRECTORY_ in a group is the tree. The directory has to be there on each node of the group; users and groups need the
-same numbers everywhere.
+*mirror* _DIRECTORY_ in a group replicates the directory tree at _DIRECTORY_. The directory must exist on every node of the group. User
+and group IDs must be the same on all nodes.
 
 *loss* = _TIME_
-	By how much the files of a node may be behind that takes over, counted from when it last had everything to when the owner was heard
-	last. Where that is more, the group waits, and *haven status* says for what. 0s to 720h. Default: 5s.
+	The maximum replication lag with which a replica may take over. The lag is measured from the last time the replica was up to date
+	to the last contact with the primary. If the lag is greater, the group waits, and *haven status* shows what it is waiting for.
 
-	A new file of a megabyte or more that is still being written counts when it is closed, or after ten seconds at the latest.
+	A new file of one megabyte or more that is still being written counts toward the lag when it is closed, or after ten seconds at
+	the latest.
 
-	Of several nodes within it the group goes to the one that has the newest files, and to another one where that cannot have it.
+	If several replicas are within the limit, the group moves to the one with the newest files. If that node cannot run the group,
+	another one is chosen.
+
+	Range: 0s to 720h. Default: 5s.
 
 *port* = _NUMBER_
-	TCP port at which the owner is asked, at its first address. All mirrors may have the same. 1 to 65535. Default: 6694.
+	The TCP port on which replicas connect to the primary, at the first address of its node. All mirrors can share one port.
+	Range: 1 to 65535. Default: 6694.
 
 *rate* = _NUMBER_
-	Bytes a second that go to each other server at most, such as 2M, so that a slow link has room for heartbeats and clients. From
-	10K on; 0 is no limit. While more is changed than that, copies fall behind: see *loss*. Default: 0.
+	The bandwidth limit for each replica, in bytes per second, such as 2M. Use it to leave capacity for heartbeats and clients on a
+	slow link. While files change faster than this rate, replicas fall behind (see *loss*).
+	Range: 10K or more, or 0 for no limit. Default: 0.
 
 *receivers* = _LIST_
-	Names of up to 16 servers that are no nodes of the cluster, and have the files, too: *haven-mirror*(8). Default: none.
+	The names of up to 16 servers that receive the files but are not cluster nodes. See *haven-mirror*(8). Default: none.
 
 *start-timeout* = _TIME_
-	When its start counts as failed. 1s to 1h. Default: 30s.
+	Timeout for becoming the primary. The start fails if it takes longer. Range: 1s to 1h. Default: 30s.
 
 *stop-timeout* = _TIME_
-	When its stop counts as failed. Before the group moves, all nodes that are heard get everything; a third of this time is
-	waited for that. 1s to 1h. Default: 30s.
+	Timeout for stopping. The stop fails if it takes longer. Before a switchover, the primary waits for up to a third of this time
+	for all reachable nodes to catch up. Range: 1s to 1h. Default: 30s.
 
 ## check mirror
 
-The files of a *mirror* on a server are as new as its owner's: in a *pool*, a server whose files lag gets no clients. The
-haven-mirror there is asked, in clear; it says numbers, and no names. So whoever reaches its port can find out whether a directory
-is mirrored there, and how far it is. Where that matters let nobody else reach it: *haven firewall* (*haven*(8)) makes the rules, where no
-*receivers* are named. The owner's own files are never behind, so one server is always left.
+This health check verifies that a server's copy of a *mirror* is up to date with the primary. In a *pool*, it keeps clients away from a
+server whose files lag. The primary never lags, so one server always passes the check.
+
+The check queries the haven-mirror process on the server without encryption. The reply contains numbers, but no file names. Anyone who can
+reach the port can therefore find out whether a directory is mirrored there and how far it lags. If that is a concern, restrict access to
+the port. *haven firewall* (see *haven*(8)) generates the rules, provided that no *receivers* are configured.
 
 *address* = _HOST_
-	Of the server: the first one of its node. Required.
+	The address of the server. For a cluster node, use its first address. Required.
 
 *port* = _NUMBER_
-	Of the mirror. In a pool it is not the server's. 1 to 65535. Default: 6694.
+	The port of the mirror. In a pool, the check does not inherit the port of the real server. Range: 1 to 65535. Default: 6694.
 
 *path* = _PATH_
 	The mirrored directory. Required.
 
 *behind* = _TIME_
-	For how long something may be missing there, or the owner not be heard. 0s to 720h. Default: 10s.
+	How long the server may be missing changes, or have no contact with the primary, before the check fails.
+	Range: 0s to 720h. Default: 10s.
 
 *files* = _NUMBER_
-	So many missing files do not count, however long they are missing. 0 to 1000000000. Default: 0.
+	The number of missing files that is tolerated, however long they have been missing. Range: 0 to 1000000000. Default: 0.
 
 ## gluster
 
-*gluster* _VOLUME_ in a group is for whom one writer is not enough: a volume of GlusterFS, which every node has mounted and may write
-all the time. It takes three nodes, and the package _glusterfs-server_ on each. Those that are the first three of the group when the
-volume is made have a copy of each file; two of them have to be there for reading and writing. Each write waits for all copies that are there, and a small file takes a
-hundredth of a second or more: for large files that are mostly read, and not for databases.
+*gluster* _VOLUME_ in a group defines a GlusterFS volume, for cases in which a single writer is not enough. Every node has the volume
+mounted and can write to it at any time. The group needs *everywhere = yes* and at least three nodes, each with the package
+_glusterfs-server_.
+
+The nodes that are the first three of the group when the volume is created each store a replica of every file. Two of these nodes must be
+available for reading and writing (quorum). Every write waits for all available replicas, and a small file takes 10 ms or more. The volume
+is therefore suited to large files that are mostly read, and not to databases.
+
+All nodes of the group must be online for the first start. The first node creates the storage pool and the volume. haven starts glusterd
+if it is not already running, so you can either leave its service enabled or run *systemctl disable --now glusterd*. *haven status*
+reports replicas that are offline, files that are being healed, and files in split brain (the replicas differ, and GlusterFS cannot tell
+which is correct).
+
+Before a node leaves (*haven standby*, a stop of havend, or a shutdown), it waits until all other replicas are online and healed. A
+rolling upgrade therefore neither loses files nor makes the volume unavailable. The wait is limited to two thirds of *stop-timeout*. After
+that, the node leaves anyway, and *haven events* reports what was missing.
+
+To replace a node, reinstall it with the same name, address, packages, configuration and key. Then run *haven init* and
+*systemctl enable --now havend*. haven has the other nodes admit the node and fill its replica. The node's *brick* directory must be
+empty, and a majority of the other nodes must know that brick. Otherwise, *haven events* on the new node explains what to do. The node is
+reported as being healed until it has all files.
+
+If only the disk that holds *brick* was replaced, haven cannot know whether it is the intended disk. Mount it, and run these commands on
+that node, with the node's own address:
+
+```
+gluster volume reset-brick pictures 10.0.0.3:/var/lib/gluster/pictures start
+gluster volume reset-brick pictures 10.0.0.3:/var/lib/gluster/pictures \
+	10.0.0.3:/var/lib/gluster/pictures commit force
+```
+
+When a node stops responding, writes block for the cluster's failure timeout (*dead*), rounded up to whole seconds and at least two
+seconds. haven sets the GlusterFS option _network.ping-timeout_ to this value.
+
+GlusterFS traffic is not encrypted. Give the nodes a private network, and block access from other hosts to ports 24007 and 49152 to 60999.
+
+*mount* = _PATH_
+	The mount point on every node. Default: /srv/ followed by the name of the volume.
+
+*brick* = _PATH_
+	The directory that stores the node's replica, on a local disk. Nothing else may write to it. The setting takes effect only when
+	the volume is created. Default: /var/lib/gluster/ followed by the name of the volume.
+
+*arbiter* = _YES_
+	Whether the third node is a GlusterFS arbiter, which stores file names but no contents. The setting takes effect only when the
+	volume is created. Default: no.
+
+*monitor-interval* = _TIME_
+	The interval between health checks. Range: 1s to 24h. Default: 30s.
+
+*monitor-timeout* = _TIME_
+	Timeout for one health check. The volume counts as failed after two consecutive checks that time out or give no clear
+	result. Range: 1s to 1h. Default: 2m.
+
+*start-timeout* = _TIME_
+	Timeout for starting. The start fails if it takes longer. Range: 1s to 1h. Default: 5m.
+
+*stop-timeout* = _TIME_
+	Timeout for stopping. The stop fails if it takes longer. Stopping havend terminates everything after 90s. If healing takes
+	longer than that, run *haven standby* first. Range: 1s to 1h. Default: 1m.
+
+# WRITE PROTECTION ON REPLICAS
+
+Only the primary may write to a mirrored directory. While one node runs the group, the directory is read-only on all other nodes, even
+for root. haven enforces this with a read-only bind mount of the directory onto itself. When havend stops on a replica, the directory
+becomes writable again.
+
+A program that already had a file open for writing can continue to write. *haven status* reports the program, and its changes are
+quarantined.
+
+The directory stays writable if another file system is mounted inside it, or if its path is a symbolic link. Changes made there are still
+quarantined.
+
+# INITIAL SYNCHRONIZATION
+
+A new mirror starts once all nodes of the group have reported that they have no existing replica of it. The files of the first primary
+become the initial contents. A node that has files in the directory is preferred as the first primary over a node that has none. If
+another node has different files at the same paths, those files are quarantined on that node.
+
+# QUARANTINED FILES
+
+haven does not discard conflicting changes. It quarantines them, and its messages call such files "kept aside". This applies to:
+
+- changes made on a node that was not the primary;
+- changes that a former primary had not yet sent when it failed.
+
+The files are stored in _.haven_ next to the mirrored directory, or inside it if the directory is a mount point. *haven files* lists them.
+They are never removed automatically.
+
+# MANUAL RECOVERY
+
+## Unmounted or replaced disk
+
+haven marks each mirrored directory. A directory without its mark is not treated as a replica, so that a disk that is not mounted cannot
+cause the files on the other nodes to be deleted. If the disk is new, run *haven files --force* _DIRECTORY_ to fill it again.
+
+## Replacing the whole directory
+
+If the directory is not a mount point, you can deploy a new release of all files by renaming another directory into its place. Create that
+directory from the mirrored one with *cp -a*, so that it also has the mark. Files that are not in the new directory are deleted on the
+other nodes.
+
+## Permanent loss of the newest files
+
+If the node with the newest files will not return, run *haven files --accept-loss* _DIRECTORY_ on another node. The group then continues
+with the files of that node.
+
+## Starting after all nodes were down
+
+A node that starts alone cannot know whether another node was the primary after it. When all nodes were down, either start all of them, or
+first start the one that ran the group last.
+
+# VIRTUAL MACHINES
+
+The disk image of a running virtual machine keeps changing while it is read, so haven does not replicate it until the machine has stopped.
+*haven status* and *haven check* report such images. Until then, the replicas keep the image from the last time the machine was stopped,
+and a node that takes over continues with that image.
+
+A virtual machine that must fail over needs its disk on shared storage (*haven-filesystem*(5)) or on a disk that DRBD replicates (*drbd*
+in *haven-databases*(5)).
+
+This applies to QEMU and to everything that uses QEMU, such as libvirt, with any image format. The images of other hypervisors are
+replicated whenever they can be read completely. While they cannot, *haven status* reports them, and no replica is complete.
+
+# LIMITS
+
+The following are not replicated and are left unchanged on each node: databases, device files, sockets, FIFOs, file systems mounted
+inside the directory, and the entries _.haven_ and _lost+found_ in the directory.
+
+Databases here means the data directories of PostgreSQL and MariaDB. A database that haven manages (*haven-databases*(5)) must be outside
+the mirrored directory, because that directory is read-only on the replicas.
+
+An SQLite file is replicated like any other file, so it may be copied in the middle of a transaction. Use
+*sqlite3 shop.db ".backup shop-copy.db"* to write a backup from which the next primary can start.
+
+# EXAMPLES
+
+A mirror that accepts a lag of 30 seconds at failover, sends at most 2 MB per second to each server, and also supplies a server outside
+the cluster:
+
+```
+group web {
+	nodes = {alpha, beta}
+	mirror /srv/www { loss = 30s  rate = 2M  receivers = {web3} }
+	service nginx { }
+	address 10.0.0.111/24 { }
+}
+```
+
+A GlusterFS volume that three nodes mount at _/srv/pictures_:
 
 ```
 group shared {
@@ -97,107 +253,6 @@ group shared {
 	gluster pictures { }
 }
 ```
-
-The first time all nodes of the group have to be there: the first of them makes the pool and the volume. haven starts glusterd where
-nobody else does, so *systemctl disable --now glusterd* is as good as leaving it on. *haven status* names copies that are away, files that
-are being healed, and files that differ and of which nobody knows which is right.
-
-Before a node goes (*haven standby*, a stop of havend, a shutdown) it waits until all other copies are there and healed, for two thirds of
-_stop-timeout_: who upgrades one node after the other loses neither files nor the volume. Then it goes all the same, and *haven
-events* says what was missing.
-
-A node that was installed anew, with its name, its address, the packages, the configuration and the key, is a copy again after
-*haven init* and *systemctl enable --now havend*: haven has the others let it in and fill it. Its _brick_ has to be empty, and most of the
-others have to know it; else *haven events* there says what to do. Until it has everything, it counts as being healed.
-
-Where only the disk below _brick_ is new, haven cannot know whether it is the right one. Mount it, and type on that node, with its
-address:
-
-```
-gluster volume reset-brick pictures 10.0.0.3:/var/lib/gluster/pictures start
-gluster volume reset-brick pictures 10.0.0.3:/var/lib/gluster/pictures \
-	10.0.0.3:/var/lib/gluster/pictures commit force
-```
-
-When a node falls silent, who writes waits for as long as the cluster's *dead*, in whole seconds, two at least (_network.ping-timeout_).
-Files travel in clear: give the nodes a network of their own, and let nobody else reach ports 24007 and 49152 to 60999 there.
-
-*mount* = _PATH_
-	Where each node has it. Default: /srv/ and its name.
-
-*brick* = _PATH_
-	Directory for this node's copy, on a disk of its own. Nobody else may write there. Counts when the volume is made.
-	Default: /var/lib/gluster/ and its name.
-
-*arbiter* = _YES_
-	Whether the third node has the names of the files alone, and no contents. Counts when the volume is made. Default: no.
-
-*monitor-interval* = _TIME_
-	How often it is looked at. 1s to 24h. Default: 30s.
-
-*monitor-timeout* = _TIME_
-	When one look counts as failed; two in a row are a failure. 1s to 1h. Default: 2m.
-
-*start-timeout* = _TIME_
-	When its start counts as failed. 1s to 1h. Default: 5m.
-
-*stop-timeout* = _TIME_
-	When its stop counts as failed. A stop of havend ends all after 90s: where healing takes longer, *haven standby* comes first.
-	1s to 1h. Default: 1m.
-
-# WHO MAY WRITE
-
-The node that has the group. Everywhere else the directory is read-only, also for root, as long as another node has the group:
-haven mounts it over itself. When havend stops there, it is as before. A program that had a file
-open for writing goes on; *haven status* names it, and what it writes is kept aside.
-
-Where something else is mounted inside the directory, or its name is a link, it stays writable, and what is changed there is kept aside
-all the same.
-
-# THE FIRST TIME
-
-A tree begins as what its first owner has, once all nodes of the group have said that none has a copy. Who has files goes before
-who has none. Files that another node had in the same place, and that are different, are kept aside there.
-
-# WHAT IS KEPT ASIDE
-
-Nothing that somebody has written is thrown away: what was changed on a node that was not the owner, and what a former owner had
-not told yet when it failed, lies in _.haven_ beside the directory, or in it where that is a mount of its own. *haven files*
-lists it. It never goes by itself.
-
-# WHAT ONLY A PERSON KNOWS
-
-A mirrored directory bears a mark. One that has lost it is no copy any more: a disk that is not mounted must not empty the others.
-If it is a new disk, *haven files --force* _DIRECTORY_ has it filled again.
-
-A new release of all files may be renamed into the place of the directory where that is no mount: made by *cp -a* of it, it has the mark,
-too. What is not in it is deleted on the other nodes.
-
-When the node with the newest files will not come back, *haven files --accept-loss* _DIRECTORY_, typed on another node, has the
-group go on with that node's files.
-
-A node alone knows of no owner after itself. When all nodes were off, start the one first that had the group last, or all of them.
-
-# VIRTUAL MACHINES
-
-The disk of a virtual machine that runs is never the same twice while it is read, so it is not copied before the machine has stopped:
-*haven status* and *haven check* name it. Until then the other nodes keep what they have of it, from when it was stopped last, and a node
-that takes over goes on with that.
-
-A machine that is to go on elsewhere needs its disk where all nodes see it (*haven-filesystem*(5)), or on one that DRBD keeps alike
-(_drbd_ in *haven-databases*(5)).
-
-So it is with QEMU, and with libvirt and all others that use it, whatever the format. Disks of other hypervisors are copied whenever they
-can be read whole. While that is not so, *haven status* names them, and no copy is whole.
-
-# LIMITS
-
-Databases, devices, sockets, FIFOs and what is mounted inside the directory are left as they are on each node, and so are _.haven_ and
-_lost+found_ in it.
-
-Databases are the directories of PostgreSQL and MariaDB. Those that haven runs (*haven-databases*(5)) have to be elsewhere, for where
-the others follow, the directory is read-only. A file of SQLite is copied as any other, and so perhaps from amid a transaction:
-have *sqlite3 shop.db ".backup shop-copy.db"* write a second one that the next owner can begin with.
 
 # SEE ALSO
 
