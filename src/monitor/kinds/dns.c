@@ -7,17 +7,25 @@
 #include <arpa/inet.h>
 #include <arpa/nameser.h>
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/socket.h>
 
 #define TRIES 3
+
+/* c-ares 1.28 added ares_query_dnsrec(), and deprecated ares_query() and ares_set_servers_ports(). */
+#define HAVE_DNSREC (ARES_VERSION >= 0x011c00)
+/* Some versions after 1.18, such as 1.27, discard a malformed response without reporting an error. */
+#define MAY_DISCARD_MALFORMED (ARES_VERSION >= 0x011300)
 
 struct probe {
         struct ares_loop ares;
         const struct config_check *check;
         bool dead; /* being freed: what c-ares says now is of no interest */
         bool done;
+        bool malformed; /* the server has sent a malformed datagram */
         struct ending ending;
         probe_done_fn *on_done;
         void *user;
@@ -36,7 +44,7 @@ static void probe_free(struct probe *p)
 
 static void cut(struct probe *p, struct ending *ret_ending)
 {
-        ret_ending->reason = REASON_SILENT;
+        ret_ending->reason = p->malformed ? REASON_BAD_ANSWER : REASON_SILENT;
         probe_free(p);
 }
 
@@ -87,7 +95,7 @@ static void judge_answer(const struct check_dns *check, const uint8_t *bytes, si
         }
 }
 
-static void judge(struct probe *p, int status, const uint8_t *bytes, int size)
+static void judge(struct probe *p, int status, int timeouts, const uint8_t *bytes, int size)
 {
         struct ending *e = &p->ending;
 
@@ -98,7 +106,20 @@ static void judge(struct probe *p, int status, const uint8_t *bytes, int size)
                 ending_say(e, "no record of that type");
                 break;
         case ARES_ENOTFOUND: e->reason = REASON_NAME_NOT_FOUND; break;
-        case ARES_ETIMEOUT: e->reason = REASON_SILENT; break;
+        case ARES_ETIMEOUT:
+                /* c-ares 1.27 also reports a refused connection as a timeout, but counts no timeouts. */
+                if (p->malformed)
+                        e->reason = REASON_BAD_ANSWER;
+                else
+                        e->reason = timeouts == 0 ? REASON_REFUSED : REASON_SILENT;
+                break;
+#if HAVE_DNSREC
+        case ARES_ENOSERVER: /* see set_server() */
+                e->reason = REASON_LOCAL;
+                e->detail = EAFNOSUPPORT;
+                ending_say(e, "c-ares ignores link-local and site-local name servers; use another address");
+                break;
+#endif
         case ARES_ECONNREFUSED: e->reason = REASON_REFUSED; break;
         case ARES_ENOMEM:
                 e->reason = REASON_LOCAL;
@@ -118,9 +139,73 @@ static void on_answer(void *user, int status, int timeouts, unsigned char *bytes
 
         if (p->dead)
                 return;
-        judge(p, status, bytes, size);
+        judge(p, status, timeouts, bytes, size);
         p->done = true;
 }
+
+/* Inspects the next datagram without consuming it, so that a malformed response is not taken for silence. */
+static void on_readable(void *user, ares_socket_t fd)
+{
+        static uint8_t bytes[NS_MAXMSG];
+        struct probe *p = user;
+        ssize_t n = recv(fd, bytes, sizeof(bytes), MSG_PEEK | MSG_DONTWAIT);
+        int type = 0;
+        socklen_t size = sizeof(type);
+        ns_msg message;
+
+        if (n > 0 && ns_initparse(bytes, (int)n, &message) == -1 &&
+            getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size) == 0 && type == SOCK_DGRAM)
+                p->malformed = true;
+}
+
+#if HAVE_DNSREC
+/* Serializes the parsed response, so that dns_answer.c evaluates it with every version of c-ares. */
+static void on_record(void *user, ares_status_t status, size_t timeouts, const ares_dns_record_t *record)
+{
+        unsigned char *bytes = NULL;
+        size_t size = 0;
+
+        if (status == ARES_SUCCESS)
+                status = ares_dns_write(record, &bytes, &size);
+        on_answer(user, (int)status, (int)timeouts, bytes, (int)size);
+        ares_free_string(bytes);
+}
+
+/* Errors are reported through the callback. */
+static void send_query(struct probe *p, const char *name, int type)
+{
+        ares_query_dnsrec(p->ares.channel, name, ARES_CLASS_IN, (ares_dns_rec_type_t)type, on_record, p,
+                          NULL);
+}
+
+/* Returns a c-ares status. c-ares silently drops addresses in fe80::/10 and fec0::/10 from this list, and the
+ * query then fails with ARES_ENOSERVER. */
+static int set_server(struct probe *p)
+{
+        const struct config_check *c = p->check;
+        char address[IP_TEXT], server[IP_TEXT + sizeof("[]:65535")];
+
+        snprintf(server, sizeof(server), c->ip.family == AF_INET6 ? "[%s]:%u" : "%s:%u",
+                 ip_format(&c->ip, address), (unsigned)c->port);
+        return ares_set_servers_ports_csv(p->ares.channel, server);
+}
+#else
+static void send_query(struct probe *p, const char *name, int type)
+{
+        ares_query(p->ares.channel, name, ns_c_in, type, on_answer, p);
+}
+
+/* Returns a c-ares status. */
+static int set_server(struct probe *p)
+{
+        const struct config_check *c = p->check;
+        struct ares_addr_port_node server = {
+                .family = c->ip.family, .udp_port = c->port, .tcp_port = c->port};
+
+        memcpy(&server.addr, c->ip.bytes, ip_size(&c->ip));
+        return ares_set_servers_ports(p->ares.channel, &server);
+}
+#endif
 
 /* It is over, or goes on. */
 static void on_turn(void *user)
@@ -146,8 +231,6 @@ static int set_up(struct probe *p, uv_loop_t *loop)
                                  .tries = TRIES,
                                  .timeout = (int)span_to_ms(c->timeout) / TRIES + 1,
                                  .lookups = (char *)"b"};
-        struct ares_addr_port_node server = {
-                .family = c->ip.family, .udp_port = c->port, .tcp_port = c->port};
         uint32_t source4;
         int r = ares_loop_open(&p->ares, loop, &o,
                                ARES_OPT_FLAGS | ARES_OPT_TRIES | ARES_OPT_TIMEOUTMS | ARES_OPT_LOOKUPS,
@@ -155,8 +238,9 @@ static int set_up(struct probe *p, uv_loop_t *loop)
 
         if (r != 0)
                 return r;
-        memcpy(&server.addr, c->ip.bytes, ip_size(&c->ip));
-        r = ares_set_servers_ports(p->ares.channel, &server);
+        if (MAY_DISCARD_MALFORMED)
+                p->ares.on_readable = on_readable;
+        r = set_server(p);
         if (c->source.family == AF_INET) {
                 memcpy(&source4, c->source.bytes, sizeof(source4));
                 ares_set_local_ip4(p->ares.channel, ntohl(source4));
@@ -182,8 +266,7 @@ static int begin(void *shared, const struct probe_house *house, const struct con
                 ares_loop_close(&p->ares, on_freed, p);
                 return r;
         }
-        ares_query(p->ares.channel, check->dns.name, ns_c_in, dns_type_number((enum dns_type)check->dns.type),
-                   on_answer, p);
+        send_query(p, check->dns.name, dns_type_number((enum dns_type)check->dns.type));
         if (p->done) /* refused at once: told from the loop, as everything */
                 ares_loop_wake(&p->ares);
         else

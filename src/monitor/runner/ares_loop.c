@@ -29,6 +29,8 @@ static void on_ready(uv_poll_t *poll, int status, int events)
         struct ares_loop *l = s->loop;
         bool failed = status < 0;
 
+        if (l->on_readable != NULL && !failed && (events & UV_READABLE) != 0)
+                l->on_readable(l->user, s->fd);
         ares_process_fd(l->channel, failed || (events & UV_READABLE) != 0 ? s->fd : ARES_SOCKET_BAD,
                         failed || (events & UV_WRITABLE) != 0 ? s->fd : ARES_SOCKET_BAD);
         l->on_turn(l->user);

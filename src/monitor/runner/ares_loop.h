@@ -19,6 +19,8 @@ struct ares_loop {
         struct ares_watched *socket[ARES_SOCKETS_MAX];
         ares_turn_fn *on_turn;
         void *user;
+        /* Optional; set after ares_loop_open(). Called before c-ares reads from a socket. */
+        void (*on_readable)(void *user, ares_socket_t fd);
 };
 
 /* With `options` and their mask as for ares_init_options(3), whose sock_state_cb is ours. 0 or a negative
