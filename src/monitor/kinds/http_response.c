@@ -177,13 +177,27 @@ static const char *parse_reason(struct http_response *r, const char *p, const ch
 
 /* --- header and trailer fields --- */
 
+/* Selects the parser for a line that continues the previous field (obsolete line folding). */
+static enum state continue_value(struct http_response *r)
+{
+        if (r->field == FIELD_LENGTH)
+                return STATE_LENGTH;
+        if (r->field == FIELD_CODING)
+                return STATE_UNUSUAL;
+        /* A folded line that follows no field is ignored (RFC 9112 2.2). It must not be reported as unusual,
+         * because it causes a use after free in libcurl 7.88. */
+        r->field = FIELD_OTHER;
+        return STATE_VALUE;
+}
+
 static const char *parse_line_start(struct http_response *r, const char *p, const char *end)
 {
+        if (is_blank(*p))
+                return enter(r, continue_value(r), p);
+        if (r->field == FIELD_LENGTH && !r->has_digit)
+                return reject(r, "empty Content-Length", p);
         if (is_line_end(*p))
                 return end_line(r, r->in_trailers ? STATE_COMPLETE : STATE_HEADERS_END, p, end);
-        /* Obsolete line folding is harmless unless the field determines the framing. */
-        if (is_blank(*p) && r->field != FIELD_NONE)
-                return enter(r, r->field == FIELD_OTHER ? STATE_VALUE : STATE_UNUSUAL, p);
         if (*p == ':')
                 return reject(r, "empty HTTP header name", p);
         word_reset(r);
@@ -245,7 +259,7 @@ static const char *parse_value(struct http_response *r, const char *p, const cha
 static const char *parse_length(struct http_response *r, const char *p, const char *end)
 {
         for (; p < end; p++) {
-                if (is_line_end(*p) && r->has_digit)
+                if (is_line_end(*p))
                         return end_line(r, STATE_LINE_START, p, end);
                 if (is_blank(*p))
                         r->has_space = r->has_digit;
@@ -307,14 +321,16 @@ static const char *parse_chunk_extension(struct http_response *r, const char *p,
         if (p == end)
                 return p;
         if (*p == '\n')
-                return enter(r, STATE_UNUSUAL, p);
+                return reject(r, "HTTP chunk size does not end in CRLF", p);
         r->in_trailers = r->length == 0;
         return end_line(r, r->in_trailers ? STATE_LINE_START : STATE_BODY, p, end);
 }
 
 static const char *parse_chunk_end(struct http_response *r, const char *p, const char *end)
 {
-        return *p == '\r' ? end_line(r, begin_chunk(r), p, end) : enter(r, STATE_UNUSUAL, p);
+        if (*p != '\r')
+                return reject(r, "HTTP chunk does not end in CRLF", p);
+        return end_line(r, begin_chunk(r), p, end);
 }
 
 /* Selects the framing of the body (RFC 9112 6.3). Returns STATE_START after an interim response. */

@@ -88,6 +88,8 @@ static void check_all_splits(const struct example *e, enum http_event event, boo
 
 static const struct example complete[] = {
         {OK PAGE, 200, "hello"},
+        {OK "Content-Length:\r\n 5\r\n\r\nhello", 200, "hello"},
+        {OK " Content-Length: 1\r\n\tA: b\r\n" PAGE, 200, "hello"},
         {OK "Connection: keep-alive\r\n" PAGE "HTTP", 200, "hello", .unconsumed = 4},
         {"HTTP/1.0 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n", 503, ""},
         {"HTTP/1.1 200\r\n" PAGE, 200, "hello"},
@@ -167,15 +169,11 @@ static void test_unusual_responses(void **state)
                 OK "Content-Length: 5\r\n" PAGE,
                 OK "Content-Length: 6\r\n" PAGE,
                 OK "Content-Length : 5\r\n\r\nhello",
-                OK "Content-Length: 5\r\n 5\r\n\r\nhello",
-                OK " A: b\r\n" PAGE,
+                OK "Transfer-Encoding:\r\n chunked\r\n\r\n",
                 OK "Transfer-Encoding: gzip\r\n" PAGE,
                 OK "Transfer-Encoding: chunked\r\nTransfer-Encoding: gzip\r\n\r\n",
                 "HTTP/1.1 200 OK\rA: b\r\n" PAGE,
                 "HTTP/1.1 100 Continue\r\n" PAGE,
-                CHUNKED "5;a\nhello\r\n",
-                CHUNKED "5\r\nhello\n0\r\n\r\n",
-                CHUNKED "4\r\nhello\r\n0\r\n\r\n",
         };
 
         for (size_t i = 0; i < ROWS(rows); i++)
@@ -201,7 +199,9 @@ static void test_malformed_responses(void **state)
                 OK "A: b\x7f\r\n",
                 OK "A: b\rc\r\n",
                 OK "Transfer-Encoding: chunked\x01\r\n",
-                OK "Content-Length:\r\n",
+                OK "Content-Length:\r\n\r\n",
+                OK "Content-Length: \r\nA: b\r\n",
+                OK "Content-Length: 5\r\n 5\r\n\r\nhello",
                 OK "Content-Length: -1\r\n",
                 OK "Content-Length: 1 2\r\n",
                 OK "Content-Length: 5, 5\r\n",
@@ -209,6 +209,9 @@ static void test_malformed_responses(void **state)
                 CHUNKED "\r\n",
                 CHUNKED "g\r\n",
                 CHUNKED "0x5\r\n",
+                CHUNKED "5;a\nhello\r\n",
+                CHUNKED "5\r\nhello\n0\r\n\r\n",
+                CHUNKED "4\r\nhello\r\n0\r\n\r\n",
                 CHUNKED "5\nhello",
                 CHUNKED "10000000000000000\r\n",
                 CHUNKED "0\r\nno colon\r\n",
