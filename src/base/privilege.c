@@ -14,12 +14,19 @@
 
 /* Without the CAP_ prefix, as container runtimes spell them. */
 static const char *const names[] = {
-        [CAP_CHOWN] = "CHOWN",         [CAP_KILL] = "KILL",
-        [CAP_SETGID] = "SETGID",       [CAP_SETUID] = "SETUID",
-        [CAP_SETPCAP] = "SETPCAP",     [CAP_NET_BIND_SERVICE] = "NET_BIND_SERVICE",
-        [CAP_NET_ADMIN] = "NET_ADMIN", [CAP_NET_RAW] = "NET_RAW",
-        [CAP_IPC_LOCK] = "IPC_LOCK",   [CAP_SYS_ADMIN] = "SYS_ADMIN",
-        [CAP_SYS_NICE] = "SYS_NICE",   [CAP_SYS_RESOURCE] = "SYS_RESOURCE",
+        [CAP_CHOWN] = "CHOWN",
+        [CAP_KILL] = "KILL",
+        [CAP_SETGID] = "SETGID",
+        [CAP_SETUID] = "SETUID",
+        [CAP_SETPCAP] = "SETPCAP",
+        [CAP_NET_BIND_SERVICE] = "NET_BIND_SERVICE",
+        [CAP_NET_ADMIN] = "NET_ADMIN",
+        [CAP_NET_RAW] = "NET_RAW",
+        [CAP_IPC_LOCK] = "IPC_LOCK",
+        [CAP_SYS_ADMIN] = "SYS_ADMIN",
+        [CAP_SYS_NICE] = "SYS_NICE",
+        [CAP_SYS_RESOURCE] = "SYS_RESOURCE",
+        [CAP_DAC_READ_SEARCH] = "DAC_READ_SEARCH",
 };
 
 bool privilege_has(int capability)

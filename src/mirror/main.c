@@ -1,6 +1,7 @@
 /* haven-mirror - keeps one mirrored tree on this node: tells it where the group is, follows the owner elsewhere. Its
  * orders come from the core (talk.h); on a server that is no node, from itself (receive.h). */
 #include "base/log.h"
+#include "base/privilege.h"
 #include "base/text.h"
 #include "mirror/content.h"
 #include "mirror/door.h"
@@ -43,7 +44,8 @@ static struct {
         char why[TREE_WHY]; /* no role can be played */
         bool shielded;
         int64_t shield_at;
-        char writer[SHIELD_TEXT]; /* who writes on a copy all the same; "": nobody */
+        bool shield_denied, mark_denied; /* the missing privilege has been logged */
+        char writer[SHIELD_TEXT];        /* who writes on a copy all the same; "": nobody */
         int64_t try_at, said_at;
 } self;
 
@@ -79,6 +81,16 @@ static bool judge_mark(void)
                 text_copy(known, sizeof(known), mark);
         }
         int failed = manifest_commit(m->manifest);
+        if (error == -EPERM && (!privilege_has(CAP_SYS_ADMIN) || privilege_in_user_namespace())) {
+                char cause[PRIVILEGE_TEXT];
+
+                text_format(self.why, sizeof(self.why), "cannot set a trusted attribute on the directory: %s",
+                            privilege_explain(CAP_SYS_ADMIN, error, cause));
+                if (!self.mark_denied)
+                        log_error("%s: %s", m->tree.path, self.why);
+                self.mark_denied = true;
+                return false;
+        }
         if (error || failed) {
                 text_format(self.why, sizeof(self.why), "%s cannot be marked: %s", m->tree.path,
                             strerror(error ? -error : -failed));
@@ -118,7 +130,13 @@ static bool open_tree_again(void)
                 return false;
         }
         m->watch = watch_new(&m->tree);
-        if (!m->watch)
+        if (!m->watch && errno == EPERM) {
+                char cause[PRIVILEGE_TEXT];
+                int capability = privilege_has(CAP_DAC_READ_SEARCH) ? CAP_SYS_ADMIN : CAP_DAC_READ_SEARCH;
+
+                log_warning("%s: change notification is unavailable, so changes are found by scanning: %s",
+                            m->tree.path, privilege_explain(capability, -EPERM, cause));
+        } else if (!m->watch)
                 log_info("%s: changes are found by looking, for the kernel does not tell them: %s",
                          m->tree.path, strerror(errno));
         (void)content_learn(m->tree.part[TREE_NEW]);
@@ -211,6 +229,14 @@ static void shield(void)
                 return;
         bool looks = on && (!self.shielded || self.writer[0]);
         int error = shield_set(t, on);
+        if (on && (error == -EPERM || error == -EACCES) && !self.shield_denied) {
+                char cause[PRIVILEGE_TEXT];
+
+                log_warning(
+                        "%s: write protection is unavailable, so local programs can modify this replica: %s",
+                        t->path, privilege_explain(CAP_SYS_ADMIN, error, cause));
+                self.shield_denied = true;
+        }
         if (!looks || !shield_find_writer(t, self.writer))
                 self.writer[0] = '\0';
         self.shielded = on && !error;

@@ -1,5 +1,6 @@
 #include "mirror/watch.h"
 
+#include "base/privilege.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -57,8 +58,12 @@ static size_t path_of(int fd, char path[static ITEM_PATH])
 
 struct watch *watch_new(const struct tree *t)
 {
+        /* Events carry file handles. Without the capability to open them, every event would be dropped. */
+        if (!privilege_has(CAP_DAC_READ_SEARCH)) {
+                errno = EPERM;
+                return NULL;
+        }
         struct watch *w = calloc(1, sizeof(*w));
-
         if (!w)
                 return NULL;
         w->root = t->root;
