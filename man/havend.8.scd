@@ -102,11 +102,104 @@ comes from it or answers for it once the lease is over. *tc filter show dev* _DE
 _haven_gate_in_, egress as _haven_gate_out_.
 
 It needs Linux 5.8 or later with CONFIG_BPF_SYSCALL, CONFIG_NET_CLS_BPF and CONFIG_NET_SCH_INGRESS, as Debian's
-kernels have, and the capabilities CAP_BPF and CAP_NET_ADMIN; with CAP_SYS_ADMIN a restarted havend also
+kernels have, and the capabilities CAP_NET_ADMIN, CAP_BPF and CAP_PERFMON. CAP_SYS_ADMIN can replace the last two; with CAP_SYS_ADMIN a restarted havend also
 finds out which addresses an earlier one left behind that its configuration no longer names. Kernels before 5.11 count
 its 100 kB as locked memory (_LimitMEMLOCK_). Inside an unprivileged container it cannot be had. havend.service
 grants all of this; who restricts the service further should look at the line *gate* of *haven status*. See *gate* and
 *ungated-wait* in *haven.conf*(5) for what happens without it.
+
+# RUNNING IN A CONTAINER
+
+*havend* runs with any *RLIMIT_MEMLOCK*, with read-only cgroups and _/proc/sys_, and without the optional capabilities below.
+At startup it logs one warning for each protection or feature that is unavailable, with the cause and the remedy.
+*haven status* lists their names in the line *unavailable*, and *haven status --json* includes the full text.
+
+The container must be on the network of the virtual IPs: use the host's network, or a bridged or macvlan interface. Keep
+_/var/lib/haven_ on a persistent volume. For Docker, add CAP_NET_ADMIN to the default set; for Podman, also add CAP_NET_RAW.
+This command adds the optional capabilities that matter most, too:
+
+```
+docker run --init --network host --stop-timeout 100 \\
+    --cap-add NET_ADMIN --cap-add NET_RAW \\
+    --cap-add IPC_LOCK --cap-add SYS_NICE --cap-add BPF --cap-add PERFMON \\
+    -v /etc/haven:/etc/haven -v /var/lib/haven:/var/lib/haven \\
+    IMAGE havend -f -n NODE
+```
+
+Under systemd, capabilities are granted by *CapabilityBoundingSet=* and, for a user other than root, *AmbientCapabilities=*.
+
+## Required capabilities
+
+Only a missing CAP_NET_RAW prevents the start. Without any other capability in this table, the features that need it fail.
+
+[[ *Capability*
+:[ *Name in the status*
+:< *Needed for*
+|  CAP_NET_RAW
+:  -
+:  ARP and IPv6 neighbor discovery; always required
+|  CAP_NET_ADMIN
+:  network-admin
+:  Virtual IPs, routes and directors
+|  CAP_NET_BIND_SERVICE
+:  -
+:  Heartbeats on the default port 694, and any other port below _net.ipv4.ip_unprivileged_port_start_
+|  CAP_SETUID, CAP_SETGID
+:  user-switch
+:  Health checks, alerts, the dashboard, disk and etcd arbiters, poison pills, the witness, and resources with a *user*
+|  CAP_KILL
+:  signals
+:  Stopping hung helpers and resources with a *user*
+|  CAP_CHOWN
+:  -
+:  The state directories of the witness and of databases; file ownership in mirrors
+|  CAP_SYS_ADMIN
+:  -
+:  *filesystem*, *nfs* and *mirror* resources
+
+## Optional capabilities and limits
+
+[[ *Capability or limit*
+:[ *Name in the status*
+:< *Effect if it is missing*
+|  CAP_IPC_LOCK, or an unlimited RLIMIT_MEMLOCK
+:  memory-lock
+:  Only program code is locked, up to the limit. Paging can delay heartbeats.
+|  CAP_SYS_NICE, or an RLIMIT_RTPRIO of at least 3
+:  realtime-priority
+:  CPU load can delay heartbeats.
+|  CAP_SYS_RESOURCE
+:  oom-protection
+:  The OOM killer may choose the supervisor.
+|  CAP_BPF with CAP_PERFMON, or CAP_SYS_ADMIN
+:  the line *gate*
+:  There is no eBPF lease filter; see THE LEASE GATE. With *gate = require*, no virtual IP starts.
+|  CAP_SYS_ADMIN
+:  pid-namespace
+:  A *process* resource has no PID namespace. If its *haven-guard* is killed, the command ends but its children may not.
+|  Writable cgroup v2
+:  cgroup
+:  A process that detaches from its parent can outlive its group.
+|  CAP_SETPCAP
+:  bounding-set
+:  A check command can gain privileges from a setuid program.
+|  CAP_DAC_READ_SEARCH
+:  -
+:  A *mirror* is not notified of changes and finds them by scanning.
+
+Without a cgroup, run *havend* under an init process (*--init*). As process 1 it cannot distinguish the descendants of its
+resources from other orphans in the container. When a lease expires while the core hangs, it then kills only the commands of
+*process* resources, and not their children or what scripts have started.
+
+If _/proc/sys_ is read-only, set these parameters on the host or with *--sysctl*: _promote_secondaries_ for the interfaces of
+IPv4 virtual IPs, _arp_ignore_ and _arp_announce_ for *realserver* resources, and _net.ipv4.vs_ settings for IPVS directors.
+
+## User namespaces
+
+In a user namespace (unprivileged LXC, rootless Podman), capabilities apply only to what the namespace owns. CAP_IPC_LOCK,
+CAP_SYS_NICE, CAP_SYS_RESOURCE and CAP_BPF have no effect. A *mirror* cannot run. Raise RLIMIT_MEMLOCK and RLIMIT_RTPRIO from outside instead. The
+container needs its own network namespace, because CAP_NET_RAW and CAP_NET_ADMIN do not apply to the host's network. The
+namespace must also map the user *haven* or *nobody*, which the helper processes run as.
 
 # SIGNALS
 
