@@ -241,9 +241,18 @@ void curl_loop_forget(struct curl_loop *c, CURL *easy)
         curl_easy_cleanup(easy);
 }
 
+/* In libcurl 7.84 to 8.0, a reused handle points to a freed header of its previous transfer. A response that
+ * begins with a folded header line writes there (curl issue 11101). */
+static bool handles_are_reusable(void)
+{
+        unsigned version = curl_version_info(CURLVERSION_NOW)->version_num;
+
+        return version < CURL_VERSION_BITS(7, 84, 0) || version >= CURL_VERSION_BITS(8, 1, 0);
+}
+
 void curl_loop_return(struct curl_loop *c, CURL *easy)
 {
-        if (easy == NULL || c->stock_count == STOCK_MAX) {
+        if (easy == NULL || c->stock_count == STOCK_MAX || !handles_are_reusable()) {
                 curl_loop_forget(c, easy);
                 return;
         }

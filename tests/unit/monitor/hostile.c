@@ -20,7 +20,7 @@ static struct {
         struct {
                 char name[16];
                 int port;
-        } server[32];
+        } server[64];
         size_t count;
 } hostile;
 

@@ -75,6 +75,11 @@ def status(c):
     c.sendall(b"HTTP/1.1 503 Busy\r\nContent-Length: 0\r\n\r\n")
 
 
+def folded(c):  # the first header line continues a line that does not exist
+    ask(c)
+    c.sendall(b"HTTP/1.1 200 OK\r\n A: b\r\nContent-Length: 0\r\n\r\n")
+
+
 def redirect(c):
     ask(c)
     c.sendall(b"HTTP/1.1 302 Go\r\nLocation: file:///etc/passwd\r\nContent-Length: 0\r\n\r\n")
@@ -261,7 +266,7 @@ valid = secure(directory.name, "valid", "20200101000000Z", "20991231235959Z")
 ended = secure(directory.name, "ended", "20200101000000Z", "20200201000000Z")
 
 for f in (silent, drip, headers, body, reset, closed, short, noise, status, redirect, bomb, chunks, hundreds, odd, oldpost,
-          hashes, busy, hello,
+          folded, hashes, busy, hello,
           records, rounds, row, valid, ended, copy("owner", "owner", "0", "0", "0"), copy("level", "copy", "0", "900", "300"),
           copy("late", "copy", "3", "60000", "20"), copy("unheard", "copy", "0", "20000", "20000"),
           copy("beginner", "new", "3", "50", "50"), copy("empty", "none", "0", "50", "50", "more")):

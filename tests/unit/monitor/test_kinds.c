@@ -141,6 +141,27 @@ static void test_mail_servers_are_taken_as_they_are_and_quoted(void **state)
         }
 }
 
+static bool has_result(const struct stage *s, int id)
+{
+        return s->results[id] > 0;
+}
+
+/* libcurl before 8.1 appends such a line to a freed header of the handle's previous transfer. */
+static void test_a_folded_first_header_does_not_crash_the_checker(void **state)
+{
+        struct config_check plain = http_check("user@127.0.0.1", hostile_port("status"), "/");
+        struct config_check folded = http_check("user@127.0.0.1", hostile_port("folded"), "/");
+
+        start(0, &plain);
+        stage_until_reason(&stage, 0, REASON_BAD_STATUS);
+        pid_t before = checker_pid(stage.checker);
+        for (int id = 1; id <= 20; id++) {
+                start(id, &folded);
+                stage_until(&stage, has_result, id, "a result");
+        }
+        assert_int_equal(checker_pid(stage.checker), before);
+}
+
 /* What libcurl is for: https, redirects, a user in the url; and it must stand the same servers. */
 static void test_libcurl_judges_alike(void **state)
 {
@@ -603,6 +624,7 @@ int main(int argc, char **argv)
                 STAGED(test_answers_that_are_odd_and_right_are_good),
                 STAGED(test_mail_servers_are_taken_as_they_are_and_quoted),
                 STAGED(test_libcurl_judges_alike),
+                STAGED(test_a_folded_first_header_does_not_crash_the_checker),
                 STAGED(test_a_certificate_has_to_be_good_for_long_enough),
                 STAGED(test_a_name_server_is_judged_by_what_it_says),
                 STAGED(test_tcp_says_and_expects),
