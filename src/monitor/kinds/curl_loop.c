@@ -210,9 +210,11 @@ CURL *curl_loop_borrow(struct curl_loop *c)
         curl_easy_setopt(e, CURLOPT_SSL_VERIFYPEER, 0L);
         curl_easy_setopt(e, CURLOPT_SSL_VERIFYHOST, 0L);
         curl_easy_setopt(e, CURLOPT_SSL_SESSIONID_CACHE, 0L);
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
         /* A name server that does not answer must not hold the loop: a cut lookup leaves its thread behind
          * instead of waiting for it. */
         curl_easy_setopt(e, CURLOPT_QUICK_EXIT, 1L);
+#endif
         return e;
 }
 

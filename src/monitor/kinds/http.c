@@ -7,6 +7,8 @@
 #include "monitor/kinds/http_judge.h"
 #include "monitor/kinds/pattern.h"
 
+#include "base/curl_compat.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -153,8 +155,8 @@ static void set_options(struct probe *p)
 
         curl_easy_setopt(e, CURLOPT_URL, p->check->url);
         curl_easy_setopt(e, CURLOPT_ERRORBUFFER, p->error);
-        curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https");
-        curl_easy_setopt(e, CURLOPT_REDIR_PROTOCOLS_STR, "http,https");
+        curl_easy_setopt(e, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
+        curl_easy_setopt(e, CURL_OPTION_REDIR_PROTOCOLS, CURL_PROTOCOLS_HTTP);
         curl_easy_setopt(e, CURLOPT_FOLLOWLOCATION, p->check->redirect == HTTP_REDIRECT_FOLLOW ? 1L : 0L);
         curl_easy_setopt(e, CURLOPT_MAXREDIRS, REDIRECTS_MAX);
         /* a portal that sends a cookie along wants it back; the next look begins without */

@@ -3,6 +3,7 @@
 #include "monitor/kinds/curl_loop.h"
 #include "monitor/kinds/pattern.h"
 
+#include "base/curl_compat.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -285,7 +286,11 @@ static void set_options(struct probe *p)
         CURL *e = p->easy;
 
         curl_easy_setopt(e, CURLOPT_ERRORBUFFER, p->error);
-        curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "ftp,ftps,smtp,smtps,imap,imaps,pop3,pop3s,ldap,ldaps");
+        curl_easy_setopt(e, CURL_OPTION_PROTOCOLS,
+                         CURL_PROTOCOLS("ftp,ftps,smtp,smtps,imap,imaps,pop3,pop3s,ldap,ldaps",
+                                        CURLPROTO_FTP | CURLPROTO_FTPS | CURLPROTO_SMTP | CURLPROTO_SMTPS |
+                                                CURLPROTO_IMAP | CURLPROTO_IMAPS | CURLPROTO_POP3 |
+                                                CURLPROTO_POP3S | CURLPROTO_LDAP | CURLPROTO_LDAPS));
         curl_easy_setopt(e, CURLOPT_USE_SSL,
                          (long)(login->tls == LOGIN_TLS_NONE ? CURLUSESSL_NONE : CURLUSESSL_ALL));
         curl_set_trust(e, login->verify, login->ca);
