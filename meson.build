@@ -1,17 +1,19 @@
 project('haven', 'c',
         version: '0.3.0',
         license: 'GPL-2.0-or-later',
-        meson_version: '>=1.0',
-        default_options: ['c_std=gnu17', 'warning_level=2', 'werror=true', 'buildtype=debugoptimized',
-                          'b_ndebug=false', 'b_pie=true'])
+        meson_version: '>=0.63',
+        default_options: ['c_std=gnu17', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false', 'b_pie=true'])
 
 cc = meson.get_compiler('c')
-hardening = ['-D_GNU_SOURCE', '-D_FORTIFY_SOURCE=2', '-fstack-protector-strong', '-fstack-clash-protection',
+hardening = ['-D_GNU_SOURCE', '-fstack-protector-strong', '-fstack-clash-protection',
              '-fcf-protection', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wpointer-arith',
              '-Wvla', '-Wformat=2', '-Wno-unused-parameter', '-Wno-missing-field-initializers']
 if get_option('b_sanitize') != 'none'
   # fortified calls hide from the sanitizers what they are to see
   hardening += ['-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=0']
+elif cc.get_define('_FORTIFY_SOURCE', args: get_option('c_args') + '-O2') == '' and get_option('optimization') != '0'
+  # Ubuntu's compiler and distributions' packaging flags choose a level themselves
+  hardening += '-D_FORTIFY_SOURCE=2'
 endif
 add_project_arguments(cc.get_supported_arguments(hardening), language: 'c')
 if get_option('fuzz')
@@ -30,7 +32,6 @@ openssl = dependency('openssl')
 libcrypto = dependency('libcrypto')
 cares = dependency('libcares')
 pcre2 = dependency('libpcre2-8')
-http_parser = cc.find_library('http_parser', has_headers: 'http_parser.h', required: get_option('http-parser'))
 pq = dependency('libpq', required: get_option('postgresql'))
 mariadb = dependency('libmariadb', required: get_option('mysql'))
 systemd = dependency('libsystemd')
