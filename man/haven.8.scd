@@ -2,7 +2,7 @@ haven(8)
 
 # NAME
 
-haven - look at and operate a haven cluster
+haven - monitor and administer a haven high-availability cluster
 
 # SYNOPSIS
 
@@ -10,356 +10,454 @@ haven - look at and operate a haven cluster
 
 # DESCRIPTION
 
-*haven* asks the *havend*(8) of this machine what is and why, and gives it orders. Any node of the cluster may be
-asked and may take an order. Some commands prepare a node or its configuration and need no daemon.
+*haven* queries the state of the cluster from the local *havend*(8) and sends commands to it. You can run queries and commands on any node
+of the cluster. Some commands prepare a node or its configuration and do not need the daemon.
+
+A _group_ is a set of resources, such as virtual IPs and services, that run together. The node that runs a group is its _owner_. The
+_leader_ is the node that makes decisions for the cluster; it need not be the primary of a database.
 
 # OPTIONS
 
 *-s*, *--socket* _SOCKET_
-	Where havend listens, to 32 clients at once. Default: the environment variable *HAVEN_SOCKET*, or else
-	_/run/haven/haven.sock_.
+	Path of the control socket of havend, which accepts 32 clients at a time. Default: the environment variable *HAVEN_SOCKET* if it is
+	set, otherwise _/run/haven/haven.sock_.
 
 *-h*, *--help*
-	Lists the commands. *haven* _COMMAND_ *--help* says more on one of them and gives examples.
+	Lists the commands. *haven* _COMMAND_ *--help* describes one command and gives examples.
 
 *--version*
 	Prints the version, without the git revision.
 
-# LOOKING
+# STATUS AND HEALTH CHECKS
 
 *status* [*--json*] [*--links*]
-	The cluster at a glance: who leads, whether there is a quorum and what it promises, every node and every
-	group, and since when it is there. What is not well says why, and names the command that cures it. While maintenance
-	is on, who wanted it, and why. With *--links*, which way each link works: who hears whom. With *--json*, for
-	programs; see *JSON*.
+	Prints an overview of the cluster: the leader, whether there is a quorum and what it guarantees, every node, and every group with the
+	time since which it has run on its node. For each problem, the output gives the cause and the command that fixes it. In maintenance
+	mode, it also shows who enabled the mode and why.
+
+	*--links* shows in which directions each link works. *--json* prints machine-readable output; see *JSON*.
 
 *watch*
-	The same, live, and with it what this node's directors do (*lvs*). *q* ends it. When its output is no terminal, it
-	prints one line for each change instead.
+	Displays the status and the state of this node's directors (see *lvs*), and updates them continuously. Press *q* to quit. If the output
+	is not a terminal, the command prints one line for each change instead.
 
 *events* [_GROUP_|_NODE_] [*-f*|*--follow*] [*--json*] [*-n*|*--count* _NUMBER_]
-	What happened, when, and why: the last 20 events of this node, or the last _NUMBER_ (1000 at most); with a name, those
-	about that group or node. With
-	*-f*, and all that follow, over restarts of havend. With *--json*, one object a line. *timing*: the cluster has changed *heartbeat* and *dead* by
-	itself. *held*: work of haven's own kept heartbeats waiting for a quarter of the lease. After *disk-down* a node cannot
-	write its state, for the disk is full, read-only or broken: it has no vote and leads nobody until *disk-up*.
+	Prints the last 20 events of this node, or the last _NUMBER_ (at most 1000), each with its time and cause. With a name, prints only
+	the events about that group or node. *-f* continues to print new events, even across restarts of havend. *--json* prints one object
+	per line. These event kinds need explanation:
+
+	- *timing*: the cluster has adjusted *heartbeat* and *dead* automatically.
+	- *held*: haven's own work delayed heartbeats for a quarter of the lease.
+	- *disk-down*: a node cannot write its persistent state because the disk is full, read-only or broken. The node cannot vote or be the
+	  leader until *disk-up*.
 
 *events* *-a*|*--all* [_GROUP_|_NODE_] [*--json*] [*-n*|*--count* _NUMBER_]
-	The events of all nodes that can be reached, as one timeline, by the clocks of the nodes: each with the node that
-	wrote it. 200 at most. Nodes that do not answer are named on standard error: those that are off, and those of a
-	release that cannot tell its events to others.
+	Merges the events of all reachable nodes into one timeline of at most 200 events, ordered by the nodes' own clocks. Each event names
+	the node that recorded it. Nodes that do not respond are listed on standard error. Such a node is either down or runs a release that
+	cannot send its events to other nodes.
 
 *explain* _GROUP_
-	Why the group is where it is, or nowhere: what each of its nodes is to it and has room for, and which groups it
-	goes with, keeps apart from or waits for.
+	Explains why the group runs on its current node, or why it is not running. The output shows the eligibility and the capacity of each of
+	the group's nodes. It also lists the groups that this group must run with, run apart from, or wait for.
 
 *checks* [*--json*]
-	Every check of every group, its state and how old that is, then those of this node itself, then every service of
-	every host that is watched, with what keeps it from being told, and what people said. *unknown* is a state of its
-	own: nothing has been measured yet. What another node runs is known here by its failures.
+	Lists the health checks of every group, with their states and the age of each state, followed by the checks of this node itself. It
+	then lists every service of every monitored host, with anything that suppresses its alerts and the comments of operators. *unknown*
+	is a separate state, which means that there is no result yet. For checks that run on another node, this node knows only the failures.
 
 *checks* *--try* _CHECK_ [*--json*]
-	Looks once, by a check as *haven-checks*(7) describes it, and says what it saw; havend need not run. Exit status 1:
-	it does not work. Example: haven checks --try 'http { url = http://10.0.0.111/ }'
+	Runs a health check once and prints the result. _CHECK_ is written as described in *haven-checks*(7). havend need not be running. The
+	exit status is 1 if the check fails. Example: haven checks --try 'http { url = http://10.0.0.111/ }'
 
 *agents* [_AGENT_] [*--json*]
-	The resource agents of this machine, or what one of them does, its parameters and times; havend need not run.
+	Lists the resource agents on this machine, or describes one agent with its parameters and times. havend need not be running.
 
 *agents* *--try* _SECTION_ [*--yes*] [_FILE_]
-	Starts, looks at and stops what an *ocf* section describes, twice each, to see whether the agent does what a cluster
-	relies on (*haven-agents*(5)). _SECTION_ is such a section, or the name of one in _FILE_. What runs already, here or in
-	the cluster, is left alone. Exit status 1: it does not. Example: haven agents --try 'ocf web { agent = heartbeat:nginx }'
+	Tests whether a resource agent behaves as a cluster requires (see *haven-agents*(5)). The command starts, monitors and stops the
+	resource, twice each. _SECTION_ is an *ocf* section, or the name of one in _FILE_. A resource that is already running, on this machine
+	or in the cluster, is left alone. The exit status is 1 if the agent fails the test.
+	Example: haven agents --try 'ocf web { agent = heartbeat:nginx }'
 
 *lvs* [*--json*]
-	The tables of this node's directors, see *haven-director*(5): each virtual service, its servers with their weights,
-	connections and rates, why a server is not used, and where the kernel's table is not as it is wanted; on a node that
-	may take over, what its kernel has ready. Of large tables, and those in nftables, counters are up to two seconds old;
-	*read_ms_ago* says it with *--json*.
+	Prints the load-balancing tables of this node's directors (see *haven-director*(5)). For each virtual service, it lists the real
+	servers with their weights, connections and rates, and the reason why a server is not in use. It also reports where the kernel's table
+	differs from the desired one. On a standby node, it shows the entries that the kernel has ready for a failover.
+
+	For large tables and for tables in nftables, the counters can be up to two seconds old. With *--json*, *read_ms_ago* gives their age.
 
 *version*
 	Prints the version of the installed *haven* and of the *havend* that is running on this node, each with its git revision if
 	the build knew it. The revision ends in *-dirty* if the source had uncommitted changes. The two versions differ between the
 	installation of a release and *haven restart*; this command and *status* then report the difference.
 
-# FAILURES
+# ACKNOWLEDGING AND SILENCING ALERTS
 
-_WHAT_ is something watched (*haven.conf*(5), *watch*): _WATCH_, _WATCH_:_SERVICE_, _WATCH_:_SERVICE_@_HOST_ or @_HOST_. What
-is said to one node all know, and it outlives restarts and takeovers. A _TEXT_, here and of *maintenance*, is a line of 63
-bytes at most; letters beyond ASCII take two to four.
+_WHAT_ selects monitored services (see *watch* in *haven.conf*(5)). It has the form _WATCH_, _WATCH_:_SERVICE_, _WATCH_:_SERVICE_@_HOST_ or
+@_HOST_. These commands apply to the whole cluster, and their effect survives restarts and failovers. _TEXT_, here and in *maintenance*, is
+a single line of at most 63 bytes. A non-ASCII character takes two to four bytes.
 
 *ack* _WHAT_ [_TEXT_]
-	Somebody takes care of it: its failures are told no more until they are over. Whoever was told of them is told
-	that, and by whom.
+	Acknowledges the current failures of _WHAT_. No further alerts are sent for these failures until they have ended. Recipients who were
+	alerted are notified of the acknowledgment and of who made it.
 
 *silence* _DURATION_ _WHAT_... [_TEXT_]
-	For planned work: what fails meanwhile is told to nobody, and told when the time is over, if it still fails. A last
-	word with a blank in it is the reason.
+	Suppresses alerts during planned work. If a failure persists when _DURATION_ ends, its alert is sent then. The last argument is taken
+	as the reason if it contains a space.
 
 *disable* _WHAT_ [_TEXT_]
-	As *silence*, without an end.
+	Suppresses alerts as *silence* does, but without a time limit.
 
 *enable* _WHAT_
-	Ends what *disable*, *silence* and *ack* began for just this.
+	Cancels a *disable*, *silence* or *ack* that was given for exactly this _WHAT_.
 
-# APPLICATIONS
+# APPLICATIONS AND LOCKS
 
 *active* _GROUP_
-	Whether the group runs on this node: exit status 0 yes, 1 no, 3 no, for havend does not run here. Prints nothing, asks
-	nobody and answers at once, also while havend is being replaced. For timers and scripts, and for units of systemd:
-	*ExecCondition=haven active shop*. A name that is no group's is told, with status 2.
+	Tests whether the group is running on this node. The exit status is 0 if it is, 1 if it is not, and 3 if havend is not running on this
+	node. An unknown group name produces an error message and status 2; otherwise nothing is printed. The command sends no request and
+	returns immediately, even while havend is being replaced. Use it in timers, scripts and systemd units, for example
+	*ExecCondition=haven active shop*.
 
 *run* [*-w*|*--wait*] [*--grace* _DURATION_] _GROUP_ *--* _COMMAND_...
-	Runs _COMMAND_ only while the group runs on this node. Before the group leaves in good order (*move*, *standby*, a stop
-	of havend), _COMMAND_ and what it has started get SIGTERM, after _DURATION_ (10s) SIGKILL, and the group waits for that:
-	so no other node begins before this one has ended. When this node loses its right to the group (it is cut off, or
-	stands still), they are killed before another node may have it. What _COMMAND_ leaves running ends with it. With
-	*--wait*, waits until the group is here. For root; to run as somebody else: haven run shop -- runuser -u www-data --
-	php worker.php
+	Runs _COMMAND_ only while the group is running on this node. With *--wait*, the command first waits for the group to run here. Only
+	root can use *run*. To run _COMMAND_ as another user, use: haven run shop -- runuser -u www-data -- php worker.php
 
-	In the environment: *HAVEN_GROUP*, *HAVEN_EPOCH* as the processes of a group have it, and *HAVEN_TOKEN*, the same as
-	one number, which is higher with each new owner. Exit status: that of _COMMAND_, 128 + its signal; *124* the group has
-	left; *125* not run, the group is not here; *126* _COMMAND_ cannot be run; *127* it is not there.
+	Before the group leaves the node in an orderly way (*move*, *standby*, or a stop of havend), _COMMAND_ and the processes that it
+	started receive SIGTERM, followed by SIGKILL after _DURATION_ (default: 10s). The group waits for them to exit, so the command cannot
+	start on another node before it has ended on this one. If this node loses its right to the group because it is cut off or hangs, the
+	processes are killed before another node may take the group. Processes that _COMMAND_ leaves behind are terminated when it exits.
+
+	The environment contains *HAVEN_GROUP* and *HAVEN_EPOCH*, as for the processes of a group. *HAVEN_TOKEN* is the epoch as a single
+	number, which increases with each new owner.
+
+	The exit status is that of _COMMAND_, 128 plus the number of the signal that terminated it, or one of the following:
+
+	- *124*: the group has left this node.
+	- *125*: _COMMAND_ was not run because the group is not on this node.
+	- *126*: _COMMAND_ cannot be executed.
+	- *127*: _COMMAND_ was not found.
 
 *lock* [*-w*|*--wait* _SECONDS_] [*--grace* _DURATION_] _NAME_ *--* _COMMAND_...
-	Takes the lock _NAME_, which one has in the whole cluster, runs _COMMAND_, and gives it back when that has ended. No file
-	knows _NAME_ (up to 30 letters, digits, '.', '_', '-'): who asks first has it, on whichever node; those who wait get it in
-	the order of the nodes. If another has it _COMMAND_ is not run; *--wait* waits for it, so many seconds, or _5m_, _2h_. What
-	is said of *run* is true of _COMMAND_ here too: when the lock is taken away, or this node leaves, it gets SIGTERM, after
-	_DURATION_ SIGKILL; when this node is cut off or stands still, it is killed before another may have the lock.
+	Acquires the cluster-wide exclusive lock _NAME_, runs _COMMAND_, and releases the lock when _COMMAND_ exits. Locks are not declared in
+	the configuration. _NAME_ consists of up to 30 letters, digits, '.', '\_' and '-'. The lock is granted to the first request, on any
+	node. Waiting requests are granted in the order of the nodes.
 
-	In the environment: *HAVEN_LOCK*, and *HAVEN_TOKEN*, which is higher with each holder: what is written to should refuse a
-	lower one than it has seen. Exit statuses are those of *run*; *125* also says that another has it. For root, the
-	*operators* and the *lockers* of *haven.conf*(5). *status* lists locks, *events* tells who had them.
+	If the lock is already held, _COMMAND_ is not run. *--wait* waits for the lock for a number of seconds, or for a duration such as _5m_
+	or _2h_.
 
-*files* [*--json*] [*--accept-loss* _DIRECTORY_|*--force* _DIRECTORY_]
-	Lists the files of mirrored directories that are kept aside on this node: changed here while another node was the owner, or
-	not told by a former owner before it failed. With *--accept-loss* the group goes on with the files of this node although newer
-	ones are lost; *--force* says that the directory is on a new disk, which is to be filled. See *haven-mirror*(5). Snapshots of
-	disks that DRBD copies are listed, too: *haven-databases*(5).
+	_COMMAND_ is terminated in the same way as with *run*. When the lock is revoked or this node leaves the cluster, _COMMAND_ receives
+	SIGTERM, followed by SIGKILL after _DURATION_. When this node is cut off or hangs, _COMMAND_ is killed before another program may
+	acquire the lock.
 
-*files* *--receiver* _NAME_
-	Prints the file by which the server _NAME_, which is no node of the cluster, has mirrored directories: *haven-mirror*(8).
+	The environment contains *HAVEN_LOCK* and the fencing token *HAVEN_TOKEN*, which increases with each holder. A system that _COMMAND_
+	writes to should reject a token that is lower than one it has already seen. The exit statuses are those of *run*; *125* also means
+	that another program holds the lock.
+
+	The command is available to root and to the *operators* and *lockers* of *haven.conf*(5). *status* lists the locks, and *events* shows
+	who held them.
 
 *unlock* _NAME_
-	Takes a lock away: the program that has it is told to end, and killed if it does not; then the next one gets it.
+	Revokes a lock. The program that holds the lock is asked to exit, and is killed if it does not. The lock then passes to the next
+	waiting program.
 
-# OPERATING
+# MIRRORED FILES
+
+*files* [*--json*] [*--accept-loss* _DIRECTORY_|*--force* _DIRECTORY_]
+	Lists the quarantined files of the mirrored directories on this node. A file is quarantined if it was changed on this node while
+	another node was the owner, or if a former owner failed before it had replicated the change. See *haven-mirror*(5). Snapshots of DRBD
+	disks are also listed; see *haven-databases*(5).
+
+	*--accept-loss* lets the group continue with the files on this node, although newer files are lost. *--force* declares that the
+	directory is on a new disk, which haven should fill again.
+
+*files* *--receiver* _NAME_
+	Prints the configuration file with which the server _NAME_, which is not a cluster node, receives mirrored directories. See
+	*haven-mirror*(8).
+
+# SWITCHOVER, FENCING AND MAINTENANCE
 
 *move* _GROUP_ [_NODE_] [*--no-wait*] [*--accept-loss*]
-	Moves the group, and those that go with it, to _NODE_, or to the node that it would go to if its owner failed, and
-	waits until it is started there, or says why it will not be. A node that has no room for it is refused. The
-	wish lasts until the next failure or until *clear*; it leaves no constraint behind. With *--no-wait*, returns
-	as soon as the cluster knows the wish. *--accept-loss* is for a database whose newest writes are on nodes that
-	cannot be reached (*haven-databases*(5)): it goes on with what _NODE_ has. Refused while a copy that has all serves.
+	Performs a switchover: moves the group, and the groups that must run with it, to _NODE_. Without _NODE_, the target is the node that
+	the group would fail over to. A node without enough capacity is refused. The request remains in effect until the next failure or until
+	*clear*; it leaves no permanent constraint.
+
+	The command waits until the group has started on the target, or reports why it will not start. With *--no-wait*, it returns as soon as
+	the cluster has recorded the request.
+
+	*--accept-loss* is for a database whose latest writes exist only on unreachable nodes (see *haven-databases*(5)). The database
+	continues with the data that _NODE_ has. The option is refused while a copy that has all writes is in service.
 
 *drill* _GROUP_ [*-p*|*--port* _PORT_]
-	Tries a failover: on the node that runs the group, makes it fail on purpose, measures how long a client has no answer
-	until another node serves it, and brings it back. *status* shows when that was last tried, between which nodes, and with
-	which result. It is refused, and nothing is touched, while no other node may take the group, during maintenance, and
-	within 10 s after the group has moved. Alerts go out as for a failure. The client opens TCP connections to the group's
-	first address, at _PORT_ or that of its first *tcp* or *tls* check; without either, any answer of the node counts. A node
-	that dies silently is missed only after *dead*, which is not in the measured time.
+	Tests a failover. Run the command on the node that runs the group. It makes the group fail, measures how long a client gets no
+	response until another node serves the group, and then moves the group back. Alerts are sent as for a real failure. *status* shows the
+	time, the nodes and the result of the last drill.
+
+	The test client opens TCP connections to the first virtual IP of the group. It uses _PORT_, or else the port of the group's first
+	*tcp* or *tls* check. If there is neither, any response from the node counts. The measured time does not include the failure timeout
+	*dead*, which must also elapse when a node fails without warning.
+
+	A drill is refused, and nothing is changed, if no other node is eligible for the group, in maintenance mode, and within 10 s after the
+	group has moved.
 
 *stop* _GROUP_
-	Stops the group and keeps it stopped, over reboots too, until *start*.
+	Stops the group and keeps it stopped, even across reboots, until *start*.
 
 *start* _GROUP_
-	Lets a stopped group run again.
+	Allows a stopped group to run again.
 
 *clear* _GROUP_
-	Forgets on which nodes the group has failed and where *move* wanted it, once the cause is mended.
+	Clears the record of the nodes on which the group has failed, and cancels any *move* request. Use it after you have fixed the cause of
+	the failure.
 
 *standby* _NODE_ [*for* _DURATION_]
-	Moves all groups off the node and keeps it empty; it stays a voter. With a duration it comes back by itself,
-	otherwise with *online*.
+	Moves all groups off the node and prevents groups from starting there. The node continues to vote. The standby state ends after
+	_DURATION_, if given, or with *online*.
 
 *online* _NODE_
-	Lets a standby node run groups again.
+	Allows a node in the standby state to run groups again.
 
 *fence* _NODE_ [*-y*, *--yes*]
-	Has the leader switch off the node's power through its fence devices (*fence* in *haven.conf*(5)) and waits until a
-	status query says off. Asks before, unless *--yes* is given. What the node held then starts elsewhere.
+	Makes the leader power off the node through its fence devices (see *fence* in *haven.conf*(5)), and waits until a status query
+	confirms that the node is off. The node's groups then start on other nodes. The command asks for confirmation unless *--yes* is given.
 
 *confirm-off* _NODE_ [*-y*, *--yes*]
-	Says that a silent node is off, after somebody has looked: what it may have held is free, until the node is heard
-	again. A node that is heard is refused. Who said so is among the events.
+	Declares that an unreachable node is powered off. Verify this first: if the node is still running, data can be destroyed. Everything
+	that the node may have held is considered released until the node sends heartbeats again. The command is refused for a node whose
+	heartbeats are arriving. An event records who gave the confirmation.
 
 *drain* _SERVER_
-	A real server, by its address, with or without a port, gets no new connections from this node's directors, wherever
-	it stands; what it has begun it may end, and *haven lvs* shows what is left. It lasts until *undrain*, or a reboot of
-	this node. The other nodes hear nothing of it: type it there, too, for when they take over.
+	Stops this node's directors from sending new connections to a real server, in every virtual service that contains it. _SERVER_ is an
+	address, with or without a port. Existing connections continue, and *haven lvs* shows how many remain. The server stays drained until
+	*undrain* or until this node reboots. The command does not affect other nodes. Run it there as well, so that the server stays drained
+	after a failover.
 
 *undrain* _SERVER_
-	Ends it.
+	Cancels *drain*.
 
 *maintenance* *on* [_DURATION_] [_TEXT_] | *off*
-	While maintenance is on, nothing is started, stopped or moved on any node, whatever happens. With a duration
-	it ends by itself. _TEXT_ and who ordered it are shown in the status of every node, and an event tells both.
+	Turns maintenance mode on or off. In maintenance mode, the cluster does not start, stop or move anything on any node, even after a
+	failure. With _DURATION_, the mode ends automatically. _TEXT_ and the user who enabled the mode appear in the status of every node and
+	are recorded in an event.
+
+# RELOAD AND RESTART
 
 *reload* [*--confirm* _DURATION_]
-	Reads the configuration again. A file with mistakes changes nothing; what is equal goes on untouched. With
-	*--confirm* the old configuration returns by itself unless *confirm* comes in time; ldirectord's files stay as they are now. *heartbeat* and *dead* change
-	once all nodes have reloaded; what cannot change while the cluster runs is refused.
+	Reloads the configuration and the key file. If the file contains errors, nothing is changed. Unchanged parts of the configuration
+	continue to run undisturbed. Changes to *heartbeat* and *dead* take effect once all nodes have reloaded. Changes that cannot be made
+	while the cluster is running are refused.
 
-	To add a node, give it the file and the key, start *havend* there, without *haven init*, and reload on the
-	others, in any order. To take one out, stop *havend* there, and reload without it on the others. Votes change
-	once all who stay are online and have the same file; the events say so. At least two nodes must stay. With the
-	arbiter disk, there must be room for them (*haven disk init --nodes*); with arbiter fence, nodes change only
-	while all are stopped.
-
-	To change a node's own address, or the cables by which nodes hear each other, change one link at a time: give the machine its new
-	address beside the old one, write the new one into the file, and reload on all nodes. Meanwhile they hear each other
-	by another link, and a file that leaves none is refused. Where there is only one, give each machine a further address first, behind
-	the first in *address* of every node, and reload on all; take these out again in the end, in the same way. What runs stays where it is.
-
-	The key file is read again each time. To change the key while all runs, type *keygen --rotate* on one node, copy the
-	file to every other, and reload everywhere; three times. By hand, that is: the new key as a second line, so that both are
-	accepted; then the two lines change places, and the new one seals; then the old line goes. A node is heard as long as
-	it has a key in common with the other, also when it got the new one first. A witness reads its key files when it starts: restart it before the second step, before the third
-	and after it; nobody misses it meanwhile. With the arbiter disk, the third step wants all nodes up for a second
-	after the second one: each seals anew what it has on the disk.
+	With *--confirm*, the previous configuration is restored automatically unless *confirm* is run within _DURATION_. ldirectord
+	configuration files are not rolled back.
 
 *confirm*
-	Keeps what *reload --confirm* took over.
+	Keeps the configuration that *reload --confirm* applied.
 
 *restart*
-	Replaces this node's havend by the one that is installed now, or by itself, while all it runs goes on and
-	nothing moves; see *UPGRADING* in *havend*(8). The new one is tried first: where it cannot go on from here
-	(its configuration, the node's state, the ledger of the running one; a group that runs here and is no longer in the
-	file; a database by another name; a wrong file of ldirectord's; a full etcd while the other node is away), *restart* says why
-	and changes nothing.
+	Replaces this node's havend with the currently installed one, which may be the same version. Resources keep running and no group
+	moves. See *UPGRADING* in *havend*(8).
 
-# PREPARING
+	The new havend is tested first. If it cannot take over, *restart* reports the reason and changes nothing. The possible reasons include:
+
+	- The new havend cannot use the configuration, the node's persistent state, or the shared memory state of the running havend.
+	- A group that runs on this node is missing from the configuration file.
+	- A database has a different name.
+	- An ldirectord configuration file is invalid.
+	- etcd is full while the other node is offline.
+
+## Adding and removing nodes
+
+To add a node, copy the configuration and the key to it and start *havend* there, without *haven init*. Then reload on the other nodes, in
+any order. To remove a node, stop *havend* on it, delete it from the configuration, and reload on the other nodes. At least two nodes must
+remain. The set of voting nodes changes once all remaining nodes are online and have the same configuration. An event reports the change.
+
+With *arbiter disk*, the disk area must have room for the new nodes (see *haven disk init --nodes*). With *arbiter fence*, you can add or
+remove nodes only while all nodes are stopped.
+
+## Changing node addresses and links
+
+To change a node's own address, or the network that carries heartbeats, change one link at a time. Add the new address to the machine
+alongside the old one, put the new address in the configuration, and reload on all nodes. During the change, the nodes communicate over
+another link. A configuration that would leave them no link is refused. Running groups stay where they are.
+
+If the cluster has only one link, first add a temporary one. Give each machine an additional address, list it after the first one in
+*address* of every node, and reload on all nodes. Remove the temporary addresses in the same way when you are done.
+
+## Key rotation
+
+To change the key while the cluster is running, run *keygen --rotate* on one node, copy the key file to all other nodes, and reload on every
+node. Do this three times. To rotate the key manually, edit the key file as follows, and distribute and reload it after each step:
+
+. Add the new key as a second line. Both keys are now accepted.
+. Swap the two lines. The new key is now used to encrypt and authenticate.
+. Delete the line with the old key.
+
+Two nodes can communicate as long as they have one key in common, regardless of which node received the new key first.
+
+A witness reads its key files only at startup. Restart it before the second step, before the third step, and after the third step. The
+cluster does not need the witness during these restarts. With *arbiter disk*, all nodes must be up for one second after the second step
+before you perform the third, because each node rewrites its data on the disk with the new key.
+
+# VALIDATING AND IMPORTING A CONFIGURATION
 
 *check* [*--print* [*--secrets*]] [_FILE_]
-	Reads a configuration, by default _/etc/haven/haven.conf_, or standard input for *-*, and reports every mistake as _FILE_:_LINE_, what is
-	wrong, and what would be right, those of the files of ldirectord that its directors follow too, and of the key and the
-	files with passwords that it names, as far as they may be read. Of a good one it says in words what its groups and
-	watches do, what becomes of connections through its directors, and what may have been meant otherwise. With
-	*--print* it prints the configuration in full, with every default, and three asterisks for each password and what may
-	be one: to be shown to others. With *--secrets*, too, it prints a file that can be read back; that
-	names *heartbeat* and *dead*, so they stay as they are unless it has *profile = auto*. Lines on standard error
-	that begin with *on this machine* name what the file wants and this machine lacks now: addresses, interfaces, units, files.
+	Validates a configuration. _FILE_ defaults to _/etc/haven/haven.conf_, and *-* means standard input. Each error is reported with
+	_FILE_:_LINE_, the problem and the correction. The command also validates the ldirectord files that the directors use, the key file and
+	any password files, as far as it has permission to read them.
+
+	For a valid configuration, the command summarizes what the groups and watches do and how the directors handle connections. It also
+	points out settings that may be unintended. Lines on standard error that begin with *on this machine* list the addresses, interfaces,
+	units and files that the configuration requires but that this machine currently lacks.
+
+	*--print* prints the complete configuration, including all defaults. Each password, and each value that might be one, is replaced by
+	three asterisks so that the output can be shared. With *--secrets* as well, the output is a usable configuration file. That file sets
+	*heartbeat* and *dead* explicitly, so they stay fixed unless it contains *profile = auto*.
 
 *check* *--against-running* [*-n*|*--node* _NODE_] [_FILE_]
-	Compares the file with what this machine has now, by whichever program, such as keepalived, heartbeat or ldirectord: whether
-	each group is where haven would have it, with the same addresses, prefixes and interfaces, and the same table of IPVS; and
-	which addresses here are in no group. Exit status 1: something differs. Nothing is changed, and havend need not run.
+	Compares the configuration with the current state of this machine, which may be managed by another program such as keepalived,
+	heartbeat or ldirectord. It verifies that each group is where haven would place it, with the same addresses, prefixes, interfaces and
+	IPVS table. It also lists the local addresses that belong to no group. The exit status is 1 if there is a difference. Nothing is
+	changed, and havend need not be running.
 
 *prove* [*--json*] [_FILE_]
-	Plays every failure of one node, and of two one after the other, by the rules that havend places by, from the state
-	in which all is well: a line for each says which node then runs each group, how much of its capacity each node
-	then carries, which groups stop, and why. Where it matters who fails first, there is a line for either order.
-	Of what has data, it says what has to be certain before another node may write it, and whether that takes a person.
-	Strong arbiters are taken to be there. The exit status is 1 if the failure of a single node, or none, leaves a
-	group without a node.
+	Simulates every failure of one node, and of two nodes in succession. The simulation starts from a healthy cluster and uses the
+	placement rules of havend. Strong arbiters are assumed to be available.
+
+	For each case, one line shows which node runs each group, how much of each node's capacity is used, and which groups stop and why. If
+	the order of two failures matters, there is a line for each order. For groups with data, the output states what must be confirmed
+	before another node may write the data, and whether that requires an operator.
+
+	The exit status is 1 if a group has no node in the healthy cluster or after the failure of a single node.
 
 *import* *keepalived* _NODE_=_FILE_... [*-o*|*--output* _NEW_]
-	Prints a _haven.conf_ that does what another program's files say, or writes it into _NEW_, which must not be there yet.
-	keepalived has a file for each node: all are named, each with the host name of its node; their priorities give the order.
-	What became something else, what is not carried over and why, and what is left to write is told on standard
-	error, with file and line. Addresses of nodes that the files lack are taken from _/etc/hosts_ and this machine's
-	interfaces; where they are not known either, *haven check* points at the place. Exit status 1: something is left to write,
-	or a file could not be read. Passwords of the other program are not taken. See _docs/from-keepalived.md_.
+	Converts a keepalived configuration to an equivalent _haven.conf_. The result is printed, or written to _NEW_, which must not exist.
+	keepalived has one file per node. Specify all of them, each with the host name of its node. The priorities in the files determine the
+	order of the nodes. See _docs/from-keepalived.md_.
+
+	Standard error lists, with file and line, what was converted to something different, what was omitted and why, and what you must still
+	add. Passwords are not imported. Node addresses that the files do not contain are taken from _/etc/hosts_ and from this machine's
+	interfaces. If an address is still unknown, *haven check* reports where it is missing. The exit status is 1 if the result is
+	incomplete or a file could not be read.
 
 *import* *heartbeat* [_DIR_] [*-o*|*--output* _NEW_]
-	The same of _ha.cf_ and _haresources_ in _DIR_, by default _/etc/ha.d_. Best on one of the nodes, for the files do not name its
-	own addresses.
+	Converts _ha.cf_ and _haresources_ in _DIR_ (default: _/etc/ha.d_) in the same way. Run the command on one of the nodes if possible,
+	because the files do not contain that node's own addresses.
 
 *import* *mon* _FILE_ [*-o*|*--output* _NEW_]
-	Hosts, services, periods and alerts of _mon.cf_ as *watch* and *alert* sections. A file that defines macros goes through
-	*m4*(1) first, which may run no programs there.
+	Converts the hosts, services, periods and alerts in _mon.cf_ to *watch* and *alert* sections. A file that defines macros is first
+	processed by *m4*(1), which may not run programs for it.
 
 *import* *ldirectord* _FILE_... [*-o*|*--output* _NEW_]
-	Virtual services of ldirectord in the words of *haven-director*(5).
+	Converts the virtual services of ldirectord to the syntax of *haven-director*(5).
 
 *import* *pacemaker* _FILE_ [_COROSYNC_] [_NAME.res_...] [*-o*|*--output* _NEW_]
-	Resources, groups, clones, constraints and fence devices of a _cib.xml_, of what *crm configure show* prints, or of a script
-	of *crm configure* commands. Agents stay agents: *haven-agents*(5); but a disk of DRBD becomes a *drbd* section of the group that
-	uses it. Where the nodes are says their _corosync.conf_, and which disk it is DRBD's _NAME.res_: this machine's, unless others are named.
+	Converts Pacemaker resources, groups, clones, constraints and fence devices. _FILE_ is a _cib.xml_, the output of *crm configure show*,
+	or a script of *crm configure* commands. Resource agents are kept (see *haven-agents*(5)), except that a DRBD disk becomes a *drbd*
+	section in the group that uses it. The node addresses are read from _corosync.conf_, and the disk from DRBD's _NAME.res_. This
+	machine's copies of these files are used unless you specify others.
+
+# SETTING UP NODES
 
 *firewall* [*-n*|*--node* _NODE_] [*--remove*] [_FILE_]
-	Prints rules for *nft*(8) that let only the cluster's nodes reach the heartbeat on this node's link addresses, its
-	multicast groups and broadcast addresses among them, ping them, and ask for mirrored files. They live in a table of their own, *inet haven*,
-	which is replaced as a whole, so that loading them again is safe; no other traffic is touched. Where another
-	table drops what comes to the heartbeat's port, it must be opened there: nftables lets one table not overrule
-	another's drop. With *--remove*, prints what takes the table away.
+	Prints *nft*(8) rules that allow only cluster nodes to send heartbeats to this node's link addresses, to ping these addresses, and to
+	request mirrored files. The rules also cover the multicast groups and broadcast addresses of the links. No other traffic is affected.
+
+	The rules are in a separate table, *inet haven*. The table is replaced as a whole, so it is safe to load the rules again. If another
+	table drops traffic to the heartbeat port, you must open the port in that table, because one nftables table cannot override a drop in
+	another. *--remove* prints the commands that delete the table.
 
 *keygen* [_FILE_]
-	Writes a new random key, by default to _/etc/haven/key_, readable by root alone. A key that is there is never
-	overwritten. Every node needs the same one.
+	Writes a new random cluster key to _FILE_ (default: _/etc/haven/key_), readable only by root. An existing key is never overwritten.
+	All nodes need the same key.
 
 *keygen* *--rotate* [_FILE_]
-	Takes the next of the three steps to a new key, while all runs: the new one is accepted too; it seals, and the old one
-	is still accepted; the old one is gone. After each, copy the file to every node and *reload* there, in any order and at
-	any time. Go on when all have it.
+	Performs the next of the three steps that replace the key in a running cluster. The first step adds a new key, which is accepted
+	alongside the old one. The second step makes the nodes encrypt and authenticate with the new key, while they still accept the old one.
+	The third step removes the old key. After each step, copy the file to every node and run *reload* there, in any order and without a
+	time limit. Continue only when all nodes have the file. See *Key rotation* above.
 
 *password* _NAME_
-	Asks for a password, or reads it from its input, and prints a line for the file of *users* of *haven-web*(5).
+	Prompts for a password, or reads it from standard input, and prints a line for the *users* file of *haven-web*(5).
 
 *init* [*-n*|*--node* _NODE_] [*--state-dir* _DIR_] [*--force*]
-	Creates the node's memory, by default in _/var/lib/haven_. Once, before havend first starts: a node without it
-	waits until the others have readmitted it, for it may have forgotten a promise. *--force* also where there is
-	one already, while no havend runs by it. The data of its databases stays, and counts as if it had been there before
-	haven.
+	Creates the node's persistent state in _DIR_ (default: _/var/lib/haven_). Run it once, before havend starts for the first time. A node
+	without persistent state may have forgotten a commitment to the cluster, so it waits until the other nodes have readmitted it.
+
+	*--force* replaces existing state, provided that no havend is using it. The data of the node's databases is kept, and is treated as
+	data that existed before haven was set up.
 
 *invite* [*--within* _DURATION_] [*-n*|*--node* _NODE_]
-	Lets a new server join. Prints one line to type there, *haven join* with an address and a word, and waits for it, ten
-	minutes or _DURATION_, an hour at most. Whoever types it gets the configuration, with the files that it includes, and the
-	key, if its host name is that of a node which is not in the cluster at the time. Then this says what is left to do here.
-	The cluster's first key is made where there is none. *-n* names this server's own node.
+	Allows a new server to join the cluster. The command prints a *haven join* command line, with an address and a one-time token, to run
+	on that server. It then waits for _DURATION_ (default: ten minutes; maximum: one hour). *-n* specifies which node the local server is.
+	If the cluster has no key yet, one is created.
+
+	The server that runs the printed command receives the configuration, the files that it includes, and the key. Its host name must be the
+	name of a configured node that is not currently in the cluster. Afterwards, *invite* prints the steps that remain on the local server.
 
 *invite* _NODE_ [_ADDRESS_...]
-	The same for that node alone. One that the configuration lacks is written into it with its addresses, one for each
-	link, and last into each group that may run on all nodes: once it has joined, and not before. A *havend* that runs here
-	reloads; the other nodes need the new file too, and *invite* prints the command for each. A pair with an arbiter becomes
-	three while *havend* is stopped on both, for three have none and the arbiter stays while it runs: *invite* says so first.
+	Invites only the specified node. If the node is not in the configuration, it is added with its addresses, one for each link. It is
+	also appended to the node list of each group that may run on all nodes. The configuration is changed only after the node has joined.
+
+	If *havend* is running on the local server, it reloads. The other nodes also need the new file, and *invite* prints the command for
+	each of them.
+
+	To grow a two-node cluster with an arbiter to three nodes, *havend* must be stopped on both nodes. A three-node cluster has no arbiter,
+	and the arbiter cannot be removed while the cluster is running. *invite* reports this before it begins.
 
 *join* _ADDRESS_ [_WORD_]
-	On the new server: fetches all that from where *invite* waits, puts it where it belongs, checks it as *check* does, and says
-	what to type next. What was here before, a key, a configuration, the memory of a node of another cluster, is kept as
-	_FILE_.before-join. Where anything is wrong, nothing is changed. Without _WORD_ it is read from standard input.
+	Run this command on the new server. It fetches the configuration and the key from the server on which *invite* is waiting, installs
+	them, validates them as *check* does, and prints the next steps. _WORD_ is the one-time token; if it is omitted, it is read from
+	standard input. An existing key, configuration, or persistent state from another cluster is saved as _FILE_.before-join. If there is
+	any error, nothing is changed.
 
-	The word is good once; five wrong ones end the invitation. It never travels: both sides prove that they know it, and agree
-	on keys (X25519) that seal what follows, so that nobody between them learns or changes anything. Only while somebody
-	is invited does a program without privileges, _haven-join_, listen on the first address of this node, on TCP port 694
-	(the *port* of the configuration; another where that is taken, which stands in the line then). Firewalls must let the
-	new server through to it.
+	The token can be used once, and five wrong tokens cancel the invitation. The token is never transmitted. Both sides prove that they
+	know it and agree on keys (X25519) that encrypt and authenticate the transfer, so a third party can neither read nor modify it.
+
+	The unprivileged program _haven-join_ listens only while an invitation is open. It listens on the first address of the inviting node,
+	on the TCP port given by *port* in the configuration (default: 694). If that port is in use, it chooses another, which then appears in
+	the printed command line. Firewalls must allow the new server to reach this port.
+
+# QUORUM DISK
 
 *disk* *init* _DEVICE_ [*-c*|*--config* _FILE_] [*--nodes* _NUMBER_] [*--force*]
-	Makes _DEVICE_, a block device that all nodes share or a file on a file system that they share, the area of
-	this cluster's disk arbiter (see *haven.conf*(5)). Once, on one node, while havend is stopped on all of them:
-	what nodes have promised there is forgotten. A file that is not there is made. It takes 64 KiB and 576 KiB for
-	each node. *--nodes* makes room for more of them than the configuration has, 16 at most, so that some may come
-	while the cluster runs; a number is never given twice, so that of a node that went is not free again. What is
-	mounted, too small, or being written to by a node is refused; a file system, a partition table, the area of a
-	cluster and anything else that is not empty only with *--force*.
+	Formats _DEVICE_ as the area of this cluster's disk arbiter (see *haven.conf*(5)). _DEVICE_ is a block device that all nodes share, or
+	a file on a shared file system. A file that does not exist is created. Run the command once, on one node, while havend is stopped on
+	all nodes, because it erases the commitments that nodes have recorded there.
+
+	The area takes 64 KiB, plus 576 KiB per node. *--nodes* reserves room for more nodes than the configuration has, up to 16, so that
+	nodes can be added while the cluster is running. Node numbers are never reused, so removing a node does not free its slot.
+
+	The command refuses a device that is mounted, too small, or being written to by a node. It requires *--force* to overwrite a file
+	system, a partition table, the area of a cluster, or any other content.
 
 *disk* *show* _DEVICE_ [*--json*]
-	Prints whose area it is, and for each node what it last wrote there: a ballot or a renewal, its term, number
-	and age, and the version of the document with it.
+	Prints which cluster the area belongs to, and the last record that each node wrote: whether it is a ballot or a lease renewal, its
+	term, number and age, and the version of the replicated state that it carries.
 
 *disk* *measure* _DEVICE_ [*-c*|*--config* _FILE_] [*--json*]
-	Writes and reads there as the arbiter does, 200 times or for ten seconds, in a block of its own: nodes may be
-	using it. Prints how long that took (half of them, 99 of 100, the slowest), and whether *heartbeat* and *dead*
-	of the configuration, and *dead* of its arbiter, leave so much time; if not, which would. Paths that fail over
-	are slower than what is measured while they work: take one away meanwhile. Fails where the time is too short.
+	Measures the latency of the device by writing and reading as the arbiter does, 200 times or for ten seconds. The test uses a separate
+	block, so nodes can use the area at the same time.
+
+	The command prints the median, the 99th percentile and the maximum. It reports whether *heartbeat* and *dead* of the cluster, and
+	*dead* of the arbiter, allow for this latency. If they do not, it suggests values and fails. Storage is slower while it fails over
+	between paths than in normal operation, so remove one path during the measurement.
 
 *disk* *clear* _DEVICE_ _NUMBER_ [*-c*|*--config* _FILE_]
-	Takes back the poison pills (*agent = disk* in *haven.conf*(5)) that wait there for the node of that number, as
-	*disk show* has it. A pill is void once its machine has booted again, and one that is not taken is taken back by
-	who gave it; this is for when that one died meanwhile. No node should be giving one to it now.
+	Removes the pending poison pills (see *agent = disk* in *haven.conf*(5)) for the node with that number, as shown by *disk show*. A
+	pill becomes invalid once its target has rebooted, and the sender withdraws a pill that the target does not take. This command is for
+	the case where the sender failed before it could do so. Do not run it while a node is sending a pill to that target.
+
+# HELP
 
 *help* [_COMMAND_]
 	The same as *--help*.
 
 # DURATIONS
 
-A number and a unit: *us*, *ms*, *s*, *m*, *h*, *d*. Examples: 500ms, 90s, 1.5h.
+A duration is a number followed by one of the units *us*, *ms*, *s*, *m*, *h* or *d*. Examples: 500ms, 90s, 1.5h.
 
 # JSON
 
-*status --json* prints one object. Its members are never renamed; new ones may come.
+*status --json* prints one object. Its members are never renamed, but new members may be added.
 
 ```
 { version, revision, cluster, self, leader, term, document, promise, timing,
@@ -380,73 +478,108 @@ A number and a unit: *us*, *ms*, *s*, *m*, *h*, *d*. Examples: 500ms, 90s, 1.5h.
   refused: [{ reason, count, last_from }] }
 ```
 
-States of a node are *online*, *standby*, *offline* and *leaving*; of a link *up*, *late*, *one-way-in* (we hear them,
-they do not hear us), *one-way-out* and *down*; of a group *started*, *starting*, *stopping*, *stopped*, *failed* and
-*blocked*; of this node's lease gate *in-force*, *incomplete* (not on every interface), *impossible* and *off*.
-*unavailable* lists the protections and features that this node lacked the privileges for when its core started. *text* gives
-the cause and the remedy; the names are listed under RUNNING IN A CONTAINER in *havend*(8).
-*survives* is what the votes bear; *stops* says which groups would stop all the same, for no other node may run them,
-and is empty when there are none.
-*power* is *off* when the node was powered off for certain, *fencing* while that is under way, else empty.
-*silent_us* and *age_us* are microseconds, -1 if never. *since_us* of a group is when it was started where it is, as
-*wall_us* below; 0 if it is nowhere, or nobody knows. *leader*, *node* and *epoch* are empty where there is none.
-*everywhere* is there for groups that run *everywhere* alone. *drill* { since_us, age_us, outage_us, from, to }
-is there for groups that have had one. *node* of a lock is where the program is that has it, *waiting* the names of nodes where
-others wait. *version* is the release of the havend that answers, and *revision* its git revision, if known.
+*version*, *revision*
+	The release of the havend that responds, and its git revision, if known.
 
-*events --json* prints objects { number, wall_us, kind, subject, text }: *number* counts up per node, *wall_us* is
-microseconds since 1970, *subject* a node, a group or empty; with *--all* also *node*, which wrote it.
+*state*
+	For a node: *online*, *standby*, *offline* or *leaving*.
+
+	For a link: *up*, *late*, *one-way-in* (this node receives from the peer, but the peer does not receive from this node),
+	*one-way-out* (the reverse) or *down*.
+
+	For a group: *started*, *starting*, *stopping*, *stopped*, *failed* or *blocked*.
+
+	For *gate*, the eBPF lease filter of this node: *in-force*, *incomplete* (not attached to every interface), *impossible* or *off*.
+
+*unavailable*
+	The protections and features that this node lacked the privileges for when its core started. *text* gives the cause and the remedy;
+	the names are listed under RUNNING IN A CONTAINER in *havend*(8).
+
+*survives*, *stops*
+	*survives* describes the failures that the quorum can tolerate. *stops* names the groups that would stop nevertheless, because no
+	other node may run them. It is empty if there are no such groups.
+
+*power*
+	*off* if the node is confirmed to be powered off, *fencing* while it is being fenced, and empty otherwise.
+
+*silent_us*, *age_us*
+	Elapsed times in microseconds, or -1 for never.
+
+*since_us*
+	For a group, the time at which it started on its current node, in microseconds since 1970. The value is 0 if the group is not running
+	or the time is unknown.
+
+*leader*, *node*, *epoch*
+	Empty if there is none.
+
+*everywhere*
+	Present only for groups that run *everywhere*.
+
+*drill*
+	An object { since_us, age_us, outage_us, from, to }, present only for groups that have had a drill.
+
+*locks*
+	*node* is the node of the program that holds the lock. *waiting* names the nodes on which other programs are waiting for it.
+
+*events --json* prints objects of the form { number, wall_us, kind, subject, text }. *number* is a sequence number per node. *wall_us* is
+the time in microseconds since 1970. *subject* is a node, a group, or empty. With *--all*, the additional member *node* names the node that
+recorded the event.
 
 # EXIT STATUS
 
 *0*
-	Done.
+	Success.
 
 *1*
-	Not done; a line on standard error says why and what to do.
+	Failure. A line on standard error gives the reason and what to do.
 
 *2*
-	Wrong usage.
+	Usage error.
 
 *3*
-	No havend listens.
+	havend is not listening on the socket.
 
-*run* has more, as above.
+*run* and *lock* have additional exit statuses, which are described above.
 
 # ENVIRONMENT
 
 *HAVEN_SOCKET*
-	Path of the socket on which havend listens.
+	Path of the control socket of havend.
 
 *HAVEN_CONFIG*
-	The configuration that *check*, *prove*, *firewall*, *init*, *invite* and *disk* read, and *join* writes, where no _FILE_ is given, in place of
-	_/etc/haven/haven.conf_. *havend* does not look at it.
+	The configuration file to use instead of _/etc/haven/haven.conf_ when no _FILE_ is given. *check*, *prove*, *firewall*, *init*,
+	*invite* and *disk* read this file, and *join* writes it. *havend* ignores the variable.
 
 *NO_COLOR*
-	If set and not empty, no colours on a terminal either; nor where *TERM* is dumb or missing.
+	If set and not empty, disables colored output on a terminal. Color is also disabled if *TERM* is dumb or unset.
 
 # EXAMPLES
 
-From one server to two, while it runs:
+Add a second node to a running one-node cluster:
 
 ```
 haven invite web2 192.168.0.2
 ```
 
-Empty a node for two hours of work:
+Move all groups off a node for two hours of maintenance:
 
 ```
 haven standby beta for 2h
 ```
 
-Let only the cluster's nodes reach the heartbeat:
+Accept heartbeats only from cluster nodes:
 
 ```
 haven firewall | nft -f -
+```
+
+Convert a keepalived configuration:
+
+```
 haven import keepalived web1=keepalived.conf web2=web2.conf -o haven.conf
 ```
 
-Try a new configuration, and have the old one back if this locks you out:
+Apply a new configuration, with an automatic rollback in case it locks you out:
 
 ```
 haven check && haven reload --confirm 60s
