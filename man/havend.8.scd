@@ -2,7 +2,7 @@ havend(8)
 
 # NAME
 
-havend - keeps services available on a cluster of machines
+havend - high-availability cluster daemon
 
 # SYNOPSIS
 
@@ -12,35 +12,56 @@ havend - keeps services available on a cluster of machines
 
 # DESCRIPTION
 
-*havend* runs on every node of a cluster. The nodes exchange heartbeats, agree on a leader, and keep each group of
-resources running on one of them: when a node fails, another takes its addresses and starts its services.
+*havend* runs on every node of a cluster. The nodes exchange heartbeats, elect a leader, and keep each group of resources running on one
+node. When a node fails, its groups fail over: another node takes over their virtual IPs and starts their services.
 
-It is a family of small processes. The supervisor starts the others and restarts them, and releases what the node holds
-when its lease has run out. The core speaks to the other nodes and runs the resources; when it dies, it is restarted
-within its lease and the services do not notice. What reads strangers' answers, or may hang, runs apart and without
-privileges, and only where the configuration wants it: *haven-checker* (checks; one more for each director; *haven-look* for those of files, disks, load and processes),
-*haven-alert* (one mail, request or entry of the log), *haven-nft* (one change of a director's table), *haven-disk* and *haven-etcd* (the ways to the arbiter) and
-*haven-pill* (the poison pill for this node). *haven-guard* stands over each *process* of a group.
+Before havend starts for the first time, the node needs the cluster key and its persistent state. See *keygen* and *init* in *haven*(8).
 
-Before it is first started, a node needs the cluster's key and a state directory: see *keygen* and *init* in *haven*(8).
+havend consists of several small processes. The _supervisor_ starts and restarts the others. It also releases the node's resources when the
+node's _lease_ expires. The lease is a time-limited right to hold these resources, which the cluster renews continuously. The _core_
+communicates with the other nodes and runs the resources. If the core crashes, it is restarted within the lease, and the services are not
+affected.
+
+Work that can hang, or that parses responses from untrusted peers, runs in separate helper processes. A helper runs only if the
+configuration needs it. The helpers include the following, which run without privileges, except for *haven-nft*:
+
+*haven-checker*
+	Runs health checks. Each director has an additional instance.
+
+*haven-look*
+	Runs checks of files, disks, load and processes.
+
+*haven-alert*
+	Sends one mail, request or log entry.
+
+*haven-nft*
+	Makes one change to the table of a director.
+
+*haven-disk*, *haven-etcd*
+	Access the disk arbiter and the etcd arbiter.
+
+*haven-pill*
+	Watches for a poison pill that is addressed to this node.
+
+In addition, a *haven-guard* process supervises each *process* resource of a group.
 
 # OPTIONS
 
 *-c*, *--config* _FILE_
-	The configuration, the same on every node. Default: _/etc/haven/haven.conf_. On any mistake in it havend refuses
-	to start; *haven check* names them all.
+	The configuration file, which must be the same on every node. havend refuses to start if the file contains an error; *haven check*
+	lists all errors. Default: _/etc/haven/haven.conf_.
 
 *-n*, *--node* _NODE_
-	Which node of the configuration this machine is. Default: the host name.
+	The name of this machine's node in the configuration. Default: the host name.
 
 *-f*, *--foreground*
-	Stay in the foreground and log to standard error.
+	Stays in the foreground and logs to standard error.
 
 *--run-dir* _DIR_
-	Where the control socket is, _haven.sock_. Default: _/run/haven_.
+	The directory for runtime files, including the control socket _haven.sock_. Default: _/run/haven_.
 
 *--state-dir* _DIR_
-	Where the node keeps what must survive a reboot: its votes, the cluster's document, and the events. Default:
+	The directory for state that must survive a reboot: the node's votes, the replicated state of the cluster, and the event log. Default:
 	_/var/lib/haven_.
 
 *-h*, *--help*
@@ -50,63 +71,85 @@ Before it is first started, a node needs the cluster's key and a state directory
 	Prints the version.
 
 *--can-take-over* _LAYOUT_
-	Does nothing but say whether this havend could go on in the place of a running one: with that layout of the
-	ledger, this configuration and the node's state. Exit status 0 if so. *haven restart* asks this of the program
-	that is to be started.
+	Only tests whether this havend could replace a running one. The test covers the configuration, the node's persistent state, and
+	_LAYOUT_, the format version of the shared memory state (called the _ledger_ in messages). The exit status is 0 if the replacement is
+	possible. *haven restart* runs this test on the program that it is about to start.
 
 # WITNESS
 
-*havend --witness* is the third vote of clusters with an even number of nodes (*arbiter witness* in *haven.conf*(5)). It
-belongs on a machine that is none of their nodes and fails for other reasons than they do. It runs nothing, leads
-nothing, gives up root once it has read the keys and bound its sockets, and serves many clusters. Its configuration,
-by default _/etc/haven/witness.conf_:
+*havend --witness* runs a quorum tiebreaker, which provides the deciding vote for clusters with an even number of nodes (see
+*arbiter witness* in *haven.conf*(5)). Run it on a machine that is not one of their nodes and that fails independently of them. A witness
+runs no resources and never becomes the leader. It drops root privileges after it has read the keys and bound its sockets. One witness can
+serve up to 256 clusters.
+
+The default configuration file is _/etc/haven/witness.conf_:
 
 ```
-address = {10.0.0.9}          # where it listens; all addresses, if left out
+address = {10.0.0.9}
 port    = 6941
 cluster shop { key = /etc/haven/shop.key }
 cluster mail { key = /etc/haven/mail.key }
 ```
 
-Name and key of a cluster are those of its nodes. What it has promised stands in one file for each cluster in its state
-directory, by default _/var/lib/haven-witness_, before any answer leaves. A witness without that file, a new one among
-them, has no vote until a leader that holds its lease without it has readmitted it: with all nodes up, that takes
-about a second. So never copy such a file back from a backup; delete it. An older copy is noticed where a node was told
-more than it knows, and counts as lost then; the log says so.
+*address* = _LIST_
+	The numeric IP addresses to listen on, at most 8. Default: all addresses.
 
-*haven -s /run/haven/witness.sock status* tells whom it serves, when each was last heard, and what was refused and why.
+*port* = _NUMBER_
+	The port to listen on. Range: 1 to 65535. Default: 6941.
+
+*cluster* _NAME_ { *key* = _FILE_ }
+	A cluster to serve, and the absolute path of its key file. The name and the key must be the same as on the cluster's nodes.
+
+The witness records its commitments before it sends any reply. It keeps one file per cluster in its state directory, by default
+_/var/lib/haven-witness_. A witness without that file, including a new witness, cannot vote until it has been readmitted by a leader that
+holds its lease without the witness's vote. With all nodes up, readmission takes about one second.
+
+Never restore such a file from a backup; delete it instead. The witness detects an outdated file if a node has received newer information
+from the witness than the file contains. It then treats the file as lost and logs this.
+
+*haven -s /run/haven/witness.sock status* shows which clusters the witness serves, when it last received a message from each, and what it
+rejected and why.
 
 # UPGRADING
 
-Install the new release, then run *haven restart* on one node after the other, in any order, the leader included. The
-supervisor becomes the new program in the same process, ends the core and starts the new one, which goes on from the
-ledger and adopts what runs within its lease: services, addresses and owners stay as they are.
+To perform a rolling upgrade, install the new release and run *haven restart* on one node at a time, in any order, including the leader.
+The supervisor executes the new program in the same process, stops the old core, and starts the new one. The new core continues from the
+shared memory state and adopts the running resources within the lease. Services, virtual IPs and group owners stay as they are.
 
-The new program is tried before: a program that does not start, a configuration with mistakes, a state or a ledger that
-it cannot read leave the running havend as it is. A new core that dies at once is followed by the one from before.
+The new program is tested first. The running havend is left unchanged if the new program does not start, if the configuration contains
+errors, or if the new program cannot read the persistent state or the shared memory state. If the new core fails immediately, the previous
+core is started again.
 
-Nodes of two releases run side by side for as long as it takes. What is new and must be understood by all comes into
-force when the last node has it (*events* tell: "every member understands feature level"); from then on a node with the
-older release is not followed and says so. Going back to an older release works in the same way until then, where the
-layout of the ledger is the same; where it is not, *restart* refuses and the node has to be stopped and started.
+Nodes that run two different releases can work together for as long as necessary. New features that all nodes must support take effect when
+the last node has been upgraded. *haven events* then shows "every member understands feature level". From then on, a node with the older
+release does not follow the leader, and reports why.
 
-*systemctl restart havend* is not the same: it stops havend, which moves its groups to other nodes first, and starts it
-again. Packages therefore call *haven restart*.
+Until then, you can downgrade in the same way, provided that both releases use the same layout of the shared memory state. If the layouts
+differ, *haven restart* refuses, and you must stop and start havend on the node.
+
+*systemctl restart havend* is different. It stops havend, which first moves its groups to other nodes, and then starts it again. Packages
+therefore use *haven restart*.
 
 # THE LEASE GATE
 
-A node holds its addresses by a lease of less than half a second (with the default timing) that the cluster renews all
-the time. When it is over havend lets go of everything. In case all of havend stands still by then, each address stands
-behind a gate in the kernel: two eBPF programs at every interface that drop whatever is sent to the address, asks for it,
-comes from it or answers for it once the lease is over. *tc filter show dev* _DEVICE_ *ingress* shows them as
-_haven_gate_in_, egress as _haven_gate_out_.
+A node holds its virtual IPs under a lease, which lasts less than half a second with the default timing and is renewed continuously by the
+cluster. When the lease expires, havend releases all resources.
 
-It needs Linux 5.8 or later with CONFIG_BPF_SYSCALL, CONFIG_NET_CLS_BPF and CONFIG_NET_SCH_INGRESS, as Debian's
-kernels have, and the capabilities CAP_NET_ADMIN, CAP_BPF and CAP_PERFMON. CAP_SYS_ADMIN can replace the last two; with CAP_SYS_ADMIN a restarted havend also
-finds out which addresses an earlier one left behind that its configuration no longer names. Kernels before 5.11 count
-its 100 kB as locked memory (_LimitMEMLOCK_). Inside an unprivileged container it cannot be had. havend.service
-grants all of this; who restricts the service further should look at the line *gate* of *haven status*. See *gate* and
-*ungated-wait* in *haven.conf*(5) for what happens without it.
+The lease gate is an eBPF filter in the kernel that protects against split brain if all havend processes hang at that moment. It consists
+of two programs on every interface. Once the lease has expired, they drop packets to and from each virtual IP, as well as address
+resolution requests and replies for it. *tc filter show dev* _DEVICE_ *ingress* shows the ingress program as _haven_gate_in_. With *egress*,
+the command shows _haven_gate_out_.
+
+The filter has these requirements:
+
+- Linux 5.8 or later with CONFIG_BPF_SYSCALL, CONFIG_NET_CLS_BPF and CONFIG_NET_SCH_INGRESS. Debian's kernels have these options.
+- The capabilities CAP_NET_ADMIN, CAP_BPF and CAP_PERFMON. CAP_SYS_ADMIN can replace the last two. With CAP_SYS_ADMIN, a restarted havend
+  also finds the virtual IPs that an earlier havend left behind and that are missing from the current configuration.
+- On kernels before 5.11, 100 kB of locked memory (_LimitMEMLOCK_).
+
+The filter is not available in an unprivileged container. havend.service grants everything that the filter needs. If you restrict the
+service further, check the line *gate* in *haven status*. For the behavior without the filter, see *gate* and *ungated-wait* in
+*haven.conf*(5).
 
 # RUNNING IN A CONTAINER
 
@@ -197,17 +240,17 @@ IPv4 virtual IPs, _arp_ignore_ and _arp_announce_ for *realserver* resources, an
 ## User namespaces
 
 In a user namespace (unprivileged LXC, rootless Podman), capabilities apply only to what the namespace owns. CAP_IPC_LOCK,
-CAP_SYS_NICE, CAP_SYS_RESOURCE and CAP_BPF have no effect. A *mirror* cannot run. Raise RLIMIT_MEMLOCK and RLIMIT_RTPRIO from outside instead. The
-container needs its own network namespace, because CAP_NET_RAW and CAP_NET_ADMIN do not apply to the host's network. The
+CAP_SYS_NICE, CAP_SYS_RESOURCE and CAP_BPF have no effect. A *mirror* cannot run. Raise RLIMIT_MEMLOCK and RLIMIT_RTPRIO from outside
+instead. The container needs its own network namespace, because CAP_NET_RAW and CAP_NET_ADMIN do not apply to the host's network. The
 namespace must also map the user *haven* or *nobody*, which the helper processes run as.
 
 # SIGNALS
 
 *SIGTERM*
-	Leave gracefully: hand all groups to the other nodes, tell them goodbye, and end.
+	Shuts down gracefully. havend hands all groups over to the other nodes, notifies them that it is leaving, and exits.
 
 *SIGHUP*
-	Read the configuration again, as *haven reload* does.
+	Reloads the configuration, as *haven reload* does.
 
 # FILES
 
@@ -215,40 +258,68 @@ _/etc/haven/haven.conf_
 	The configuration.
 
 _/etc/haven/key_
-	The cluster's key. Only root may read it.
+	The cluster key. It must be readable only by root.
 
 _/run/haven/haven.sock_
-	The control socket. Root and its group may give orders; each line is one object of JSON.
+	The control socket. Root, members of root's group, and the *operators* of *haven.conf*(5) may send commands. Each line is one JSON
+	object.
 
 _/run/haven/running.conf_
-	The configuration in force. A core that follows one that died goes on with it where the file no longer names a group
-	that runs here; the events say so.
+	The configuration that is in effect. A core that is restarted after a crash uses this copy if a group that runs on this node is missing
+	from the configuration file. An event reports this.
 
 _/run/haven/unconfirmed.conf_
-	What *haven reload --confirm* returns to, and when. A core that follows one that died keeps to it until there is
-	another reload, another file, or a new start of havend.
+	The configuration that *haven reload --confirm* rolls back to, and the time of the rollback. A core that is restarted after a crash
+	honors this file until the next reload, until the configuration file changes, or until havend is started again.
 
 _/run/haven/web.logins_
-	Who is logged in to the page of *haven-web*(5). Only root can read it.
+	The login sessions of the dashboard (see *haven-web*(5)). Only root can read this file.
 
 _/etc/haven/witness.conf_, _/run/haven/witness.sock_, _/var/lib/haven-witness_
-	Of *havend --witness*.
+	The configuration, control socket and state directory of *havend --witness*.
 
-_/run/haven/checks_, and what begins with _/run/haven/director._
-	What the checks have last said, which virtual services a director has set up and which servers are drained: for
-	the next core of this boot.
+_/run/haven/checks_, and files whose names begin with _/run/haven/director._
+	The latest health check results, the virtual services that a director has set up, and the drained servers. A restarted core reads
+	these files. They are valid only until the machine reboots.
 
 _/run/haven/disk.lock_, _/run/haven/pill.lock_, _/run/haven/pill.taken_
-	Of the processes at the shared disk, and the mark of a machine that has taken a poison pill.
+	The lock files of the processes that access the shared disk, and the marker that this machine has taken a poison pill.
 
 _/var/lib/haven/boot_, _/var/lib/haven/cluster_
-	The node's memory: how often havend was started, its votes and promises, and the cluster's document.
+	The node's persistent state: the number of times that havend has started, the node's votes and commitments, and the replicated state of
+	the cluster.
 
 _/var/lib/haven/watch_
-	What is known of failures and what waits to be told.
+	The known failures and the pending alerts.
 
 _/var/lib/haven/events.log_
-	The events, one object of JSON a line; _events.log.old_ holds the older ones. Read them with *haven events*.
+	The event log, with one JSON object per line. _events.log.old_ holds older events. Use *haven events* to read them.
+
+# EXAMPLES
+
+Start havend for the first time on a node of a new cluster, after installing the configuration and the key:
+
+```
+haven init && systemctl enable --now havend
+```
+
+Run havend in the foreground as the node web1:
+
+```
+havend -f -n web1
+```
+
+Run a witness in the foreground:
+
+```
+havend --witness -f -c /etc/haven/witness.conf
+```
+
+Switch to a newly installed release without moving any group, and verify the running version:
+
+```
+haven restart && haven version
+```
 
 # SEE ALSO
 
