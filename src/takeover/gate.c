@@ -252,7 +252,7 @@ int gate_new(uint32_t instance, struct gate **ret_gate, char reason[static GATE_
         if (r < 0)
                 return refuse(g, reason, "bpf: the kernel refuses the program", r, "");
         r = find_parts(g);
-        if (r < 0)
+        if (!g->shared)
                 return refuse(g, reason, "bpf: its memory cannot be shared", r, "");
         g->shared->instance = instance;
         r = prove(g);

@@ -1,14 +1,16 @@
 # The lease gate's programs are compiled for the kernel and carried inside haven-core. UAPI headers only: nothing of
 # the building machine's kernel goes into them, nor the path of the build: packages are reproducible.
 clang = find_program('clang')
-multiarch = run_command(meson.get_compiler('c').cmd_array(), '-print-multiarch', check: false).stdout().strip()
+# Debian keeps asm/*.h in a directory per architecture, which clang does not search for this target. Ask the C compiler.
+asm_include = run_command('sh', '-c', '"$@" -M -include asm/types.h -xc /dev/null | grep -o "[^ ]*/asm/types.h"', 'sh', cc.cmd_array(),
+                          check: true).stdout().split('/asm/types.h')[0]
 gate_source = meson.current_source_dir() / 'gate.bpf.c'
 gate_object = custom_target('gate.bpf.o', input: 'gate.bpf.c', output: 'gate.bpf.o', depfile: 'gate.bpf.d',
                             command: [clang, '-target', host_machine.endian() == 'big' ? 'bpfeb' : 'bpfel', '-mcpu=v3', '-O2', '-g',
                                       '-Wall', '-Wextra', get_option('werror') ? ['-Werror'] : [],
                                       '-ffile-prefix-map=' + meson.project_build_root() + '=.',
                                       '-ffile-prefix-map=' + meson.project_source_root() + '=.',
-                                      '-isystem', '/usr/include' / multiarch, '-MD', '-MF', '@DEPFILE@', '-MQ',
+                                      '-isystem', asm_include, '-MD', '-MF', '@DEPFILE@', '-MQ',
                                       '@OUTPUT@', '-c', gate_source, '-o', '@OUTPUT@'])
 test('takeover-gate-path', find_program('sh'), args: ['-c', 'grep -cF "$1" "$2" | grep -qx 0', 'sh', meson.project_source_root(), gate_object])
 # the object's bytes, as the initializer of an array
