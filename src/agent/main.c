@@ -6,6 +6,7 @@
 #include "agent/agent.h"
 #include "agent/meta.h"
 #include "agent/run.h"
+#include "base/privilege.h"
 #include "child/sandbox.h"
 
 #include <errno.h>
@@ -85,7 +86,10 @@ int main(int argc, char **argv)
         }
         int error = sandbox_enter();
         if (error) {
-                fprintf(stderr, "cannot give up its privileges: %s\n", strerror(-error));
+                char cause[PRIVILEGE_TEXT];
+
+                fprintf(stderr, "cannot give up its privileges: %s\n",
+                        privilege_explain_user_switch(error, cause));
                 return 1;
         }
         setpriority(PRIO_PROCESS, 0, 10); /* nobody waits for it who serves */

@@ -1,6 +1,7 @@
 #include "monitor/runner/command_host.h"
 
 #include "base/log.h"
+#include "base/privilege.h"
 #include "child/sandbox.h"
 
 #include <errno.h>
@@ -359,7 +360,9 @@ static _Noreturn void host_run(int fd)
         if (r == 0)
                 r = uv_poll_init(&host.loop, &host.poll, fd);
         if (r != 0) {
-                log_error("checker: cannot run commands: %s", strerror(-r));
+                char cause[PRIVILEGE_TEXT];
+
+                log_error("checker: cannot run commands: %s", privilege_explain_user_switch(r, cause));
                 _exit(1);
         }
         uv_signal_init(&host.loop, &host.orphans);

@@ -2,6 +2,7 @@
  *
  * Started by the core when there is a check, never by hand. It ends when the core closes the socket. */
 #include "base/log.h"
+#include "base/privilege.h"
 #include "child/sandbox.h"
 #include "monitor/icmp_socket.h"
 #include "monitor/runner/command_host.h"
@@ -55,7 +56,10 @@ int main(void)
         if (r == 0)
                 r = sandbox_enter();
         if (r != 0) {
-                log_error("checker: cannot give up its privileges: %s; no check runs", strerror(-r));
+                char cause[PRIVILEGE_TEXT];
+
+                log_error("checker: cannot give up its privileges: %s; no check runs",
+                          privilege_explain_user_switch(r, cause));
                 return 1;
         }
         r = uv_loop_init(&loop);
