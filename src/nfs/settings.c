@@ -1,3 +1,4 @@
+#include "base/privilege.h"
 #include "base/text.h"
 #include "nfs/nfs.h"
 
@@ -58,6 +59,10 @@ int settings_write(const struct server *s, FILE *to)
                 s->port);
         if (s->address[0])
                 fprintf(to, " Bind_addr = %s;", s->address);
+        /* Without this capability, NFS-Ganesha 6 exits unless it is told not to. Older versions only log
+         * the unknown setting. */
+        if (!privilege_has(CAP_SYS_RESOURCE) || privilege_in_user_namespace())
+                fputs(" Allow_Set_Io_Flusher_Fail = true;", to);
         /* "fs" forgets at its second start who has not come back since the first one */
         fprintf(to,
                 " }\nNFSv4 { Lease_Lifetime = %d; Grace_Period = %d; RecoveryBackend = fs_ng; RecoveryRoot = \"%s\"; "
