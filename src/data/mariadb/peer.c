@@ -33,6 +33,7 @@ static void call(struct data *d, uint8_t node)
         struct maria_peer *p = &m->peer[node];
         const struct data_node *to = &d->settings.node[node];
         unsigned seconds = PATIENCE_MS / 1000, off = 0, tcp = MYSQL_PROTOCOL_TCP;
+        my_bool verify = 0; /* Connector/C 3.4 verifies by default, and therefore requires TLS */
         MYSQL *done = NULL;
 
         p->sql = mysql_init(NULL);
@@ -41,6 +42,7 @@ static void call(struct data *d, uint8_t node)
         mysql_options(p->sql, MYSQL_OPT_NONBLOCK, 0);
         mysql_options(p->sql, MYSQL_OPT_PROTOCOL, &tcp);
         mysql_options(p->sql, MYSQL_OPT_LOCAL_INFILE, &off);
+        mysql_options(p->sql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
         mysql_options(p->sql, MYSQL_OPT_CONNECT_TIMEOUT, &seconds);
         mysql_options(p->sql, MYSQL_OPT_READ_TIMEOUT, &seconds);
         mysql_options(p->sql, MYSQL_OPT_WRITE_TIMEOUT, &seconds);

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 static MYSQL *mysql;
 static bool connected;
@@ -43,8 +44,11 @@ static _Noreturn void fail_connection(unsigned code, const char *text)
                              error == ECONNREFUSED ? "" : strerror(error));
         case CR_UNKNOWN_HOST: sql_look_end(REASON_NAME_NOT_FOUND, "%s", "");
         case CR_SSL_CONNECTION_ERROR:
-                sql_look_end(strstr(text, "certificate") != NULL ? REASON_CERTIFICATE : REASON_TLS, "%s",
-                             text);
+                sql_look_end(strstr(text, "certificate") != NULL ||
+                                             strstr(text, "Hostname verification") != NULL
+                                     ? REASON_CERTIFICATE
+                                     : REASON_TLS,
+                             "%s", text);
         case CR_AUTH_PLUGIN_CANNOT_LOAD: sql_look_end(REASON_DENIED, "%s", text);
         default: sql_look_end(REASON_BAD_ANSWER, "%s", text);
         }
@@ -91,6 +95,20 @@ static int wait_for(int wanted)
                ((ready & POLLPRI) != 0 ? wanted & MYSQL_WAIT_EXCEPT : 0);
 }
 
+/* Connector/C 3.4 accepts a self-signed certificate unless it is given the trusted certificates explicitly. */
+static void trust_system_certificates(void)
+{
+        static const char *const bundles[] = {"/etc/ssl/certs/ca-certificates.crt",
+                                              "/etc/pki/tls/certs/ca-bundle.crt"};
+
+        for (size_t i = 0; i < sizeof(bundles) / sizeof(bundles[0]); i++)
+                if (access(bundles[i], R_OK) == 0) {
+                        mysql_options(mysql, MYSQL_OPT_SSL_CA, bundles[i]);
+                        return;
+                }
+        mysql_options(mysql, MYSQL_OPT_SSL_CAPATH, "/etc/ssl/certs");
+}
+
 static void log_in(const struct sql_look *l)
 {
         MYSQL *done = NULL;
@@ -104,10 +122,14 @@ static void log_in(const struct sql_look *l)
         mysql_options(mysql, MYSQL_OPT_LOCAL_INFILE, &off); /* the server may not ask for our files */
         if (l->source != NULL)
                 mysql_options(mysql, MYSQL_OPT_BIND, l->source);
+        /* also without TLS: Connector/C 3.4 verifies by default, and therefore requires TLS */
+        mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
         if (l->tls) {
                 mysql_options(mysql, MYSQL_OPT_SSL_ENFORCE, &yes);
-                mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
-                mysql_options(mysql, MYSQL_OPT_SSL_CA, l->ca);
+                if (verify && l->ca == NULL)
+                        trust_system_certificates();
+                else
+                        mysql_options(mysql, MYSQL_OPT_SSL_CA, l->ca);
         }
         for (int wanted = mysql_real_connect_start(&done, mysql, host, l->user, l->password, l->database,
                                                    (unsigned)atoi(l->port), NULL, 0);
