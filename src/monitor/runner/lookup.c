@@ -34,6 +34,9 @@ static void cut(struct lookup *l)
 static void judge(int status, struct ending *e)
 {
         switch (status) {
+        case ARES_ESERVFAIL: /* older versions of c-ares report these three as ARES_ECONNREFUSED */
+        case ARES_EREFUSED:
+        case ARES_ENOTIMP:
         case ARES_ETIMEOUT:
         case ARES_ECONNREFUSED: e->reason = REASON_NO_LOOKUP; break;
         case ARES_ENOMEM:
