@@ -67,7 +67,7 @@ static void digest_director(const struct config *c, struct config_director *d)
                 abort();
         for (size_t i = 0; i < d->pool_count + d->virtual_count; i++) {
                 bool is_pool = i < d->pool_count;
-                rewind(to);
+                (void)fseek(to, 0, SEEK_SET);
                 if (is_pool)
                         print_pool(c, &d->pool[i], to);
                 else

@@ -240,8 +240,10 @@ static enum content_read see_link_target(int fd, const char *name, struct item *
         uint8_t to[PATH_MAX];
         ssize_t n = readlinkat(fd, name, (char *)to, sizeof(to));
 
-        if (n <= 0 || n == sizeof(to))
+        if (n == -1)
                 return errno == ENOENT || errno == EINVAL ? CONTENT_GONE : CONTENT_ERROR;
+        if (n == 0 || n == sizeof(to))
+                return CONTENT_ERROR;
         i->extra = malloc((size_t)n);
         if (!i->extra)
                 return CONTENT_ERROR;

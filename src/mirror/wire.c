@@ -55,7 +55,9 @@ static int send_all(int fd, const void *bytes, size_t n)
                 ssize_t r = send(fd, (const uint8_t *)bytes + done, n - done, MSG_NOSIGNAL);
                 if (r == -1 && errno == EINTR)
                         continue;
-                if (r <= 0)
+                if (r == 0)
+                        return -EIO;
+                if (r == -1)
                         return errno == EAGAIN ? -ETIMEDOUT : -errno;
                 done += (size_t)r;
         }

@@ -62,7 +62,7 @@ void maria_why_ended(struct data *d, char why[static DATA_TEXT])
                 /* of a log that others write, too, the end is of interest */
                 if (fseeko(file, log == m->log ? m->log_from : -16384, log == m->log ? SEEK_SET : SEEK_END) ==
                     -1)
-                        rewind(file);
+                        (void)fseek(file, 0, SEEK_SET);
                 while (fgets(line, sizeof(line), file) != NULL) {
                         const char *trouble = trouble_in(line);
 
