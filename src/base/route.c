@@ -16,7 +16,7 @@ static int wrong(char *why, size_t size, const char *text)
 static int parse_metric(const char *text, uint32_t *ret_metric)
 {
         char *end;
-        unsigned long n = strtoul(text, &end, 10);
+        unsigned long long n = strtoull(text, &end, 10);
 
         if (text[0] < '0' || text[0] > '9' || *end != '\0' || n > UINT32_MAX)
                 return -EINVAL;

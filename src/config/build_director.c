@@ -170,11 +170,11 @@ static bool take_mark(const char *title, struct config_virtual *v)
 
         if (strncmp(title, "mark:", 5) != 0 || title[5] < '0' || title[5] > '9')
                 return false;
-        unsigned long mark = strtoul(title + 5, &rest, 10);
+        unsigned long long mark = strtoull(title + 5, &rest, 10);
         if (*rest != '\0' || mark == 0 || mark > UINT32_MAX)
                 return false;
         v->mark = (uint32_t)mark;
-        snprintf(v->name, sizeof(v->name), "mark:%lu", mark);
+        snprintf(v->name, sizeof(v->name), "mark:%u", v->mark);
         return true;
 }
 

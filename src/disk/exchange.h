@@ -36,8 +36,8 @@ struct exchange {
         char why[AREA_TEXT];
         int32_t write_error, mail_error, read_error; /* 0 or a negative errno */
         int64_t read_began_us, read_ended_us;        /* CLOCK_BOOTTIME */
-        uint64_t read_n[DISK_NODES_MAX][2];
-        uint64_t got_n[DISK_NODES_MAX];
+        size_t read_n[DISK_NODES_MAX][2];
+        size_t got_n[DISK_NODES_MAX];
 
         _Alignas(DISK_BLOCK) uint8_t write[DISK_RECORD];
         _Alignas(DISK_BLOCK) uint8_t mail[DISK_NODES_MAX][DISK_MAIL];

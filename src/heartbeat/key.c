@@ -91,7 +91,7 @@ static const char *parse_key(const char *line, struct key *ret_key)
 
         if (!isdigit((unsigned char)line[0]))
                 return "a key's number was expected";
-        unsigned long number = strtoul(line, &end, 10);
+        unsigned long long number = strtoull(line, &end, 10);
         if (number > UINT32_MAX || !isblank((unsigned char)*end))
                 return "a key's number and a blank were expected";
         while (isblank((unsigned char)*end))

@@ -49,8 +49,9 @@ struct ledger_group {
 };
 
 /* Of a group with copies, under the epoch that it holds: struct copies_promise of cluster.h. */
+/* Here and below, _Alignas(8) gives 32-bit x86 the layout of the other architectures. */
 struct ledger_copies {
-        uint64_t asked, wait;
+        _Alignas(8) uint64_t asked, wait;
         uint32_t serial;
 };
 
@@ -62,7 +63,8 @@ struct ledger {
         _Atomic int64_t lease_end_us; /* CLOCK_BOOTTIME; the supervisor acts on it, the core extends it */
         /* the promise; written by the core alone, read by the next core only */
         uint32_t term;
-        int64_t last_answer_us; /* initialised by the supervisor to "may have promised until now" */
+        _Alignas(8) int64_t
+                last_answer_us; /* initialised by the supervisor to "may have promised until now" */
         bool leading;
         _Atomic uint32_t
                 released; /* the supervisor released everything at lease end: count, for the events */
@@ -80,7 +82,8 @@ struct ledger {
         char watchdog_identity[32];
         _Atomic uint32_t reset_wanted; /* LEDGER_RESET_...; 0: no. The core's, or haven-pill's */
         /* version 3 */
-        uint64_t heard; /* part of the promise: bit i, node i was heard since the supervisor started */
+        _Alignas(8) uint64_t
+                heard; /* part of the promise: bit i, node i was heard since the supervisor started */
         _Atomic int64_t
                 turn_due_us; /* by then the core means to have woken again; 0: it has not said so yet */
         /* version 4 */

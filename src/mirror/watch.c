@@ -231,7 +231,7 @@ void watch_read(struct watch *w, struct marks *marks)
                 w->last_size = 0; /* it may have been moved since */
                 for (char *at = buffer; n >= (ssize_t)sizeof(e); at += e.event_len, n -= e.event_len) {
                         memcpy(&e, at, sizeof(e));
-                        if (e.event_len < sizeof(e) || e.event_len > n)
+                        if (e.event_len < sizeof(e) || e.event_len > (size_t)n)
                                 break;
                         take(w, &e, (struct fanotify_event_info_fid *)(at + sizeof(e)), marks);
                 }

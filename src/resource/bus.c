@@ -2,6 +2,7 @@
 
 #include "base/instant.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "resource/handle.h"
 
 #include <assert.h>
@@ -582,7 +583,7 @@ static void keeper_name(const struct bus_unit *u, char name[static KEEPER_NAME])
         size_t length = strlen(u->name), suffix = strlen(SERVICE);
         bool service = length > suffix && !strcmp(u->name + length - suffix, SERVICE);
 
-        snprintf(name, KEEPER_NAME, "haven-keeps-%s%s", u->name, service ? "" : SERVICE);
+        text_format(name, KEEPER_NAME, "haven-keeps-%s%s", u->name, service ? "" : SERVICE);
         for (char *c = strchr(name, '@'); c; c = strchr(c, '@'))
                 *c = '-';
 }
