@@ -3,7 +3,6 @@ disks, and none that it was told to be there is missing, whatever becomes of the
 each begin with whoever has the group."""
 import json
 import os
-import random
 import shutil
 
 import pytest
@@ -13,6 +12,7 @@ from guest.drbd_storm import DrbdStorm, why_not
 from guest.rows import Rows, database
 from lab import Lab, wait_for
 from lab.haven import haven_program, havend_program
+from lab.seed import choose_seed
 from lab.tools import run
 from lab.witness import Witness
 
@@ -133,7 +133,7 @@ def rows(pair):
 
 def test_a_storm_loses_no_row(request):
     """It comes first, for the others' machines stay on until the last of them."""
-    seed = random.SystemRandom().randrange(1 << 32)
+    seed = choose_seed()
     print("seed", seed)
     with Lab(keep=request.config.getoption("--keep"), memory=True) as lab:
         storm = DrbdStorm(lab, seed, say=print)

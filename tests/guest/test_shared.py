@@ -8,6 +8,7 @@ from guest.rows import why_not
 from guest.shared import GROUP, GUARDS, MACHINE, NETWORKS, PLACE, SharedPair
 from guest.shared_storm import SharedStorm
 from lab import Lab, Prober, now, wait_for
+from lab.seed import choose_seed
 
 pytestmark = pytest.mark.skipif(array.why_not() is not None, reason=str(array.why_not()))
 
@@ -49,7 +50,7 @@ def test_the_disk_shuts_out_who_lost_it_and_nobody_waits_for_its_power(lab, gues
 
 @pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
 def test_a_storm_loses_no_row(lab, guest):
-    seed = random.SystemRandom().randrange(1 << 32)
+    seed = choose_seed()
     guard = random.Random(seed).choice(list(GUARDS))
     print("guard", guard, "seed", seed)
     storm = SharedStorm(lab, guard, seed, nfs=False, say=print, make=guest)

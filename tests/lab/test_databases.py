@@ -1,13 +1,12 @@
 """Databases under haven lose nothing; `bench/databases --faults` does it hundreds of times. And the proof is proved: rows that
 are lost are told, and rows that are not are not, with servers set up by hand."""
-import random
-
 import pytest
 
 import databases
 import databases_haven
 from databases_hand import PAIRS, missing
 from lab import now
+from lab.seed import choose_seed
 
 pytestmark = pytest.mark.memory
 
@@ -72,7 +71,7 @@ def test_two_that_accept_writes_are_told(lab, engine):
 def test_faults_lose_no_row(request, lab, engine, nodes):
     if databases_haven.missing(engine):
         pytest.skip(databases_haven.missing(engine))
-    seed = random.SystemRandom().randrange(1 << 32)
+    seed = choose_seed()
     print("bench/databases --engine %s --nodes %d --seed %d --faults 4" % (engine, nodes, seed))
     storm = databases_haven.DatabaseStorm(lab, engine, seed, nodes, say=print)
     request.node.haven_clusters = [storm.cluster]

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from . import Lab, clock
+from . import Lab, clock, seed
 
 
 class Cost:
@@ -31,6 +31,8 @@ class Cost:
             terminalreporter.write_line("  %6.1f s %s" % (cost, name))
         for spent, meant, where in clock.OVERDUE:
             terminalreporter.write_line("waited %.1f s, and not %g s, at %s" % (spent, meant, where))
+        for test, number in seed.USED:
+            terminalreporter.write_line("seed: HAVEN_SEED=%d %s" % (number, test))
 
 
 def pytest_configure(config):
