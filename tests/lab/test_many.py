@@ -177,7 +177,9 @@ def test_a_thousand_addresses_of_ipv6_that_name_no_interface(cluster):
     assert [a for a in addresses if len(c.watcher.tenures("alpha", a)) != 1] == [], "they were away"
     c.power_cut("alpha")
     c.wait_status(lambda s: all(g["state"] == "started" and g["node"] == "beta" for g in s["groups"]), "all on beta", timeout=90)
-    assert [a for a in addresses if c.watcher.holders(a) != ["beta"]] == []
+    assert set(addresses) - set(re.findall(r"inet6 (\S+)/", c.machine("beta").run("ip", "-6", "addr").stdout)) == set()
+    # the kernel reports a new IPv6 address from a work queue, some time after it has added it
+    wait_for(lambda: all(c.watcher.holders(a) == ["beta"] for a in addresses), 30, "the watcher sees all addresses on beta alone")
 
 
 def test_a_cluster_with_many_addresses_chooses_times_in_which_they_are_adopted(cluster):
