@@ -139,8 +139,7 @@ def test_clients_leave_a_server_that_is_dead_or_drained(world):
     world.write("/tmp/h.conf", CLUSTER % alpha.address["front"])
     alpha.run("cd /tmp && %s keygen key && mkdir -p state run && %s init -n alpha --state-dir /tmp/state"
               % (haven_program(), haven_program()))
-    alpha.run("setsid %s -c /tmp/h.conf -n alpha -f --run-dir /tmp/run --state-dir /tmp/state >%s/havend.log 2>&1 &" % (
-        havend_program(), alpha.directory))
+    alpha.serve("havend", havend_program() + " -c /tmp/h.conf -n alpha -f --run-dir /tmp/run --state-dir /tmp/state")
     server = world.wait(world.page, both, "it is served")
     assert world.settings() == ["1", "1"], "another one that uses IPVS, with a run directory of its own"
     alpha.run("%s -s /tmp/run/haven.sock drain %s" % (haven_program(), server))

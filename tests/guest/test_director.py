@@ -127,9 +127,9 @@ class Farm:
                   "table 7 && ip route add default via %s table 7 && ip addr add %s/128 dev lo nodad preferred_lft 0" % (
                       DIRECT, m.address["back"], INSIDE, DIRECT6))
             self.start(name)
-            m.start("marked", "python3", "-c", SERVER, name, MARKED)
-            m.start("udp", "python3", "-c", UDP_SERVER, name, DIRECT)
-        self.servers["one"].start("sorry", "python3", "-c", SERVER, "sorry", SORRY)
+            m.serve("marked", "python3", "-c", SERVER, name, MARKED)
+            m.serve("udp", "python3", "-c", UDP_SERVER, name, DIRECT)
+        self.servers["one"].serve("sorry", "python3", "-c", SERVER, "sorry", SORRY)
         text = GROUP % {"nat": NAT, "direct": DIRECT, "direct6": DIRECT6, "inside": INSIDE, "port": PORT, "sorry": SORRY,
                         **{n + "_" + net: m.address[net] for n, m in self.servers.items() for net in ("front", "back")},
                         **{n + "_front6": m.address6["front"] for n, m in self.servers.items()}}
@@ -143,7 +143,7 @@ class Farm:
                                      "flower ip_proto tcp dst_ip %s dst_port %d action skbedit mark 7" % (DIRECT, MARKED))
 
     def start(self, server):
-        self.pages[server] = self.servers[server].start("page", "python3", "-c", SERVER, server, PORT, self.wrong(server))
+        self.pages[server] = self.servers[server].serve("page", "python3", "-c", SERVER, server, PORT, self.wrong(server))
 
     def wrong(self, server):
         return os.path.join(self.servers[server].directory, "wrong")
@@ -158,9 +158,9 @@ class Farm:
     def start_haven(self, name):
         g = self.directors[name]
         g.wait()
-        g.run("sysctl -qw net.ipv4.ip_forward=1; mkdir -p /tmp/run; setsid %s -c %s -n %s -f --run-dir /tmp/run --state-dir %s "
-              ">%s/havend.log 2>&1 &" % (havend_program(), self.cluster.config_path(name), name,
-                                         self.cluster[name].state_dir, g.directory))
+        g.run("sysctl -qw net.ipv4.ip_forward=1; mkdir -p /tmp/run")
+        g.serve("havend", "%s -c %s -n %s -f --run-dir /tmp/run --state-dir %s" % (
+            havend_program(), self.cluster.config_path(name), name, self.cluster[name].state_dir), append=False)
 
     def haven(self, name, words, check=True):
         return self.directors[name].run("%s -s /tmp/run/haven.sock %s" % (haven_program(), words), check=check).stdout

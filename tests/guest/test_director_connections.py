@@ -149,8 +149,8 @@ class Lasting(Farm):
         self.near.run("sh", "-c", "sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2 && "
                       "ip addr add %s/32 dev lo && ip rule add from %s table 7 && ip route add 10.77.1.0/24 dev back "
                       "table 7 && ip route add default via %s table 7" % (DIRECT, self.near.address["back"], INSIDE))
-        self.near.start("nginx", "nginx", "-p", d, "-c", self.nginx_conf(self.near))
-        self.near.start("echoes", "python3", "-c", ECHOES, ECHO)
+        self.near.serve("nginx", "nginx", "-p", d, "-c", self.nginx_conf(self.near))
+        self.near.serve("echoes", "python3", "-c", ECHOES, ECHO)
 
     def nginx_conf(self, machine):
         d = os.path.join(machine.directory, "web")

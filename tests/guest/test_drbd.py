@@ -27,7 +27,7 @@ group files {
     nodes = {alpha, beta}
     failback = manual
     drbd files { disk = %(disk)s }
-    filesystem /srv { device = /dev/drbd0 }
+    filesystem /guest-data { device = /dev/drbd0 }
     process rows { command = "%(database)s" }
     address %(floating)s/24 { device = front }
 }
@@ -65,7 +65,7 @@ class Pair:
             run("cp", "-p", key, g.directory)
             self.write(g, "haven.conf", CONFIG % {
                 "alpha": self.guests["alpha"].address6["front"], "beta": self.guests["beta"].address6["front"],
-                "witness": witness.arbiter(), "floating": lab.floating(), "database": database("/srv"), "disk": DISK})
+                "witness": witness.arbiter(), "floating": lab.floating(), "database": database("/guest-data"), "disk": DISK})
         for name in self.guests:
             self.start(name, "%s init -n %s --state-dir /var/lib/lab/haven" % (haven_program(), name))
 
@@ -81,10 +81,9 @@ class Pair:
             cp -p %s/key /run
             mount -w /dev/ubdb /var/lib/lab
             %s
-            %s
-            setsid %s -c %s/haven.conf -n %s -f --run-dir /run/haven --state-dir /var/lib/lab/haven \\
-                >>%s/havend.log 2>&1 </dev/null &""" % (g.directory, VOLUMES if LVM else ":", first, havend_program(),
-                                                        g.directory, name, g.directory))
+            %s""" % (g.directory, VOLUMES if LVM else ":", first))
+        g.serve("havend", "%s -c %s/haven.conf -n %s -f --run-dir /run/haven --state-dir /var/lib/lab/haven" % (
+            havend_program(), g.directory, name))
 
     def haven(self, name, words, check=True):
         return self.guests[name].run("%s -s /run/haven/haven.sock %s" % (haven_program(), words), check=check)
@@ -182,8 +181,8 @@ def test_who_is_cut_off_acknowledges_nothing_and_gives_it_up(pair, rows):
     pair.lab.silence(pair.guests[owner])
     pair.wait_on(other)
     rows.wait_more(pair.story)
-    wait_for(lambda: pair.guests[owner].run("grep -q 'ro:Primary' /proc/drbd || mountpoint -q /srv", check=False).returncode != 0, 90,
-             lambda: owner + " has let go\n" + pair.story(), 0.5)
+    wait_for(lambda: pair.guests[owner].run("grep -q 'ro:Primary' /proc/drbd || mountpoint -q /guest-data", check=False).returncode != 0,
+             90, lambda: owner + " has let go\n" + pair.story(), 0.5)
     if LVM:
         lies_on(pair.guests[owner], WHOLE)
     pair.lab.heal()

@@ -208,8 +208,8 @@ def test_a_line_of_haresources_goes_on_without_a_cluster(alpha):
         CLUSTER % alpha.address["front"], haven_program(), haven_program()))
 
     def start_havend():
-        alpha.run("mkdir -p /tmp/run; setsid %s -c /tmp/h.conf -n alpha -f --run-dir /tmp/run --state-dir /tmp/state "
-                  ">>%s/havend.log 2>&1 &" % (havend_program(), alpha.directory))
+        alpha.run("mkdir -p /tmp/run")
+        alpha.serve("havend", havend_program() + " -c /tmp/h.conf -n alpha -f --run-dir /tmp/run --state-dir /tmp/state")
 
     def order(words):
         alpha.run("for i in $(seq 60); do %s -s /tmp/run/haven.sock %s && exit; sleep 0.5; done; exit 1" % (haven_program(), words),

@@ -126,7 +126,7 @@ class Pair:
         for name, m in self.servers.items():
             m.run("sh", "-c", "sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2 && "
                   "ip addr add %s/32 dev lo" % VIP)
-            m.start("page", "python3", "-c", PAGE, name)
+            m.serve("page", "python3", "-c", PAGE, name)
         for name, g in self.directors.items():
             g.wait()
             self.prepare(name, b if name == "alpha" else a)

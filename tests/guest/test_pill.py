@@ -50,8 +50,9 @@ class Trio:
         self.alpha.wait()
         # under the name that it has on the host
         self.alpha.run("ln -sfn /dev/ubda %s" % self.path)
-        self.alpha.run("mkdir -p /tmp/run; setsid %s -c %s -n alpha -f --run-dir /tmp/run --state-dir %s >%s/havend.log 2>&1 &" % (
-            havend_program(), self.c.config_path("alpha"), self.c["alpha"].state_dir, self.alpha.directory))
+        self.alpha.run("mkdir -p /tmp/run")
+        self.alpha.serve("havend", "%s -c %s -n alpha -f --run-dir /tmp/run --state-dir %s" % (
+            havend_program(), self.c.config_path("alpha"), self.c["alpha"].state_dir), append=False)
 
     def log(self):
         return self.alpha.text("havend.log")

@@ -25,10 +25,9 @@ class Daemon:
     def start(self):
         self.guest.run("""
             mkdir -p /run/haven /var/lib/haven
-            %s init -n %s --state-dir /var/lib/haven
-            setsid %s -c %s/haven.conf -n %s -f --run-dir /run/haven --state-dir /var/lib/haven \
-                >%s/havend.log 2>&1 </dev/null &""" % (haven_program(), self.guest.name, havend_program(),
-                                                     self.guest.directory, self.guest.name, self.guest.directory))
+            %s init -n %s --state-dir /var/lib/haven""" % (haven_program(), self.guest.name))
+        self.guest.serve("havend", "%s -c %s/haven.conf -n %s -f --run-dir /run/haven --state-dir /var/lib/haven" % (
+            havend_program(), self.guest.directory, self.guest.name), append=False)
 
     def status(self):
         done = self.guest.run("%s -s /run/haven/haven.sock status --json" % haven_program(), check=False)

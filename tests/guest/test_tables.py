@@ -79,7 +79,7 @@ def test_what_is_imported_wants_the_table_that_is_there(lab, guest):
     alpha.boot()
     servers = {name: lab.add_node(name) for name in ("one", "two")}
     for name, m in servers.items():
-        m.start("page", "python3", "-c", PAGE, name)
+        m.serve("page", "python3", "-c", PAGE, name)
     alpha.wait()
     words = {"vip": VIP, "own": alpha.address["front"], **{name: m.address["front"] for name, m in servers.items()}}
 

@@ -51,8 +51,9 @@ class Trio:
     def start_alpha(self):
         node = self.c["alpha"]
         # what the others have in common with it is on the host; sockets are its own kernel's
-        self.alpha.run("mkdir -p /tmp/run; setsid %s -c %s -n alpha -f --run-dir /tmp/run --state-dir %s >%s/havend.log 2>&1 &" % (
-            havend_program(), self.c.config_path("alpha"), node.state_dir, self.alpha.directory))
+        self.alpha.run("mkdir -p /tmp/run")
+        self.alpha.serve("havend", "%s -c %s -n alpha -f --run-dir /tmp/run --state-dir %s" % (
+            havend_program(), self.c.config_path("alpha"), node.state_dir), append=False)
 
     def log(self):
         return self.alpha.text("havend.log")

@@ -3,7 +3,8 @@ time, and with HAVEN_AGENTS=all, or HAVEN_AGENTS=Squid,named, those of which thi
 import os
 import shutil
 
-PGBIN = "/usr/lib/postgresql/15/bin"
+from lab.tools import PG_BIN
+
 RUN = "[ -e /var/run ] || ln -s /run /var/run"  # some know no other path
 OFTEN = ["Dummy", "IPaddr2", "Filesystem", "anything", "nginx", "redis"]
 AT_ONCE = 6  # on two processors: an agent is hundreds of processes, each time it looks
@@ -111,11 +112,11 @@ TRIED = [
           pid("/run/apache2.pid"),
           "cat >/var/apache.conf <<'END'\n%sEND" % APACHE, "apache2"),
     server("pgsql", "pgctl = %s/pg_ctl  psql = /usr/bin/psql  pgdata = /var/pg  pgport = 5433  socketdir = /var/pg-run  "
-           "logfile = /var/pg/log" % PGBIN, "/var/pg/postmaster.pid",
+           "logfile = /var/pg/log" % PG_BIN, "/var/pg/postmaster.pid",
            "mkdir /var/pg /var/pg-run && chown postgres /var/pg /var/pg-run && cd /var/pg && "
            "setpriv --reuid postgres --regid postgres --clear-groups %s/initdb -A trust -D /var/pg >/dev/null; "
-           "echo \"unix_socket_directories = '/var/pg-run'\" >>/var/pg/postgresql.conf" % PGBIN,
-           PGBIN + "/pg_ctl"),
+           "echo \"unix_socket_directories = '/var/pg-run'\" >>/var/pg/postgresql.conf" % PG_BIN,
+           PG_BIN + "/pg_ctl"),
     server("mysql", "binary = /usr/sbin/mariadbd  client_binary = /usr/bin/mariadb  config = /var/my.cnf  datadir = /var/my  "
            "pid = /var/my-run/pid  socket = /var/my-run/socket  log = /var/my-run/log  "
            "additional_parameters = --skip-networking", "/var/my-run/pid",

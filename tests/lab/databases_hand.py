@@ -7,9 +7,9 @@ import os
 import shutil
 
 from lab import wait_for
-from lab.tools import run, server_program
+from lab.tools import PG_BIN, run, server_program
 
-DEBIANS = "/usr/lib/postgresql/15/bin"
+DEBIANS = PG_BIN
 POSTGRESQL = os.path.dirname(server_program(DEBIANS + "/postgres"))
 SETTINGS = """
 listen_addresses = '*'
@@ -80,7 +80,7 @@ class Pair:
                                       "HOME=/tmp", *command, **more).stdout
 
     def serve(self, name, *command):
-        self.servers[name] = self.machine(name).start(self.engine, "setpriv", "--reuid", self.user, "--regid", self.user,
+        self.servers[name] = self.machine(name).serve(self.engine, "setpriv", "--reuid", self.user, "--regid", self.user,
                                                       "--init-groups", "env", "HOME=/tmp", *command)
 
     def take(self, name):

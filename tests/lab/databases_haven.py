@@ -14,7 +14,7 @@ from databases_hand import missing as no_server
 from lab import now, wait_for
 from lab.haven import NAMES, Cluster, group_text, haven_program
 from lab.storm import Storm
-from lab.tools import built, run
+from lab.tools import PG_VERSION, built, run
 from lab.witness import Witness
 
 GROUP = "shop"
@@ -38,21 +38,21 @@ def missing(engine):
 
 class PostgreSQL:
     """Debian's: the package makes an empty database on each server."""
-    resource = "postgresql main { data = /var/lib/postgresql/15/main }"
+    resource = "postgresql main { data = /var/lib/postgresql/%s/main }" % PG_VERSION
     places = {"lib": "/var/lib/postgresql", "etc": "/etc/postgresql", "log": "/var/log/postgresql"}
     user, program, copies, client = "postgres", "postgres", 16, {}
 
     @staticmethod
     def use(machine):
-        machine.run("pg_ctlcluster", "15", "main", "start")
+        machine.run("pg_ctlcluster", PG_VERSION, "main", "start")
         machine.run("psql", "-h", "127.0.0.1", "-U", "postgres", "-c", "create table customers (name text)")
-        machine.run("pg_ctlcluster", "15", "main", "stop")
+        machine.run("pg_ctlcluster", PG_VERSION, "main", "stop")
 
     @staticmethod
     def install(machine, settings):
-        machine.run("pg_createcluster", "15", "main", "--", "-A", "trust", "-k", "--no-sync")
-        machine.run("sh", "-c", "cat >>/etc/postgresql/15/main/pg_hba.conf", input="host all all 10.77.0.0/16 trust\n")
-        machine.run("sh", "-c", "cat >>/etc/postgresql/15/main/postgresql.conf",
+        machine.run("pg_createcluster", PG_VERSION, "main", "--", "-A", "trust", "-k", "--no-sync")
+        machine.run("sh", "-c", "cat >>/etc/postgresql/%s/main/pg_hba.conf" % PG_VERSION, input="host all all 10.77.0.0/16 trust\n")
+        machine.run("sh", "-c", "cat >>/etc/postgresql/%s/main/postgresql.conf" % PG_VERSION,
                     input="".join("%s = '%s'\n" % pair for pair in {**SETTINGS, **settings}.items()))
 
 

@@ -1,6 +1,7 @@
 /* nodeinit.c - the first process of a lab machine.
  *
- *     nodeinit NETNS NAME CGROUP [tmpfs:DIR | bind:FROM:DIR | disk:IMAGE:DIR | root:DIR]... [systemd:UNIT]
+ *     nodeinit NETNS NAME CGROUP [keep:DIR]... [tmpfs:DIR | bind:FROM:DIR | disk:IMAGE:DIR | root:DIR]...
+ *              [systemd:UNIT]
  *
  * Joins the network namespace NETNS (a path), makes mount, pid, host name, IPC and cgroup namespaces of its
  * own below the cgroup directory CGROUP ("" for none), prints the host's pid of the machine's process 1 when
@@ -9,13 +10,17 @@
  * whoever started it does, however that ends.
  *
  * With root:DIR the machine has that file system and sees nothing of the host's but /dev and what was mounted
- * below DIR by the words before. */
+ * below DIR by the words before.
+ *
+ * keep:DIR is a directory of the host, such as the source tree, that the other mounts must not hide. If they do,
+ * it is mounted again at its path, read-only, so that a test that empties its own disk cannot delete it. */
 #define PROGRAM    "nodeinit"
 #define DIE_STATUS 1
 #include "machine.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -28,6 +33,8 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#define KEPT_MAX 4
 
 static void mount_fs(const char *type, const char *where)
 {
@@ -102,6 +109,52 @@ static char **enter_root(char **extra)
         return word + 1;
 }
 
+struct kept {
+        const char *path;
+        int tree; /* a detached copy of its mount */
+};
+
+/* Takes the "keep:DIR" words; `kept` ends with a NULL path. Returns the words that are left. */
+static char **open_kept(char **extra, struct kept kept[static KEPT_MAX + 1])
+{
+        for (int i = 0; i < KEPT_MAX && *extra != NULL && strncmp(*extra, "keep:", 5) == 0; i++, extra++) {
+                kept[i].path = *extra + 5;
+                kept[i].tree =
+                        open_tree(AT_FDCWD, kept[i].path, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);
+                if (kept[i].tree == -1)
+                        die("cannot keep %s", kept[i].path);
+        }
+        return extra;
+}
+
+static void make_directories(const char *path)
+{
+        char part[PATH_MAX];
+
+        for (size_t n = 1; n <= strlen(path) && n < sizeof part; n++) {
+                if (path[n] != '/' && path[n] != '\0')
+                        continue;
+                snprintf(part, sizeof part, "%.*s", (int)n, path);
+                if (mkdir(part, 0755) == -1 && errno != EEXIST)
+                        die("cannot make %s", part);
+        }
+}
+
+static void restore_kept(const struct kept *k)
+{
+        struct stat wanted, found;
+
+        if (fstat(k->tree, &wanted) == -1)
+                die("%s", k->path);
+        if (stat(k->path, &found) == -1 || found.st_dev != wanted.st_dev || found.st_ino != wanted.st_ino) {
+                make_directories(k->path);
+                if (move_mount(k->tree, "", AT_FDCWD, k->path, MOVE_MOUNT_F_EMPTY_PATH) == -1 ||
+                    mount(NULL, k->path, NULL, MS_REMOUNT | MS_BIND | MS_RDONLY, NULL) == -1)
+                        die("cannot mount %s again", k->path);
+        }
+        close(k->tree);
+}
+
 static void bury_orphans(void)
 {
         signal(SIGCHLD, SIG_IGN); /* the kernel buries what this process has not forked itself, too */
@@ -126,12 +179,14 @@ static void become_systemd(const char *unit)
 /* Process 1 of the machine. `tell` is closed when the machine is ready. */
 static void machine(const char *name, bool own_cgroups, char **extra, int tell)
 {
+        struct kept kept[KEPT_MAX + 1] = {0};
+
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         if (setsid() == -1 || sethostname(name, strlen(name)) == -1)
                 die("%s", name);
         if (mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == -1)
                 die("cannot make / private");
-        extra = enter_root(extra);
+        extra = enter_root(open_kept(extra, kept));
         mount_fs("proc", "/proc");
         mount_fs("sysfs", "/sys"); /* shows the interfaces of this network namespace */
         if (own_cgroups)
@@ -140,6 +195,8 @@ static void machine(const char *name, bool own_cgroups, char **extra, int tell)
         mount_fs("tmpfs", "/dev/shm"); /* what a killed PostgreSQL leaves there would stay on the host */
         for (; *extra != NULL && strncmp(*extra, "systemd:", 8) != 0; extra++)
                 mount_extra(*extra);
+        for (const struct kept *k = kept; k->path != NULL; k++)
+                restore_kept(k);
         if (chdir("/") == -1)
                 die("/");
         if (write(tell, "r", 1) == -1)
@@ -157,9 +214,8 @@ int main(int argc, char **argv)
         char byte;
 
         if (argc < 4) {
-                fputs("usage: nodeinit NETNS NAME CGROUP [tmpfs:DIR | bind:FROM:DIR | disk:IMAGE:DIR | "
-                      "root:DIR]... "
-                      "[systemd:UNIT]\n",
+                fputs("usage: nodeinit NETNS NAME CGROUP [keep:DIR]... "
+                      "[tmpfs:DIR | bind:FROM:DIR | disk:IMAGE:DIR | root:DIR]... [systemd:UNIT]\n",
                       stderr);
                 return 2;
         }

@@ -38,7 +38,7 @@ def test_the_scripts_of_mon_run_as_they_are(lab, cluster, post):
     server = lab.add_client("s1")
     echo = start_echo(server, WEB)
     address = server.address["front"]
-    chat = post.machine.start("irc", shutil.which("python3"), "-c", IRC, post.machine.address["front"])
+    chat = post.machine.serve("irc", shutil.which("python3"), "-c", IRC, post.machine.address["front"])
     c = cluster(extra="""
 watch farm {
     hosts = {%s, 10.77.0.250}
@@ -125,7 +125,7 @@ alert journal { for = farm }
     c.wait_well()
     c.wait_status(lambda s: s["alerts"]["waiting"] == 1, "it waits still")
     for node in c.machines():
-        node.start("journald", JOURNALD)
+        node.serve("journald", JOURNALD)
     wait_for(lambda: len(entries()) == 1, 30, lambda: str(entries()))
     start_echo(server, WEB)
     wait_for(lambda: len(entries()) == 2, 30, lambda: str(entries()))
@@ -161,7 +161,7 @@ def test_a_dead_switch_is_one_mail_then_reminders_an_escalation_and_silence_abou
     farm = ["farm:http@" + s.address["front"] for s in servers]
     told = os.path.join(lab.directory, "told")
     echoes = [start_echo(s, WEB) for s in servers]
-    hook = post.machine.start("hook", shutil.which("python3"), "-c", HOOK, post.machine.address["front"])
+    hook = post.machine.serve("hook", shutil.which("python3"), "-c", HOOK, post.machine.address["front"])
     c = cluster(extra="""
 watch farm {
     hosts = {%s}

@@ -135,7 +135,7 @@ class Farm:
         with open(os.path.join(directory, "nginx.conf"), "w", encoding="ascii") as f:
             f.write(text.replace("listen 80; listen [::]:80;", "listen %d; listen [::]:%d;" % (port, port)))
         os.chmod(directory, 0o755)
-        self.pages[name] = machine.start("nginx-" + name, "nginx", "-c", os.path.join(directory, "nginx.conf"), "-e", "stderr")
+        self.pages[name] = machine.serve("nginx-" + name, "nginx", "-c", os.path.join(directory, "nginx.conf"), "-e", "stderr")
         wait_for(lambda: machine.run("curl", "-s", "http://127.0.0.1:%d/" % port, check=False).stdout == name + "\n", 20, name)
 
     def says(self, name, load):
@@ -198,8 +198,8 @@ def test_nftables_spreads_connections_over_who_works(farm):
     c = f.cluster
     tell = os.path.join(f.lab.directory, "tell")
     for name, server in f.servers.items():
-        server.start("words", "python3", "-c", UDP_SERVER, name)
-        server.start("teller", "python3", "-c", TELLER, tell)
+        server.serve("words", "python3", "-c", UDP_SERVER, name)
+        server.serve("teller", "python3", "-c", TELLER, tell)
     c.wait_group("lb", "alpha")
     f.wait_share({"one": 4, "two": 4})
     f.check_more()

@@ -96,7 +96,7 @@ class Stage:
 
     def slow_down(self, *ports):
         """Ports that lead to these, 10000 above each with a tenth of a second, 20000 above with half a minute."""
-        process = self.server.start("relay", shutil.which("python3"), relay.__file__, self.address, *[
+        process = self.server.serve("relay", shutil.which("python3"), relay.__file__, self.address, *[
             "%s%d:%s:%s" % (re.sub("[0-9]", "", port), above + int(port.removeprefix("udp")), port.removeprefix("udp"), late)
             for port in ports for above, late in ((10000, 0.1), (20000, 30))])
         wait_for(lambda: "ready" in process.output(), 30, process.output)
@@ -120,7 +120,7 @@ def nginx(stage):
             "-subj", "/CN=shop.example", "-keyout", names["d"] + key, "-out", names["d"] + certificate)
     for name in os.listdir(names["d"]):
         os.chmod(os.path.join(names["d"], name), 0o644)
-    stage.process = stage.server.start("nginx", shutil.which("nginx") or "/usr/sbin/nginx", "-c",
+    stage.process = stage.server.serve("nginx", shutil.which("nginx") or "/usr/sbin/nginx", "-c",
                                        stage.write("nginx.conf", NGINX % names))
     wait_for(lambda: stage.web()["reason"] == "works", 20, "nginx to answer")
     return stage
@@ -198,7 +198,7 @@ def test_a_certificate_that_nobody_vouches_for_and_that_ends_soon(nginx):
 def test_a_name_server_is_right_wrong_slow_frozen_and_dead(stage):
     names = {"d": stage.server.directory, "a": stage.address}
     stage.write("example.zone", ZONE % " ".join('"%s"' % (c * 200) for c in "abcdefghij"))
-    process = stage.server.start("nsd", "/usr/sbin/nsd", "-d", "-c", stage.write("nsd.conf", NSD % names))
+    process = stage.server.serve("nsd", "/usr/sbin/nsd", "-d", "-c", stage.write("nsd.conf", NSD % names))
 
     def ask(query, **words):
         return stage.look("dns", address=stage.address, query=query, **words)["reason"]

@@ -8,10 +8,11 @@ import test_quickstart as page
 from databases_haven import missing
 from lab import Lab, wait_for
 from lab.server import UNITS, Server
+from lab.tools import PG_VERSION
 
 PAGE = "docs/databases.md"
 NAMES = ["db1", "db2"]
-CONFIG = "/etc/postgresql/15/main"
+CONFIG = "/etc/postgresql/%s/main" % PG_VERSION
 GENERATOR = "/lib/systemd/system-generators/postgresql-generator"
 RUN = """[Service]
 Type=oneshot
@@ -33,9 +34,9 @@ def install_postgresql(play, name):
         install -d -o postgres -g postgres /etc/postgresql /var/lib/postgresql /var/log/postgresql
         systemctl daemon-reload
         systemctl enable --now tmpfiles
-        pg_createcluster 15 main -- --no-sync
+        pg_createcluster %s main -- --no-sync
         systemctl daemon-reload
-        systemctl enable --now postgresql""")
+        systemctl enable --now postgresql""" % PG_VERSION)
     wait_for(lambda: server.sh("pg_lsclusters -h", check=False).stdout.split()[3:4] == ["online"], 30, "PostgreSQL runs")
 
 
@@ -91,7 +92,7 @@ def play(request, monkeypatch):
     monkeypatch.setattr(page, "FOLDED", [*page.FOLDED, (r" at \d+", " at N")])
     monkeypatch.setattr(page, "STAND_INS", {
         **page.STAND_INS, "apt-get install -y postgresql": install_postgresql,
-        "scp -p /etc/postgresql/15/main/*.conf db2:/etc/postgresql/15/main/": copy_config,
+        "scp -p %s/*.conf db2:%s/" % (CONFIG, CONFIG): copy_config,
         "scp -p /etc/haven/key witness:/etc/haven/shop.key": copy_key})
     with Lab(networks=("eth0",), prefixes=("192.168.0",), keep=request.config.getoption("--keep"), memory=True) as lab:
         made = Play(lab)

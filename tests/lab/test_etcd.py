@@ -229,7 +229,7 @@ REFUSALS = {  # what etcd says, by release: status, body, what people are to rea
 def test_what_etcd_refuses_is_told_in_its_own_words(lab, cluster, release):
     status, body, words = REFUSALS[release]
     machine = lab.add_machine("etcd", 241, lab.networks)
-    machine.start("etcd", sys.executable, "-c", REFUSES, str(status), body)
+    machine.serve("etcd", sys.executable, "-c", REFUSES, str(status), body)
     c = cluster(arbiter="arbiter etcd { endpoint = {http://%s:2379} }" % machine.address["front"])
     c.start()
     c.wait_status(lambda s: words in s["quorum"]["text"], "etcd's own words in the status", timeout=10)

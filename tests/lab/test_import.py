@@ -267,7 +267,7 @@ def test_haven_tells_what_mon_tells(lab, cluster):
     text = c.machine("alpha").run(haven_program(), "import", "mon", paths[1]).stdout
     c.reconfigure(c.text + text[text.index("\nwatch "):])
     c.start()
-    lab.add_client("watcher").start("mon", "mon", "-c", paths[0], "-D", old, "-L", old, "-P", old + "/pid", "-A", "/etc/mon/auth.cf")
+    lab.add_client("watcher").serve("mon", "mon", "-c", paths[0], "-D", old, "-L", old, "-P", old + "/pid", "-A", "/etc/mon/auth.cf")
     with open(broken, "w", encoding="ascii"):
         pass
     wait_for(lambda: len(said(old)) == len(said(new)) == 1, 30, lambda: "both tell it: %s, %s" % (said(old), said(new)))

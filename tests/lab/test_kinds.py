@@ -11,7 +11,7 @@ import pytest
 
 from lab import relay, wait_for
 from lab.haven import haven_program
-from lab.tools import server_program
+from lab.tools import PG_BIN, run, server_program
 
 GARBAGE = """
 import socket, sys, threading
@@ -56,23 +56,10 @@ rfc1413_query_timeout = 0s
 keep_environment =
 """
 
-DOVECOT = """
-base_dir = {d}/run
-state_dir = {d}/state
-protocols = imap pop3
-listen = 127.0.0.1
-ssl = yes
+DOVECOT_2_3 = """
 ssl_cert = <{d}/cert
 ssl_key = <{d}/key
-first_valid_uid = 1
 disable_plaintext_auth = no
-auth_failure_delay = 0
-service anvil {{
-  unix_listener anvil-auth-penalty {{
-    mode = 0
-  }}
-}}
-log_path = {d}/log
 mail_location = maildir:{d}/mail/%u
 passdb {{
   driver = static
@@ -84,6 +71,43 @@ userdb {{
 }}
 """
 
+DOVECOT_2_4 = """
+dovecot_config_version = 2.4.0
+dovecot_storage_version = 2.4.0
+ssl_server_cert_file = {d}/cert
+ssl_server_key_file = {d}/key
+auth_allow_cleartext = yes
+mail_driver = maildir
+mail_path = {d}/mail/%{{user}}
+passdb static {{
+  password = secret
+}}
+userdb static {{
+  fields {{
+    uid = mail
+    gid = mail
+    home = {d}/mail/%{{user}}
+  }}
+}}
+"""
+
+DOVECOT_VERSION = run("sh", "-c", "/usr/sbin/dovecot --version", check=False)
+DOVECOT = (DOVECOT_2_3 if DOVECOT_VERSION.startswith("2.3") else DOVECOT_2_4) + """
+base_dir = {d}/run
+state_dir = {d}/state
+protocols = imap pop3
+listen = 127.0.0.1
+ssl = yes
+first_valid_uid = 1
+auth_failure_delay = 0
+service anvil {{
+  unix_listener anvil-auth-penalty {{
+    mode = 0
+  }}
+}}
+log_path = {d}/log
+"""
+
 SLAPD = """
 include /etc/ldap/schema/core.schema
 pidfile {d}/slapd.pid
@@ -91,7 +115,7 @@ TLSCertificateFile {d}/cert
 TLSCertificateKeyFile {d}/key
 """
 
-POSTGRESQL = os.path.dirname(server_program("/usr/lib/postgresql/15/bin/postgres")) + "/"
+POSTGRESQL = os.path.dirname(server_program(PG_BIN + "/postgres")) + "/"
 MARIADB_USER = "CREATE USER haven@'127.0.0.1' IDENTIFIED BY 'secret';\n"
 SECRET = "password = secret\n"
 PROTECTED = "tls = starttls"
@@ -281,13 +305,13 @@ def test_a_real_server(machine, kind):
         command = become + command
 
     assert look(machine, kind, good)["reason"] == "refused"
-    process = machine.start(kind, *[word.format(d=directory) for word in command])
+    process = machine.serve(kind, *[word.format(d=directory) for word in command])
     look_until(machine, kind, good, "works", kind + " is up")
     if server.says:
         assert look(machine, kind, good)["said"] == server.says
     rows = [(words, "works") for words in server.goods] + server.wrongs
     ports = {words: int((re.findall(r"port = (\d+)", words) or [server.port])[0]) for words, _ in rows}
-    slow = machine.start("relay", shutil.which("python3"), relay.__file__, "127.0.0.1",
+    slow = machine.serve("relay", shutil.which("python3"), relay.__file__, "127.0.0.1",
                          *["%d:%d:%s" % (10000 + port, port, SLOW) for port in set(ports.values())],
                          "%d:%d:%s" % (20000 + server.port, server.port, LATE))
     wait_for(lambda: "ready" in slow.output(), 30, slow.output)
@@ -312,7 +336,7 @@ def test_a_real_server(machine, kind):
     signal_all(family(process.pid), signal.SIGKILL)
     process.wrapper.wait(60)
     look_until(machine, kind, good, "refused", kind + " is dead")
-    machine.start("garbage", shutil.which("python3"), "-c", GARBAGE, server.port)
+    machine.serve("garbage", shutil.which("python3"), "-c", GARBAGE, server.port)
     look_until(machine, "tcp", "address = 127.0.0.1\nport = %d" % server.port, "works", "something else listens")
     seen = look(machine, kind, good, timeout="1s")
     assert seen["finding"] == "broken", seen
@@ -372,11 +396,11 @@ def test_a_name_is_looked_up_before_each_look(machine):
     with open(path, "w", encoding="ascii") as f:
         f.write("nameserver 127.0.0.1\n")
     machine.run("mount", "--bind", path, "/etc/resolv.conf")
-    machine.start("garbage", shutil.which("python3"), "-c", GARBAGE, 8080)
+    machine.serve("garbage", shutil.which("python3"), "-c", GARBAGE, 8080)
     look_until(machine, "tcp", "address = 127.0.0.1 port = 8080", "works", "something listens")
     seen = look(machine, "tcp", "address = up.lab port = 8080", timeout="1s")
     assert (seen["reason"], seen["target"]) == ("no-lookup", "tcp up.lab:8080"), seen
-    machine.start("names", shutil.which("python3"), "-c", NAME_SERVER)
+    machine.serve("names", shutil.which("python3"), "-c", NAME_SERVER)
     full = machine.start("full", shutil.which("python3"), "-c", FULL)
     wait_for(lambda: "full" in full.output(), 20, "a server that takes nobody")
     look_until(machine, "tcp", "address = up.lab port = 8080", "works", "names are known")
@@ -426,7 +450,7 @@ def test_debians_plugins_and_mons_monitors_run_unmodified(machine):
         assert seen["reason"] == "failed", seen
         if "style = mon" in words:
             assert seen["said"].startswith("127.0.0.1"), seen
-    web = machine.start("nginx", "/usr/sbin/nginx", "-c", conf)
+    web = machine.serve("nginx", "/usr/sbin/nginx", "-c", conf)
     look_until(machine, "tcp", "address = 127.0.0.1\nport = 8080", "works", "nginx listens")
     for words in dead:
         seen = look(machine, "command", words, timeout="30s")

@@ -6,7 +6,9 @@ import time
 import pytest
 
 from lab import Guard, Lab, Prober, Watcher, clock, now, start_echo, wait_for
-from lab.tools import run
+from lab.daemons import DaemonFailed
+from lab.seed import choose_seed
+from lab.tools import ROOT, run, tool
 
 ADDRESS = "10.77.0.111"
 
@@ -186,6 +188,41 @@ def test_a_wait_ends_however_busy_the_computer_is(monkeypatch):
     monkeypatch.setattr(clock, "held_up", now)  # all the time
     with pytest.raises(TimeoutError, match="not within 0.1 s: a miracle"):
         wait_for(lambda: False, 0.1, "a miracle", exactly=True)
+
+
+def test_a_havend_that_cannot_start_fails_the_test_without_a_timeout(cluster):
+    c = cluster()
+    c.configure("beta", c.text + "no such section { }\n")
+    with pytest.raises(DaemonFailed, match=r"(?s)havend on beta exited with status \d+:.*haven.conf:\d+"):
+        c.start()
+
+
+def test_a_daemon_that_the_test_ends_has_not_failed(lab):
+    alpha = lab.add_node("alpha")
+    killed, stopped = (alpha.serve(name, "sh", "-c", "trap 'exit 1' TERM; echo up; sleep 100 & wait") for name in ("killed", "stopped"))
+    wait_for(lambda: stopped.output() == "up\n", 10, "the trap is set")
+    killed.kill()
+    assert stopped.stop() == 1
+    with pytest.raises(TimeoutError):
+        wait_for(lambda: False, 0, "nothing", exactly=True)
+
+
+def test_a_mount_does_not_hide_the_source_tree(lab):
+    if ROOT.startswith(("/usr/", "/etc/")) or ROOT.count("/") < 2:
+        pytest.skip("no program can run if the parent of %s is hidden" % ROOT)
+    alpha = lab.add_node("alpha", mounts=["tmpfs:" + os.path.dirname(ROOT)])
+    assert alpha.run("findmnt", "-no", "FSTYPE", os.path.dirname(ROOT)).stdout.split()[-1] == "tmpfs"
+    alpha.run("test", "-x", tool("echo"), "-a", "-r", __file__, "-a", "!", "-w", __file__)
+
+
+def test_seeds_are_fixed_unless_random_ones_are_requested(monkeypatch):
+    monkeypatch.setattr("lab.seed.USED", [])
+    monkeypatch.delenv("HAVEN_SEED", raising=False)
+    assert choose_seed() == choose_seed()
+    monkeypatch.setenv("HAVEN_SEED", "77")
+    assert choose_seed() == 77
+    monkeypatch.setenv("HAVEN_SEED", "random")
+    assert len({choose_seed() for _ in range(4)}) > 1
 
 
 def test_a_killed_command_takes_nothing_but_itself(pair):

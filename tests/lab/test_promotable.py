@@ -8,7 +8,7 @@ from lab import wait_for
 from lab.switch import Switch
 from lab.tools import run
 
-from agents import PGBIN
+from agents import PG_BIN
 from test_ocf import AGENTS, told
 from test_services import resource
 
@@ -38,7 +38,7 @@ PGSQL = """group db {
         rep_mode = sync  node_list = "alpha beta"  master_ip = 10.77.0.150 }
     address 10.77.0.150/24 { device = front }
 }
-""" % PGBIN
+""" % PG_BIN
 PAF = """group db {
     nodes = {alpha, beta}
     failback = manual
@@ -46,7 +46,7 @@ PAF = """group db {
         pgport = 5433 }
     address 10.77.0.150/24 { device = front }
 }
-""" % PGBIN
+""" % PG_BIN
 MARIADB = """group db {
     nodes = {alpha, beta}
     failback = manual
@@ -155,7 +155,7 @@ def check_postgresql(lab, start, group, more="true"):
     made = lab.directory + "/pg"
     run("sh", "-c", "chmod 711 {2} && install -d -o postgres {0} && cd / && "
         "setpriv --reuid postgres --regid postgres --clear-groups {1}/initdb -A trust -D {0} >/dev/null".format(
-            made, PGBIN, lab.directory))
+            made, PG_BIN, lab.directory))
     c = start(group, "cp -a %s /var/pg; install -d -o postgres /var/pg-notes; chmod 1777 /run\n"
               "printf \"listen_addresses='*'\\nunix_socket_directories='/run'\\nwal_keep_size=64MB\\nhot_standby=on\\n\" "
               ">>/var/pg/postgresql.conf\n"

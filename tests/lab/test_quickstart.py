@@ -20,7 +20,7 @@ import pytest
 
 from lab import Guard, Lab, Watcher, wait_for
 from lab.server import Server, install_haven
-from lab.tools import ROOT, build, run
+from lab.tools import ROOT, build, run, with_installed_postgresql
 
 PAGE = "docs/quickstart.md"
 NAMES = ["web1", "web2"]
@@ -62,6 +62,7 @@ STAND_INS = {
 }
 # numbers of the day
 FOLDED = [(r" \(held up here: [^)]*\)", ""),  # said on a busy machine only
+          (r"(?m)^ *unavailable .*\n", ""),  # printed only on a machine that withholds privileges
           (r"(arbiter ping \(weak\)): .*", r"\1: ASKED OR NOT"),  # it was, where one node came up well before the other
           (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+", "DATE"), (r"\b\d+(\.\d+)?(us|ms|s)\b", "TIME"),
           (r"\bverified by \S+", "verified by A NEIGHBOUR"), (r"\bepoch \d+\.\d+", "epoch N"), (r"\bterm \d+", "term N"),
@@ -71,7 +72,7 @@ FOLDED = [(r" \(held up here: [^)]*\)", ""),  # said on a busy machine only
 def steps(page=PAGE):
     """The page's steps, in order. A fence that is of no known kind, or never closed, is a mistake."""
     with open(os.path.join(ROOT, page), encoding="utf-8") as f:
-        text = f.read()
+        text = with_installed_postgresql(f.read())
     found, lines = [], iter(enumerate(text.split("\n"), 1))
     for number, line in lines:
         hand = re.fullmatch(r"<!-- lab: (.*) -->", line)

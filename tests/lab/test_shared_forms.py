@@ -15,7 +15,7 @@ import pytest
 from lab import SerialCable, wait_for
 from lab.haven import NAMES, haven_program
 from lab.switch import Switch
-from lab.tools import ROOT, run
+from lab.tools import PG_VERSION, ROOT, run, with_installed_postgresql
 
 from test_databases_page import GENERATOR, install_postgresql
 
@@ -54,7 +54,7 @@ class Form:
 
     def here(self, text):
         """What the page and the examples call these."""
-        text = re.sub(DISK + r"(\d)", r"/var/disk\1", text).replace("/srv/", "/var/srv/")  # / is everybody's
+        text = re.sub(DISK + r"(\d)", r"/var/disk\1", with_installed_postgresql(text)).replace("/srv/", "/var/srv/")  # / is everybody's
         return text.replace("10.0.0.254", self.lab.gateway()).replace("10.0.0.", "10.77.0.")
 
     def for_the_lab(self, text):
@@ -81,13 +81,13 @@ class Form:
         """A new one on the disk, that each of the nodes knows how to start."""
         first = self.c[nodes[0]]
         first.sh("""mkfs.ext4 -q -O mmp -E mmp_update_interval=1 %(disk)s; mkdir -p %(place)s; mount %(disk)s %(place)s
-            pg_createcluster --start-conf manual -d %(place)s/postgresql 15 %(name)s -- --no-sync
-            echo "listen_addresses = '*'" >>/etc/postgresql/15/%(name)s/postgresql.conf
-            umount %(place)s""" % {"name": name, "place": place, "disk": disk})
+            pg_createcluster --start-conf manual -d %(place)s/postgresql %(version)s %(name)s -- --no-sync
+            echo "listen_addresses = '*'" >>/etc/postgresql/%(version)s/%(name)s/postgresql.conf
+            umount %(place)s""" % {"name": name, "place": place, "disk": disk, "version": PG_VERSION})
         for node in nodes[1:]:
-            to = self.c.server[node].root + "/etc/postgresql/15"
+            to = self.c.server[node].root + "/etc/postgresql/" + PG_VERSION
             os.makedirs(to, exist_ok=True)
-            run("cp", "-a", "%s/etc/postgresql/15/%s" % (self.c.server[nodes[0]].root, name), to)
+            run("cp", "-a", "%s/etc/postgresql/%s/%s" % (self.c.server[nodes[0]].root, PG_VERSION, name), to)
 
     def start(self):
         self.configure()
@@ -107,7 +107,8 @@ class Form:
 
     def ask(self, node, words, cluster="main"):
         """What the database says there."""
-        done = self.c[node].sh("cd /; runuser -u postgres -- psql --cluster 15/%s -qAtc '%s'" % (cluster, words), check=False)
+        done = self.c[node].sh("cd /; runuser -u postgres -- psql --cluster %s/%s -qAtc '%s'" % (PG_VERSION, cluster, words),
+                               check=False)
         return done.stdout.split()
 
     def type(self, page):
@@ -159,7 +160,7 @@ def install_without_data(c):
     """The databases lie on the array alone."""
     for name in c.nodes:
         install_postgresql(c, name)
-        c[name].sh("systemctl disable --now postgresql postgresql@15-main; pg_dropcluster 15 main")
+        c[name].sh("systemctl disable --now postgresql postgresql@%s-main; pg_dropcluster %s main" % (PG_VERSION, PG_VERSION))
 
 
 def test_one_serves_and_one_stands_by(form):

@@ -119,7 +119,7 @@ def test_a_real_server_that_is_asked_by_udp(machine, kind):
         f.write(conf.format(d=directory))
     good, rows = "address = 127.0.0.1\n" + good, [(kind, "address = 127.0.0.1\n" + words, reason) for words, reason in rows]
     assert look(machine, kind, good)["reason"] == "refused"
-    process = machine.start(kind, program, *[word.format(d=directory) for word in arguments])
+    process = machine.serve(kind, program, *[word.format(d=directory) for word in arguments])
     wait_for(lambda: look(machine, kind, good)["reason"] == "works", 60, lambda: "%s\n%s" % (look(machine, kind, good), process.output()))
     look_at_all(machine, rows)
     if kind == "radius":
@@ -132,5 +132,5 @@ def test_a_real_server_that_is_asked_by_udp(machine, kind):
     signal_all(family(process.pid), signal.SIGKILL)
     process.wrapper.wait(60)
     look_until(machine, kind, good, "refused", kind + " is dead")
-    machine.start("garbage", shutil.which("python3"), "-c", GARBAGE, port)
+    machine.serve("garbage", shutil.which("python3"), "-c", GARBAGE, port)
     look_until(machine, kind, good + "\ntimeout = 1s", "bad-answer" if kind == "sip" else "silent", "something else answers")

@@ -135,8 +135,40 @@ def test_who_has_logged_in_orders_and_nobody_else(lab, cluster):
     wait_for(lambda: fetch(beta, secure + "/status", *own)[0] == 401, 30, "the login to end with its password")
     certificate(c, "other.pem")
     os.replace(directory + "/other.pem", directory + "/web.pem")
-    wait_for(lambda: "CN = other.pem" in beta.run("sh", "-c", "openssl s_client -connect 10.77.0.1:6943 </dev/null 2>&1").stdout, 30,
-             "the new certificate")
+    show = "openssl s_client -nameopt RFC2253 -connect 10.77.0.1:6943 </dev/null 2>&1"
+    wait_for(lambda: "CN=other.pem" in beta.run("sh", "-c", show).stdout, 30, "the new certificate")
+
+
+def test_an_operator_logs_in_and_moves_a_group_in_the_browser(lab, cluster, browser):
+    directory = lab.directory
+    c = cluster(extra="web { address = {127.0.0.1, 10.77.0.1}  certificate = %s/web.pem  users = %s/users }\n" % (directory, directory))
+    certificate(c)
+    set_password(c, "correct horse")
+    c.start()
+    let_others_in(c)
+    client, secure = lab.add_client(), "https://10.77.0.1:6943/"
+    wait_for(lambda: fetch(client, secure)[0] == 200, 30, "the dashboard over TLS")
+    page = browser(client).open(secure)
+
+    def log_in(password):
+        page.wait("document.querySelector('#login')")
+        page.ask("{ const form = document.querySelector('#login'); form.user.value = 'anna'; form.password.value = %s;"
+                 "form.querySelector('[type=submit]').click(); }" % json.dumps(password))
+
+    log_in("wrong horse")
+    page.wait("document.querySelector('#login [role=alert]').textContent.length > 1")  # more than the progress mark
+    assert "alpha" not in page.text(), "no cluster state is shown before the login"
+    log_in("correct horse")
+    page.wait("document.querySelector('[data-do=logout]') && " + ON % "alpha")
+    page.ask("location.hash = '#group/web'")
+    page.click("dialog[open] [data-title='Move to beta']")
+    page.wait("document.querySelector('.wish li').textContent.includes('alpha → beta')")
+    assert c.owner() == "alpha", "the preview moves nothing"
+    page.click("[data-do=order]")
+    page.wait(ON % "beta")
+    c.wait_group("web", "beta")
+    page.click("[data-do=logout]")
+    page.wait("document.querySelector('#login')")
 
 
 def test_a_login_outlives_reloads_and_another_core(lab, cluster):
@@ -221,7 +253,7 @@ def test_haproxy_finds_the_group_through_a_failover(lab, web):
     path = os.path.join(client.directory, "haproxy.cfg")
     with open(path, "w", encoding="ascii") as file:
         file.write(HAPROXY % (client.directory, ECHO_PORT, ECHO_PORT, ECHO_PORT))
-    haproxy = client.start("haproxy", "haproxy", "-db", "-f", path)
+    haproxy = client.serve("haproxy", "haproxy", "-db", "-f", path)
 
     def serving():
         asked = "import socket; s = socket.socket(socket.AF_UNIX); s.connect('%s/haproxy.sock'); s.sendall(b'show stat\\n'); " \
@@ -280,6 +312,6 @@ def test_prometheus_reads_the_metrics(lab, web):
     metrics = wait_for(lambda: [t for t in [fetch(client, "http://10.77.0.2:6942/metrics")[1]]
                                 if 'haven_takeover_seconds_count{group="web",reason="planned"} 1\n' in t], 30, "the move to be counted")[0]
     assert 'haven_takeover_seconds_count{group="web",reason="lost"} 0\n' in metrics
-    promtool = shutil.which("promtool")
-    if promtool:
-        run(promtool, "check", "metrics", input=metrics)
+    if not shutil.which("promtool"):
+        pytest.skip("there is no promtool here")
+    run("promtool", "check", "metrics", input=metrics)

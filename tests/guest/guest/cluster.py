@@ -26,9 +26,9 @@ class GuestNode(Node):
         self.started = 0  # in which of the guest's lives
 
     def start(self):
-        self.machine.run("mkdir -p /run/haven\nsetsid %s -c %s -n %s -f --run-dir /run/haven --state-dir %s >>%s/havend.log 2>&1 "
-                         "</dev/null &" % (havend_program(), self.cluster.config_path(self.name), self.name, self.state_dir,
-                                           self.machine.directory))
+        self.machine.run("mkdir -p /run/haven")
+        self.machine.serve("havend", "%s -c %s -n %s -f --run-dir /run/haven --state-dir %s" % (
+            havend_program(), self.cluster.config_path(self.name), self.name, self.state_dir))
         self.started = self.machine.boots
 
     def stop(self, timeout=90):

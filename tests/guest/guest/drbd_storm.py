@@ -31,7 +31,7 @@ TEXT = """group files {
     restart = "20 in 1m"
     forgive = 10s
     drbd files { disk = /dev/ubda }
-    filesystem /srv { device = /dev/drbd0 }
+    filesystem /guest-data { device = /dev/drbd0 }
     process db { command = "%s" }
     address %s/24 { device = front }
 }
@@ -75,7 +75,7 @@ class DrbdStorm(SharedStorm):
         self.address = lab.floating()
         names = ["alpha", "beta"]
         self.cluster = Pair(lab, [self.machine(make, name) for name in names], self.prepare, arbiter=self.witness.arbiter(),
-                            groups=[TEXT % (", ".join(names), database("/srv"), self.address)],
+                            groups=[TEXT % (", ".join(names), database("/guest-data"), self.address)],
                             timing={"heartbeat": "400ms", "dead": "2s", "start-wait": "2s"})
         self.deaths = {name: [] for name in names}
 
@@ -133,8 +133,8 @@ class DrbdStorm(SharedStorm):
 
     def disk_full(self, node):
         """Of whoever has it mounted."""
-        self.in_guest(node, "mountpoint -q /srv && for size in 1M 4k 4k; do dd if=/dev/zero bs=$size >>/srv/filler; done")
-        return lambda: [self.in_guest(n, "mountpoint -q /srv && rm -f /srv/filler") for n in self.cluster.nodes.values()
+        self.in_guest(node, "mountpoint -q /guest-data && for size in 1M 4k 4k; do dd if=/dev/zero bs=$size >>/guest-data/filler; done")
+        return lambda: [self.in_guest(n, "mountpoint -q /guest-data && rm -f /guest-data/filler") for n in self.cluster.nodes.values()
                         if n.machine.powered]
 
     def disk_lost(self, node):
@@ -227,7 +227,7 @@ class DrbdStorm(SharedStorm):
         self.wait_well()
         self.check()
         self.order(lambda said: said.returncode == 0, "stop", GROUP)
-        wait_for(lambda: all(g.run("grep -q ' /srv ' /proc/mounts", check=False).returncode for g in self.cluster.machines()), 60,
+        wait_for(lambda: all(g.run("grep -q ' /guest-data ' /proc/mounts", check=False).returncode for g in self.cluster.machines()), 60,
                  "nobody has it mounted", 0.5)
         for guest in self.cluster.machines():
             guest.run("sync")

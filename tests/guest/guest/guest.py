@@ -18,7 +18,7 @@ import shutil
 import signal
 import subprocess
 
-from lab import now, sweep, wait_for
+from lab import daemons, now, sweep, wait_for
 from lab.tools import run
 
 KERNEL = "linux.uml"
@@ -126,6 +126,7 @@ class Guest:
         return self.power_off()
 
     def power_off(self):
+        daemons.forget(self)
         if self.kernel is None:
             return now()
         # side processes go on holding the taps, and are in process groups of their own
@@ -190,6 +191,13 @@ class Guest:
             f.write(command + "\n")
         os.write(self.control[0], job.encode() + b"\n")
         return job
+
+    def serve(self, name, command, append=True):
+        """Starts a daemon whose output goes to NAME.log. If it exits with an error, the test's next wait fails."""
+        log = "%s/%s.log" % (self.directory, name)
+        self.run((": >>" if append else ": >") + log)
+        job = self.start("setsid %s >>%s 2>&1; status=$?; sync %s; exit $status" % (command, log, log))
+        daemons.add(self, name, lambda: self.ended.get(job), lambda: self.text(name + ".log"))
 
     def end(self, job, timeout=60, check=True):
         """CompletedProcess with text."""

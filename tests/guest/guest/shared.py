@@ -16,7 +16,7 @@ from .power import Power
 
 NETWORKS = ("front", "back", "san")
 MACHINE = {"memory": 192, "modules": Array.MODULES}
-PLACE = "/srv/data"
+PLACE = "/guest-data/shared"
 GROUP = "files"
 ECHO = 'process echo { command = "%s - 7777" }'
 # what keeps a node that is thought dead from writing: words of the file system, whether there is a third vote, and a power switch

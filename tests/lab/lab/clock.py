@@ -3,6 +3,8 @@ import os
 import sys
 import time
 
+from . import daemons
+
 COMPUTER = "/proc/pressure/cpu"  # the whole of it; a cgroup has its own cpu.pressure
 PAUSE = 0.02
 RESTS = 4  # times as long as a look took: most looks start programs, and who waits leaves the processor to others
@@ -37,17 +39,20 @@ def wait_for(condition, timeout, what, pause=PAUSE, exactly=False):
     how long it may take at most where nothing else runs: who waited longer is told at the end of all tests, and fails after
     LEAST, a busy computer after three times as long. `exactly`: what is given up then, such as a command, or a bound that
     somebody has set. Between two looks lies `pause`, and more after a look that took long; a shorter pause than usual is kept as
-    it is."""
+    it is. If a daemon of the test has failed (daemons.py), the wait ends at once with its output."""
     start, before = now(), held_up()
     end = start + (timeout if exactly else max(timeout, LEAST))
     while True:
         began = now()
+        failure = daemons.failure()  # before the condition, which may be waiting for that very exit
         value = condition()
         looked = now()
         if value:
             if looked > start + timeout:
                 OVERDUE.append((looked - start, timeout, caller()))
             return value
+        if failure:
+            raise failure
         if looked > end and looked > end + 2 * min(end - start, held_up() - before):
             raise TimeoutError("not within %g s: %s" % (end - start, what() if callable(what) else what))
         time.sleep(pause if pause < PAUSE else max(pause, min(RESTS * (looked - began), REST_MOST)))

@@ -21,7 +21,7 @@ class Etcd:
         return "arbiter etcd { endpoint = {%s} }" % self.url
 
     def start(self, *more):
-        self.daemon = self.machine.start(
+        self.daemon = self.machine.serve(
             "etcd", shutil.which("etcd"), "--data-dir", self.data, "--listen-client-urls", self.url,
             "--advertise-client-urls", self.url, "--listen-peer-urls", "http://127.0.0.1:2380",
             "--initial-advertise-peer-urls", "http://127.0.0.1:2380",

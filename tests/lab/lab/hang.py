@@ -13,7 +13,7 @@ class Hang:
         from .clock import wait_for  # the program below is no part of a package
 
         self.machine, self.directory = machine, directory
-        self.server = machine.start("hang", sys.executable, os.path.abspath(__file__), directory)
+        self.server = machine.serve("hang", sys.executable, os.path.abspath(__file__), directory)
         wait_for(lambda: "hangs" in self.server.output() or not self.server.alive(), 30, lambda: "it hangs: " + self.server.output())
         assert self.server.alive(), self.server.output()
 

@@ -81,7 +81,7 @@ class Node:
             shutil.rmtree(self.run_dir, ignore_errors=True)  # /run does not survive a boot
             self.boot = self.machine.boots
         os.makedirs(self.run_dir, exist_ok=True)
-        self.daemon = self.machine.start(
+        self.daemon = self.machine.serve(
             "havend", *self.wrap, self.program, "-c", self.cluster.config_path(self.name), "-n", self.name, "-f",
             "--run-dir", self.run_dir, "--state-dir", self.state_dir)
 

@@ -5,9 +5,9 @@ import os
 import signal
 import subprocess
 
-from . import sweep
+from . import daemons, sweep
 from .clock import now, wait_for
-from .tools import run, tool
+from .tools import ROOT, build, run, tool
 
 
 NS_GET_PARENT = 0xB702  # linux/nsfs.h
@@ -61,6 +61,8 @@ class Process:
 
     def signal(self, number):
         """To the command itself, not its children."""
+        if number in (signal.SIGTERM, signal.SIGINT, signal.SIGQUIT):  # some servers exit with an error then
+            daemons.forget(self.machine, self.name)
         if self.alive():
             with contextlib.suppress(ProcessLookupError):  # it ended meanwhile
                 os.kill(self.pid, number)
@@ -108,7 +110,9 @@ class Machine:
         assert not self.powered, self.name + " is on already"
         if self.cgroup:
             os.makedirs(self.cgroup, exist_ok=True)
-        self.init = subprocess.Popen([tool("nodeinit"), self.netns_path, self.name, self.cgroup, *self.mounts],
+        own_root = any(mount.startswith("root:") for mount in self.mounts)
+        keep = [] if own_root else ["keep:" + path for path in (ROOT, build())]
+        self.init = subprocess.Popen([tool("nodeinit"), self.netns_path, self.name, self.cgroup, *keep, *self.mounts],
                                      stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
         line = self.init.stdout.readline()
         if not line:
@@ -126,6 +130,7 @@ class Machine:
     def power_off(self):
         """All processes are gone when this returns. The sockets close as the kernel closes them: a peer hears of
         it unless the links were cut before. Lab.power_cut() is the real thing."""
+        daemons.forget(self)
         if self.init is None:
             return
         try:
@@ -152,6 +157,12 @@ class Machine:
     def start(self, name, *command, pipe=False):
         """Starts a command and leaves it running. Its output is in DIRECTORY/NAME.log, one file for all starts."""
         return Process(self, name, [str(c) for c in command], os.path.join(self.directory, name + ".log"), pipe)
+
+    def serve(self, name, *command):
+        """Like start(), for a daemon that the test depends on: if it exits with an error, the test's next wait fails."""
+        process = self.start(name, *command)
+        daemons.add(self, name, process.wrapper.poll, process.output)
+        return process
 
     def run(self, *command, check=True, timeout=300, input=None):
         """Runs a command to its end: subprocess.CompletedProcess with text. With `check`, failure is an error."""

@@ -54,7 +54,7 @@ class Post:
         self.process = None
 
     def start(self):
-        self.process = self.machine.start("exim", "/usr/sbin/exim4", "-C", self.config, "-bdf", "-oX", "25")
+        self.process = self.machine.serve("exim", "/usr/sbin/exim4", "-C", self.config, "-bdf", "-oX", "25")
         self.wait_listening()
 
     def wait_listening(self):

@@ -14,7 +14,7 @@ Outage = collections.namedtuple("Outage", "start end lost")  # end None: still g
 
 def start_echo(machine, port=ECHO_PORT, name=None):
     """Runs the lab's service on the machine: UDP, TCP and HTTP; the answer names the machine."""
-    process = machine.start("echo", tool("echo"), name or machine.name, port)
+    process = machine.serve("echo", tool("echo"), name or machine.name, port)
     wait_for(lambda: listening(machine, port), 30, "the echo service on %s" % machine.name)
     return process
 

@@ -32,7 +32,7 @@ import pytest
 from . import sweep
 from .clock import wait_for
 from .haven import NAMES, Cluster, Node
-from .tools import build, run, tool
+from .tools import build, run
 
 UNITS = "/usr/lib/systemd/system"
 OF_DEBIAN = ["nginx.service"]
@@ -80,20 +80,10 @@ class Server:
         self.furnish()
         binds = [("units", UNITS), ("generators", "/usr/lib/systemd/system-generators"), ("etc", "/etc"),
                  ("usr/local", "/usr/local")]
-        before, after = self.keep_tools()
-        mounts = before + ["bind:%s/%s:%s" % (self.root, *bind) for bind in binds]
+        mounts = ["bind:%s/%s:%s" % (self.root, *bind) for bind in binds]
         mounts.append("disk:%s:/var" % self.make_disk(var) if var else "bind:%s/var:/var" % self.root)
-        self.machine = lab.add_machine(name, number, lab.networks, mounts=mounts + after + ["systemd:multi-user.target"])
+        self.machine = lab.add_machine(name, number, lab.networks, mounts=mounts + ["systemd:multi-user.target"])
         lab.nodes.append(self.machine)
-
-    def keep_tools(self):
-        """Mounts before and after its own, by which it sees the lab's programs where those would hide them."""
-        tools, aside = os.path.dirname(tool("echo")), self.root + "/tools"
-        if not tools.startswith(("/var/", "/usr/local/")):
-            return [], []
-        os.makedirs(aside)
-        os.makedirs(self.root + tools)
-        return ["bind:%s:%s" % (tools, aside)], ["bind:%s:%s" % (aside, tools)]
 
     def furnish(self):
         for directory in ["units", "generators", "usr/local"] + ["var/" + d for d in OF_VAR]:

@@ -1,8 +1,12 @@
 """Where the lab finds what Meson built, and how it runs the system's own tools."""
+import glob
 import os
 import subprocess
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+# The newest PostgreSQL server that is installed from the distribution's packages.
+PG_VERSION = str(max((int(path.split("/")[4]) for path in glob.glob("/usr/lib/postgresql/*/bin/postgres")), default=15))
+PG_BIN = "/usr/lib/postgresql/%s/bin" % PG_VERSION
 
 
 def build():
@@ -32,6 +36,11 @@ def server_program(debians):
     """The path of a server's program: the one of that name in HAVEN_SERVERS, a directory with other releases, or Debian's."""
     path = os.path.join(os.environ.get("HAVEN_SERVERS", "/nonexistent"), os.path.basename(debians))
     return path if os.path.exists(path) else debians
+
+
+def with_installed_postgresql(text):
+    """The manual's examples name PostgreSQL 15. A reader with another version puts that in its place."""
+    return text.replace("/postgresql/15/", "/postgresql/%s/" % PG_VERSION).replace("postgresql@15-", "postgresql@%s-" % PG_VERSION)
 
 
 def run(*command, input=None, check=True):

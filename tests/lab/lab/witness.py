@@ -36,7 +36,7 @@ class Witness:
 
     def start(self):
         os.makedirs(self.run_dir, exist_ok=True)
-        self.daemon = self.machine.start("havend", *self.wrap, havend_program(), "--witness", "-c", self.config, "-f",
+        self.daemon = self.machine.serve("havend", *self.wrap, havend_program(), "--witness", "-c", self.config, "-f",
                                          "--run-dir", self.run_dir, "--state-dir", self.state_dir)
         wait_for(lambda: self.status() is not None, 30, lambda: "the witness to answer\n" + self.daemon.output())
 
