@@ -2,21 +2,21 @@
 BUILD ?= build
 FUZZ_SECONDS ?= 60
 
-# The programs; `make test` and its parts add the tests to the same directory.
+# The programs. `make test` and its parts add the tests to the same directory, and make warnings errors there.
 all: $(BUILD)/build.ninja
 	ninja -C $(BUILD)
 
 # Where Debian's loader and pkg-config look for libhaven: without dpkg-dev meson does not know, and takes lib64.
-LIBDIR = $(addprefix --libdir=lib/,$(shell gcc -print-multiarch 2>/dev/null))
+LIBDIR = $(addprefix --libdir=lib/,$(shell test -e /etc/debian_version && gcc -print-multiarch 2>/dev/null))
 
 $(BUILD)/build.ninja:
 	meson setup $(BUILD) -Dtests=false $(LIBDIR)
 
 with-tests: deps-test $(BUILD)/build.ninja
-	meson configure $(BUILD) -Dtests=true
+	meson configure $(BUILD) -Dtests=true -Dwerror=true
 	ninja -C $(BUILD)
 
-# Debian packages that building and running want; nothing is asked of the network when all are there.
+# Installs the missing packages with apt; the network is not used if none is missing. Without apt, only names them.
 deps:
 	packaging/install-dependencies build run
 
@@ -26,15 +26,19 @@ deps-demo:
 deps-test:
 	packaging/install-dependencies build run demo test
 
-# Everything: unit, sim, lab (root), sanitizers, a short fuzz, both compilers, lint.
+# Linters, unit tests, simulator, sanitizers, and a real failover of every feature (as root), with fixed seeds.
 test: deps-test
 	tests/all
+
+# All tests: also the rest of the lab, storms with random seeds, guests, fresh roots, other architectures, newer servers.
+test-full: deps-test
+	tests/all --full
 
 test-unit: with-tests
 	meson test -C $(BUILD) --no-suite lab
 
 test-lab: with-tests
-	meson test -C $(BUILD) --suite lab --verbose
+	meson test -C $(BUILD) --suite lab --no-suite quick --verbose
 
 # Random schedules of every size and every arbiter until told to stop: Ctrl-C prints what they came to.
 nightly: with-tests
@@ -50,7 +54,7 @@ rules: deps-test
 	tests/rules/run
 
 # The clang build: sanitizers, fuzzers, and what the linters read the flags from.
-CLANG_OPTIONS = -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=0 -Dc_args=-gline-tables-only \
+CLANG_OPTIONS = -Dwerror=true -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=0 -Dc_args=-gline-tables-only \
 	-Dc_link_args=-fuse-ld=lld
 
 $(BUILD)/clang/build.ninja:
@@ -66,6 +70,7 @@ fuzz: clang
 	tests/fuzz/run $(BUILD)/clang $(FUZZ_SECONDS)
 
 lint: clang
+	tests/format || [ $$? = 77 ]
 	tests/lint $(BUILD)/clang
 
 # A web server survives the loss of its machine under ten thousand fetches; as root.
@@ -82,9 +87,9 @@ demo-down:
 demo-built: deps-demo all
 	ninja -C $(BUILD) lab-tools
 
-# Below PREFIX (/usr/local); DESTDIR is put before it.
+# Below PREFIX (/usr/local); DESTDIR is put before it. A warning never stops an installation, not even after `make test`.
 install: deps $(BUILD)/build.ninja
-	$(if $(PREFIX),meson configure $(BUILD) --prefix=$(PREFIX))
+	meson configure $(BUILD) -Dtests=false -Dwerror=false $(if $(PREFIX),--prefix=$(PREFIX))
 	ninja -C $(BUILD)
 	meson install -C $(BUILD) --no-rebuild
 
@@ -96,5 +101,5 @@ uninstall: $(BUILD)/build.ninja
 deb: deps
 	packaging/make-deb $(BUILD)/deb
 
-.PHONY: all with-tests deps deps-demo deps-test ldirectord-record nightly rules test test-unit test-lab clang clang-options fuzz lint demo \
-	demo-up demo-down demo-built install uninstall deb
+.PHONY: all with-tests deps deps-demo deps-test ldirectord-record nightly rules test test-full test-unit test-lab clang \
+	clang-options fuzz lint demo demo-up demo-down demo-built install uninstall deb

@@ -59,7 +59,7 @@ rooms = ['src/base', 'src/cluster', 'src/config', 'src/heartbeat', 'src/takeover
 if get_option('tests')
   rooms += ['sim', 'tests/unit/base', 'tests/unit/cluster', 'tests/unit/config', 'tests/unit/heartbeat', 'tests/unit/takeover',
             'tests/unit/resource', 'tests/unit/agent', 'tests/unit/mount', 'tests/unit/nfs', 'tests/unit/gluster', 'tests/unit/mirror', 'tests/unit/data', 'tests/unit/monitor', 'tests/unit/watch', 'tests/unit/alert', 'tests/unit/director',
-            'tests/unit/child', 'tests/unit/disk', 'tests/unit/import', 'tests/unit/fence', 'tests/unit/api', 'tests/unit/main', 'tests/unit/core', 'tests/fuzz', 'tests/guest', 'tests/fresh', 'bench']
+            'tests/unit/child', 'tests/unit/disk', 'tests/unit/import', 'tests/unit/fence', 'tests/unit/api', 'tests/unit/main', 'tests/unit/core', 'tests/fuzz', 'tests/guest', 'tests/fresh', 'tests', 'bench']
 endif
 fs = import('fs')
 foreach room : rooms

@@ -78,5 +78,5 @@ endforeach
 
 # each rule taken out of the brain: what catches that; it builds each for itself
 if plain
-  test('sim-rules', find_program('../tests/rules/run'), args: '--removals-only', suite: 'sim', timeout: 1800, env: calm)
+  test('sim-rules', find_program('../tests/rules/run'), args: '--removals-only', suite: ['sim', 'full'], timeout: 1800, env: calm)
 endif

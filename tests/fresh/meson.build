@@ -1,5 +1,12 @@
-# Debian as it is on the first day: `meson test --suite fresh`, as root, with Debian's packages within reach.
-foreach name : ['install', 'package']
-  test('fresh-' + name, find_program('run'), args: meson.current_source_dir() / 'test_' + name + '.py', suite: ['lab', 'fresh'],
-       env: lab_env, timeout: 1800, depends: lab_tools)
+# Minimal Debian systems: `meson test --suite fresh`, as root, with a Debian mirror within reach.
+foreach name, codename : {'12': 'bookworm', '13': 'trixie'}
+  fresh_env = lab_env # a copy
+  fresh_env.set('HAVEN_DEBIAN', codename)
+  test('fresh-debian-' + name, find_program('run'), args: files('test_install.py', 'test_package.py'), suite: ['lab', 'fresh'],
+       env: fresh_env, timeout: 7200, depends: lab_tools)
 endforeach
+
+cross_env = lab_env # a copy
+cross_env.set('HAVEN_DEBIAN', 'trixie')
+test('fresh-cross', find_program('run'), args: files('test_cross.py'), suite: ['lab', 'fresh'], env: cross_env, timeout: 7200,
+     depends: lab_tools, priority: 1)

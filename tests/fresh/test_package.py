@@ -4,13 +4,12 @@ import json
 import os
 import re
 import signal
-import subprocess
 import sys
 
 from lab import wait_for
 from lab.tools import ROOT, run
-from root import CACHED, HASTY, IDLE, make_root
-from server import BARE, Server
+from root import CLONE, HASTY, make_root, typed
+from server import BARE, Server, own_disk
 
 ADDRESS = "10.77.0.111"
 PACKAGES = ["haven-common", "haven-mirror", "haven"]
@@ -29,15 +28,12 @@ INSTALL_ONCE = """set -e; cp {debs}/*.deb "$1/root/"; chroot "$1" apt-get instal
 chroot "$1" apt-get purge -y haven-common haven-mirror; ! ls -d "$1"/etc/haven "$1"/var/lib/haven* 2>/dev/null"""
 
 
-def make_packages(lab):
+def make_packages(lab, installed):
     """The packages of this tree, and the same as a later version: {"now": folder, "next": folder}."""
-    now, later = lab.directory + "/now", lab.directory + "/next"
-    quick = {"DEB_BUILD_OPTIONS": "noautodbgsym", "DPKG_DEB_COMPRESSOR_TYPE": "none", "DEB_LDFLAGS_APPEND": "-Wl,--strip-debug"}
-    # without flags of Debian's an object is the same as that of `make install`
-    quick |= {"DEB_CFLAGS_SET": "", "DEB_CPPFLAGS_SET": ""} if CACHED else {"DEB_CFLAGS_APPEND": HASTY}
-    done = subprocess.run([*IDLE, ROOT + "/packaging/make-deb", now], env={**os.environ, **quick}, capture_output=True, text=True,
-                          check=False)
-    assert done.returncode == 0, (done.stdout + done.stderr)[-4000:]
+    builder, later = own_disk(lab, "builder", installed, "4G"), lab.directory + "/next"
+    now = builder + CLONE + "/build/deb"
+    typed(builder, "DEB_BUILD_OPTIONS=noautodbgsym", "DPKG_DEB_COMPRESSOR_TYPE=none", "DEB_CFLAGS_APPEND=" + HASTY,
+          "make", "-C", CLONE, "deb")
     os.mkdir(later)
     for name in PACKAGES:
         [deb] = glob.glob("%s/%s_*.deb" % (now, name))
@@ -85,8 +81,8 @@ def served(server, by):
     wait_for(lambda: (web(server) or ("",))[:2] == (by, "started"), 60, lambda: "%s serves: %s" % (by, web(server)))
 
 
-def test_from_the_first_day_to_the_purge(lab):
-    packages = make_packages(lab)
+def test_from_the_first_day_to_the_purge(lab, installed):
+    packages = make_packages(lab, installed)
     files = " ".join("/root/" + os.path.basename(path) for name in PACKAGES
                      for path in glob.glob("%s/%s_*.deb" % (packages["now"], name)))
     root = make_root(lab, ["systemd", "dbus", "nginx-light", "iproute2", "nftables", "procps"],
@@ -110,6 +106,7 @@ def test_from_the_first_day_to_the_purge(lab):
     for server in both:
         server.sh("hostname >/var/www/html/index.html; haven check; haven init; systemctl start havend")
     served(beta, "alpha")
+    assert json.loads(beta.sh("haven status --json").stdout)["revision"] == run("git", "-C", installed + CLONE, "rev-parse", "HEAD")[:12]
 
     lab.power_cut(alpha.machine)
     served(beta, "beta")

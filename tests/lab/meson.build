@@ -25,13 +25,10 @@ lab_files = ['services', 'copies', 'gluster', 'gluster_volumes', 'databases', 'd
              'kinds', 'promotable', 'witness', 'watch', 'storm', 'changeover', 'agents_examples', 'rotate', 'alerts', 'deaths', 'disk',
              'import', 'quickstart', 'full_disk', 'balance', 'databases_page', 'life', 'checks', 'web', 'farm', 'gate', 'links', 'addresses',
              'lab_itself', 'director', 'keys', 'members', 'upgrade', 'filesystem', 'shared_forms', 'fence', 'locks', 'forms', 'groups', 'many', 'applications',
-             'serial', 'udp_kinds', 'pace', 'reload', 'not_yet', 'realserver', 'vanished', 'journal', 'crashes', 'data_copy', 'slow_disks']
-# tests/fresh runs this one as well, in a root that has what is on the list of packages and no more
-lab_twice = ['kinds']
+             'serial', 'udp_kinds', 'pace', 'reload', 'not_yet', 'realserver', 'vanished', 'journal', 'containers', 'crashes', 'data_copy', 'slow_disks']
 lab_first = 100
 foreach name : lab_files
-  test('lab-' + name, find_program('run'), args: meson.current_source_dir() / 'test_' + name + '.py',
-       suite: name in lab_twice ? ['lab', 'twice'] : 'lab',
+  test('lab-' + name, find_program('run'), args: meson.current_source_dir() / 'test_' + name + '.py', suite: 'lab',
        env: lab_env, timeout: 3000, depends: lab_tools, priority: lab_first)
   lab_first = lab_first - 1
 endforeach
