@@ -50,12 +50,14 @@ sim_sources = files(
 # The brain as it is, and as fast as it goes: hours of virtual time are looked for. Sanitizers look at the ways through the code,
 # and their build has the brain's libraries already.
 plain = get_option('b_sanitize') == 'none'
+# The simulated clocks are doubles. They must round alike on all architectures, or a timer fires early again and again.
+rounding = ['-ffp-contract=off'] + (host_machine.cpu_family() == 'x86' ? ['-msse2', '-mfpmath=sse'] : [])
 if plain
   fast = cc.get_id() == 'gcc' ? ['-O3', '-flto=auto', '-fno-stack-protector', '-fno-stack-clash-protection'] : ['-O2']
   haven_sim = executable('haven-sim', sim_sources, cluster_sources, base_sources, disk_format_sources,
-                         include_directories: inc, dependencies: sodium, c_args: fast, link_args: fast)
+                         include_directories: inc, dependencies: sodium, c_args: fast + rounding, link_args: fast + rounding)
 else
-  haven_sim = executable('haven-sim', sim_sources, include_directories: inc, dependencies: [disk_format, sodium], c_args: lively)
+  haven_sim = executable('haven-sim', sim_sources, include_directories: inc, dependencies: [disk_format, sodium], c_args: lively + rounding)
 endif
 # meson has malloc fill what it gives and takes, which would be most of what a world costs; sanitizers look better
 calm = ['MALLOC_PERTURB_=0']
