@@ -1,6 +1,8 @@
 # Strangers speak to it, and it carries a library of its own: loaded only where the configuration has a web section.
 microhttpd = dependency('libmicrohttpd', required: get_option('web'))
-if microhttpd.found()
+gnutls = dependency('gnutls', required: get_option('web'))
+crypt = cc.find_library('crypt', has_headers: 'crypt.h', required: get_option('web'))
+if microhttpd.found() and gnutls.found() and crypt.found()
   # taken in as they are; a change of any makes it anew
   page = custom_target('page_files.o', output: 'page_files.o',
                        input: ['page_files.S', 'page_files.inc', 'page/index.html', 'page/page.css', 'page/well.svg', 'page/trouble.svg', 'page/cluster.js',
@@ -9,6 +11,6 @@ if microhttpd.found()
                        command: [cc.cmd_array(), '-c', '@INPUT0@', '-I' + meson.current_source_dir() / 'page', '-o', '@OUTPUT@'])
   haven_web = executable('haven-web', 'answer.c', 'ask.c', 'control.c', 'live.c', 'main.c', 'metrics.c', 'page.c', 'people.c', 'reply.c',
                          'secrets.c', 'serve.c', 'session.c', 'tls.c', 'wire.c', page, include_directories: inc, link_with: sandbox_lib,
-                         dependencies: [base, jansson, libhaven_dep, microhttpd, dependency('gnutls'), sodium, cc.find_library('crypt')], link_whole: helper_lib, install: true,
+                         dependencies: [base, jansson, libhaven_dep, microhttpd, gnutls, sodium, crypt], link_whole: helper_lib, install: true,
                          install_dir: libexecdir)
 endif
