@@ -56,5 +56,5 @@ def test_the_unit_tests_and_the_simulator_pass(lab, architecture):
     names = [line.split()[-1] for line in sh(unit + "--list").stdout.splitlines()]
     assert set(left_out) < set(names)
     print(sh(wrap + unit + "-t 20 --print-errorlogs " + " ".join(name for name in names if name not in left_out)).stdout[-300:])
-    print(sh(wrap + "timeout 1200 /build/sim/haven-sim --scenario all --every 25").stdout[-300:])
-    print(sh(wrap + "timeout 1200 /build/sim/haven-sim --seeds 1:200 --arbiter all").stdout[-300:])
+    print(sh(wrap + "timeout -s KILL 1200 /build/sim/haven-sim --scenario all --every 25").stdout[-300:])
+    print(sh(wrap + "timeout -s KILL 1200 /build/sim/haven-sim --seeds 1:200 --arbiter all").stdout[-300:])

@@ -187,6 +187,8 @@ class Group:
         os.chown(sockets, user.pw_uid, user.pw_gid)
         with open(ipc, "w", encoding="ascii"):
             pass
+        if user.pw_name == "postgres" and not os.path.isdir("/run/postgresql"):  # systemd creates it at boot, if there is a systemd
+            run("install", "-d", "-m", "2775", "-o", "postgres", "-g", "postgres", "/run/postgresql")
         run("unshare", "--ipc=" + ipc, "true")
         return ["nsenter", "--ipc=" + ipc, "unshare", "--mount", "--propagation", "slave", "sh", "-c", "mount -t tmpfs lab /dev/shm && "
                 '{ [ ! -d /run/postgresql ] || mount --bind "$0" /run/postgresql; } && exec "$@"', sockets]
