@@ -188,7 +188,7 @@ def test_an_old_line_of_haresources_works_as_a_group(lab, servers, switch, array
     c.start()
 
     def ask(words):
-        return client.run("mariadb", "--no-defaults", "-h", ADDRESS, "-Ne", words, check=False).stdout.split()
+        return client.run("mariadb", "--no-defaults", "--skip-ssl", "-h", ADDRESS, "-Ne", words, check=False).stdout.split()
 
     wait_for(lambda: ask("select 1") == ["1"], 60, "the database answers")
     assert ask("create database shop; create table shop.t (n int); insert into shop.t values (7); select n from shop.t") == ["7"]
