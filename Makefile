@@ -35,10 +35,10 @@ test-full: deps-test
 	tests/all --full
 
 test-unit: with-tests
-	meson test -C $(BUILD) --no-suite lab
+	tests/reachable meson test -C $(BUILD) --no-suite lab
 
 test-lab: with-tests
-	meson test -C $(BUILD) --suite lab --no-suite quick --verbose
+	tests/reachable meson test -C $(BUILD) --suite lab --no-suite quick --verbose
 
 # Random schedules of every size and every arbiter until told to stop: Ctrl-C prints what they came to.
 nightly: with-tests
