@@ -122,7 +122,8 @@ haven generates the DRBD resource file _/etc/drbd.d/NAME.res_, sets up the devic
 the group. haven is also the *fence-peer* handler, which DRBD calls when it loses the connection to the other node. Writes are suspended
 until the cluster has recorded that the other copy is out of date, and then resume.
 
-haven never makes both nodes primary. If an operator causes split brain manually, the data of the node that runs the group wins, and the
+Unless the group sets *accept-split*, haven never makes both nodes primary.
+If an operator causes split brain manually, the data of the node that runs the group wins, and the
 other node is resynchronized from it. A cluster with an even number of nodes requires a strong arbiter, as for *postgresql*.
 
 If *disk* is a logical volume, haven preserves the data that only the losing node had. Before anything is overwritten, haven creates an

@@ -192,8 +192,8 @@ share no cable and no switch are recommended, and at most 8 are allowed in total
 *serial* = _LIST_
 	The node's serial heartbeat lines. Each entry gives the device, the speed unless it is 115200, and the node at the other end, which may be
 	omitted if only one other node has a serial line. Examples are "/dev/ttyS0", "/dev/ttyS0 38400" and "/dev/ttyUSB0 115200 gamma". A
-	three-wire null modem cable is sufficient, because the modem control lines are ignored. If two nodes share a second line, their second
-	entries are paired. No getty may run on the device; disable it with *systemctl disable --now serial-getty@ttyS0*. The file is rejected if
+	three-wire null modem cable is sufficient, because the modem control lines are ignored. If two cables connect the same two nodes, list
+	them in the same order on both. No getty may run on the device; disable it with *systemctl disable --now serial-getty@ttyS0*. The file is rejected if
 	the line is too slow to carry two heartbeats within *dead*. *haven check* reports how much of the line's capacity a heartbeat uses. At most
 	8 lines. Default: none.
 
@@ -363,8 +363,8 @@ node is powered off automatically at most three times in ten minutes. Beyond tha
 With *agent* = *disk*, nodes that share a disk reset each other through it, as with sbd. To fence a node, another node writes a poison pill
 for it to the disk. This is the device of *arbiter disk*, or the one named by *option* = *{"device=/dev/disk/by-id/..."}*, initialized with
 *haven disk init*. On each node a separate process, _haven-pill_, reads the disk once per second, even if the network is down or haven-core
-hangs. When it finds a pill, it resets the machine immediately. A pill applies to one boot of the machine, so it does not have to be
-cleared.
+hangs. When it finds a pill, it resets the machine immediately. A pill is valid only until the target machine reboots, so you do not
+have to clear it.
 
 The reset is confirmed in one of two ways. Either the node has acknowledged the pill on the disk and its *watchdog*, which gets no more
 keepalives, has had time to expire; or the node shows that it has rebooted since. A node that does not read its pill, because it has failed
