@@ -49,7 +49,10 @@ def test_the_unit_tests_and_the_simulator_pass(lab, architecture):
         assert done.returncode == 0 or not check, (done.stdout + done.stderr)[-8000:]
         return done
 
+    # ext4 records the host name of the initial namespace, which a test compares with its own
+    sh("hostname {0} && echo 127.0.0.1 {0} >>/etc/hosts".format(os.uname().nodename))
     wrap, left_out = (EMULATED, sum(NOT_EMULATED.values(), [])) if architecture == "arm64" else ("", [])
+    left_out += ["dependencies"]  # looks for the libraries of a native build
     if wrap and sh(wrap + "true", check=False).returncode != 0:
         pytest.skip("this kernel has no binfmt_misc in user namespaces")
     unit = "meson test -C /build --no-rebuild --no-suite lab --no-suite sim "
