@@ -20,8 +20,15 @@ OPTIONS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "-
            "--hide-scrollbars", "--ignore-certificate-errors", "--remote-debugging-pipe"]
 
 
+def addresses_have_settled(machine):
+    """Whether every interface has its link-local address. When one appears, Chromium aborts all requests (ERR_NETWORK_CHANGED)."""
+    listed = machine.run("ip", "-6", "-o", "addr", "show", "scope", "link", "-tentative").stdout
+    return {line.split()[1] for line in listed.splitlines()} >= set(machine.address)
+
+
 class Browser:
     def __init__(self, machine):
+        wait_for(lambda: addresses_have_settled(machine), 10, "duplicate address detection ends on " + machine.name, 0.1)
         self.profile = tempfile.mkdtemp(dir=machine.directory)
         hear, self.write = os.pipe()
         self.read, tell = os.pipe()
