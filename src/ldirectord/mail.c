@@ -128,12 +128,14 @@ static bool note_down(const struct ldirectord_service *v, const struct real_serv
 }
 
 void mail_change(uv_loop_t *loop, const struct ldirectord_file *f, const struct ldirectord_service *v,
-                 enum standin_state state, const struct real_server *server, const char *subject, bool back)
+                 enum standin_state state, const struct change *c, bool fallback, const char *subject)
 {
-        bool was = note_down(v, server, back || strncmp(subject, "Deleted fallback", 16) == 0);
+        bool removed = c->kind == CHANGE_SERVER_REMOVE, serves = !removed && c->server->weight > 0;
+        /* A fallback server is removed because it is no longer needed, not because it is down. */
+        bool was_down = note_down(v, c->server, serves || (removed && fallback));
+        bool weight_only = c->kind == CHANGE_SERVER_SET && serves && !was_down;
 
-        if (was || !back ||
-            strncmp(subject, "Restored", 8) != 0) /* else it has another weight, and that is all */
+        if (!weight_only)
                 send_one(loop, f, v, state, subject);
 }
 

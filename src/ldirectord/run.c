@@ -126,8 +126,7 @@ static void on_change(void *user, const struct change *c)
 
         say("%s", say_change(c, p, tags[r->state], text));
         if (c->server && v)
-                mail_change(&r->loop, &r->s->file, v, r->state, c->server, text,
-                            c->kind != CHANGE_SERVER_REMOVE && c->server->weight > 0);
+                mail_change(&r->loop, &r->s->file, v, r->state, c, change_is_fallback(c, p), text);
 }
 
 /* A check has something to say: a line for those services that keep a file of it. */

@@ -138,7 +138,7 @@ const char *say_virtual(const struct virtual_key *k, char text[static VIRTUAL_TE
         return text;
 }
 
-static bool is_fallback(const struct change *c, const struct plan *p)
+bool change_is_fallback(const struct change *c, const struct plan *p)
 {
         const struct plan_service *s = plan_find(p, &c->service->key);
 
@@ -158,7 +158,7 @@ const char *say_change(const struct change *c, const struct plan *p, const char 
         say_virtual(&c->service->key, virtual);
         if (c->server) {
                 endpoint_format(&c->server->ip, c->server->port, server);
-                what = is_fallback(c, p) ? "fallback" : "real";
+                what = change_is_fallback(c, p) ? "fallback" : "real";
         }
         switch (c->kind) {
         case CHANGE_SERVICE_ADD: snprintf(text, SAY_CHANGE, "Added virtual server: %s", virtual); break;

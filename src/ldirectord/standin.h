@@ -55,6 +55,8 @@ void say_all(void);
 #define SAY_CHANGE 256
 const char *say_change(const struct change *c, const struct plan *p, const char *tag,
                        char text[static SAY_CHANGE]);
+/* Whether the server of the change is the fallback server of its service. */
+bool change_is_fallback(const struct change *c, const struct plan *p);
 /* "192.0.2.240:80", "7": as ldirectord names a service. */
 const char *say_virtual(const struct virtual_key *k, char text[static VIRTUAL_TEXT]);
 
@@ -62,10 +64,10 @@ const char *say_virtual(const struct virtual_key *k, char text[static VIRTUAL_TE
 
 enum standin_state { STANDIN_STARTING, STANDIN_RUNNING, STANDIN_STOPPING, STANDIN_RELOADING };
 
-/* What happened to a server of that service, for those whom the file names. A server that went away is told
- * of again and again, if the file says so, until it is `back` or no longer in the file. */
+/* Mails a change of a server of that service to the configured recipients. With emailalertfreq, reminders about a
+ * server that is down follow until it returns or is removed from the file. */
 void mail_change(uv_loop_t *loop, const struct ldirectord_file *f, const struct ldirectord_service *v,
-                 enum standin_state state, const struct real_server *server, const char *subject, bool back);
+                 enum standin_state state, const struct change *c, bool fallback, const char *subject);
 /* A server does not work and is not in the table, but never left it: it was so from the start. Told once. */
 void mail_missing(uv_loop_t *loop, const struct ldirectord_file *f, const struct ldirectord_service *v,
                   enum standin_state state, const struct real_server *server);
