@@ -90,6 +90,40 @@ def test_the_guard_fails_on_a_second_holder_and_takes_an_allowance(pair):
     guard.check()
 
 
+@pytest.mark.parametrize("fs", ["ext4", "xfs"])
+def test_a_power_cut_loses_unsynced_data_and_changes_the_boot_id(lab, fs):
+    def boot_id(machine):
+        return machine.run("cat", "/proc/sys/kernel/random/boot_id").stdout
+
+    machines = [lab.add_node(name) for name in ("alpha", "beta")]
+    boot_ids = {boot_id(machines[0])}
+    for machine in machines:
+        machine.add_disk("/mnt", fs)
+    for boot in range(2):
+        for machine in machines:
+            machine.run("sh", "-ec", f"cd /mnt; echo {boot} >>synced; sync synced .; echo lost >unsynced")
+        lab.power_cut(*machines)
+        for machine in machines:
+            lab.power_on(machine)
+            boot_ids.add(boot_id(machine))
+            assert machine.run("cat", "/mnt/synced").stdout.split() == [str(n) for n in range(boot + 1)]
+            assert "lost" not in machine.run("cat", "/mnt/unsynced", check=False).stdout
+    assert len(boot_ids) == 5
+
+
+@pytest.mark.parametrize("order", [("alpha", "beta"), ("beta", "alpha")])
+def test_the_state_of_havend_survives_a_power_cut_of_all_nodes(cluster, order):
+    c = cluster(nodes=2)
+    for machine in c.machines():
+        machine.add_disk("/mnt", mib=32)
+    c.start()
+    c.power_cut_all()
+    for name in order:
+        c.power_on(name)
+        wait_for(c[name].status, 30, name + " answers")
+    c.wait_well()
+
+
 def test_a_power_cut_ends_the_tenure_and_every_process(pair):
     a, b, client, watcher = pair
     prober = Prober(client, ADDRESS)

@@ -42,6 +42,8 @@ class Guest:
     """On all networks of the lab, or on `networks`. `memory` in MiB. `disks`: files that are /dev/ubda, /dev/ubdb, ...,
     written through and not locked, so that guests can share them. `serial_to`: another guest that has not booted."""
 
+    lossy_disks = ()  # see Machine.add_disk(); a guest's page cache ends with its kernel
+
     def __init__(self, lab, name, memory=128, serial_to=None, networks=None, modules=(), disks=()):
         self.lab, self.name, self.number = lab, name, len(lab.nodes) + 1
         self.memory, self.modules, self.disks = memory, list(modules), list(disks)

@@ -73,7 +73,14 @@ class Node:
     def init(self):
         """Gives the node a state of its own, as a person does once when it joins."""
         os.makedirs(self.state_dir, exist_ok=True)
-        run(haven_program(), "init", "-n", self.name, "--state-dir", self.state_dir)
+        init = (haven_program(), "init", "-n", self.name, "--state-dir", self.state_dir)
+        if not self.machine.lossy_disks:
+            run(*init)
+            return
+        # havend's own state must survive the same power cut as the data
+        if not any(disk.path == self.state_dir for disk in self.machine.lossy_disks):
+            self.machine.add_disk(self.state_dir, mib=32)
+        self.machine.run(*init)
 
     def start(self):
         assert not self.running(), "havend runs already on " + self.name
@@ -289,6 +296,10 @@ class Cluster:
 
     def power_cut(self, name):
         return self.lab.power_cut(self.nodes[name].machine)
+
+    def power_cut_all(self):
+        """All nodes that are on lose power at the same instant."""
+        return self.lab.power_cut(*(machine for machine in self.machines() if machine.powered))
 
     def power_on(self, name, start=True):
         """The machine boots; what it kept in memory is gone, its state directory is not."""

@@ -4,9 +4,11 @@ import fcntl
 import os
 import signal
 import subprocess
+import uuid
 
 from . import daemons, sweep
 from .clock import now, wait_for
+from .disks import Disk
 from .tools import ROOT, build, run, tool
 
 
@@ -96,6 +98,7 @@ class Machine:
         self.address = {}  # network -> IPv4 address as text, this machine's own
         self.address6 = {}
         self.mounts = list(mounts)
+        self.lossy_disks = []
         self.cgroup = os.path.join(sweep.CGROUPS, self.netns) if sweep.CGROUPS else ""
         self.init = None  # the outer process of nodeinit
         self.init_pid = 0
@@ -119,6 +122,10 @@ class Machine:
             raise RuntimeError("%s does not boot" % self.name)
         self.init_pid = int(line)
         self.boots += 1
+        if self.lossy_disks:
+            self.run("sh", "-ec", "echo %s >/run/boot_id; mount --bind /run/boot_id /proc/sys/kernel/random/boot_id" % uuid.uuid4())
+        for disk in self.lossy_disks:
+            disk.mount(self)
 
     def stand_still(self, still=True):
         """Nothing of it runs any more, until power_off() ends it."""
@@ -131,6 +138,8 @@ class Machine:
         """All processes are gone when this returns. The sockets close as the kernel closes them: a peer hears of
         it unless the links were cut before. Lab.power_cut() is the real thing."""
         daemons.forget(self)
+        for disk in self.lossy_disks:
+            disk.close()
         if self.init is None:
             return
         try:
@@ -147,6 +156,19 @@ class Machine:
     @property
     def powered(self):
         return self.init is not None and self.init.poll() is None
+
+    # disks
+
+    def add_disk(self, path, fs="ext4", mib=400):
+        """Mounts an empty file system at `path`, now and at every boot. Lab.power_cut() discards the data that was not synced to
+        it, and each later boot has a new boot ID. The host sees the files at self.path(path) while the machine is on."""
+        disk = Disk(os.path.join(self.directory, "disk%d.img" % len(self.lossy_disks)), path, fs, mib)
+        self.lossy_disks.append(disk)
+        disk.mount(self)
+
+    def path(self, path):
+        """Where the host finds a file of this machine."""
+        return "/proc/%d/root%s" % (self.init_pid, path)
 
     # processes
 

@@ -215,13 +215,20 @@ class Lab:
                 self.plug(machine)
         return now()
 
-    def power_cut(self, machine):
-        """Silence, then death: no packet leaves the machine after the instant returned, and it does not see its links go."""
-        for net in machine.address:
-            self.port_index(machine, net)  # from here on a busy computer must not come in between
-        machine.stand_still()
-        at = self.cut(machine)
-        machine.power_off()
+    def power_cut(self, *machines):
+        """Cuts the power of the machines at the same time. They send no packet after the instant returned, and do not see their
+        links go down. Their disks (Machine.add_disk) lose the data that was not synced."""
+        for machine in machines:
+            for net in machine.address:
+                self.port_index(machine, net)  # from here on a busy computer must not come in between
+        for machine in machines:
+            machine.stand_still()
+        at = max(self.cut(machine) for machine in machines)
+        for machine in machines:
+            for disk in machine.lossy_disks:
+                disk.lose_unsynced()
+        for machine in machines:
+            machine.power_off()
         return at
 
     def power_on(self, machine):
