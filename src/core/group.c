@@ -341,17 +341,11 @@ static void tell_brain(struct core *core, const struct engine_report *r, enum cl
                                                  .text = r->text});
 }
 
-/* "KIND NAME: TEXT" */
-static const char *kind_of_note(const char *text)
+/* A resource's events are published under the name of its type. The database servers share one kind. */
+static const char *event_kind_of_resource(enum resource_kind kind)
 {
-        if (strncmp(text, "director ", 9) == 0)
-                return "director";
-        if (strncmp(text, "mirror ", 7) == 0)
-                return "mirror";
-        if (strncmp(text, "drbd ", 5) == 0)
-                return "drbd";
-        return strncmp(text, "postgresql ", 11) == 0 || strncmp(text, "mariadb ", 8) == 0 ? "database"
-                                                                                          : "address";
+        return kind == RESOURCE_POSTGRESQL || kind == RESOURCE_MARIADB ? "database"
+                                                                       : resource_kind_name(kind);
 }
 
 /* What a check has found has been told by then, and people who work on it know. */
@@ -430,7 +424,7 @@ void core_report(void *user, const struct engine_report *r)
         case ENGINE_FIT: core_health_fit(core, r->group, true, r->text); break;
         case ENGINE_LESSER: core_health_lesser(core, r->group, true, r->text); break;
         case ENGINE_EQUAL: core_health_lesser(core, r->group, false, r->text); break;
-        case ENGINE_NOTE: core_tell(core, kind_of_note(r->text), name, 0, r->text); break;
+        case ENGINE_NOTE: core_tell(core, event_kind_of_resource(r->resource), name, 0, r->text); break;
         }
 }
 

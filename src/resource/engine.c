@@ -30,11 +30,15 @@ static int index_of(const struct engine *e, const struct group_run *g)
         return -1;
 }
 
-static void on_report(void *user, struct group_run *g, enum engine_report_kind kind, const char *text)
+static void on_report(void *user, struct group_run *g, enum engine_report_kind kind,
+                      enum resource_kind resource, const char *text)
 {
         struct engine *e = user;
-        struct engine_report report = {
-                .kind = kind, .group = index_of(e, g), .epoch = group_run_epoch(g), .text = text};
+        struct engine_report report = {.kind = kind,
+                                       .group = index_of(e, g),
+                                       .epoch = group_run_epoch(g),
+                                       .resource = resource,
+                                       .text = text};
 
         if (!e->making)
                 e->world.setup.on_report(e->world.setup.user, &report);
@@ -49,7 +53,8 @@ static void on_made(void *user)
                         const struct resource *r = group_run_resource(e->group[i], j);
                         struct address *a = resource_address(r);
                         if (r->unfit)
-                                on_report(e, e->group[i], ENGINE_UNFIT, a ? address_text(a) : r->config.name);
+                                on_report(e, e->group[i], ENGINE_UNFIT, RESOURCE_KINDS,
+                                          a ? address_text(a) : r->config.name);
                 }
 }
 

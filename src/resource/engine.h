@@ -52,7 +52,8 @@ struct engine_report {
         enum engine_report_kind kind;
         int group; /* index into config.group */
         struct engine_epoch epoch;
-        const char *text; /* the reason, for people; valid during the call */
+        enum resource_kind resource; /* the type of the resource for ENGINE_NOTE, otherwise RESOURCE_KINDS */
+        const char *text;            /* the reason, for people; valid during the call */
 };
 
 /* Orders may be given from inside, but for engine_free() and engine_reload(). */

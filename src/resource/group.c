@@ -28,7 +28,12 @@ void group_set_state(struct group_run *g, enum group_state state)
 
 static void report(struct group_run *g, enum engine_report_kind kind, const char *text)
 {
-        g->on_report(g->user, g, kind, text);
+        g->on_report(g->user, g, kind, RESOURCE_KINDS, text);
+}
+
+static void report_note(struct group_run *g, const struct resource *r, const char *text)
+{
+        g->on_report(g->user, g, ENGINE_NOTE, r->config.kind, text);
 }
 
 /* ---- asking about the list ---- */
@@ -438,7 +443,7 @@ static void on_stray(struct group_run *g, struct resource *r)
                                : "; it goes on running, for something starts it again and again";
         text_format(said, sizeof(said), "%s %s %s while the group is not here%s", r->kind->name,
                     r->config.name, r->text, then);
-        report(g, ENGINE_NOTE, said);
+        report_note(g, r, said);
         if (!stops || g->state != GROUP_IDLE)
                 return;
         g->strays++;
@@ -454,7 +459,7 @@ static void on_stop_failed(struct group_run *g, const struct resource *r, const 
         text_format(said, sizeof(said), "%s %s cannot be stopped: %s%s%s%s", r->kind->name, r->config.name,
                     text, undoing ? " (stopped because: " : "", undoing ? g->why : "", undoing ? ")" : "");
         if (g->state == GROUP_IDLE) { /* a stray: nothing of the group is here, for all that it was told */
-                report(g, ENGINE_NOTE, said);
+                report_note(g, r, said);
                 return;
         }
         group_set_state(g, GROUP_STOP_FAILED);
@@ -491,7 +496,12 @@ void group_on_resource(void *user, struct resource *r, enum resource_event event
                 break;
         case RESOURCE_EV_STOP_FAILED: on_stop_failed(g, r, text); break;
         case RESOURCE_EV_UNFIT: report(g, ENGINE_UNFIT, said); break;
-        case RESOURCE_EV_FIT: report(g, is_unfit(g) ? ENGINE_NOTE : ENGINE_FIT, said); break;
+        case RESOURCE_EV_FIT:
+                if (is_unfit(g))
+                        report_note(g, r, said);
+                else
+                        report(g, ENGINE_FIT, said);
+                break;
         case RESOURCE_EV_LESSER: report(g, ENGINE_LESSER, said); break;
         case RESOURCE_EV_EQUAL:
                 if (!is_lesser(g))
@@ -499,7 +509,7 @@ void group_on_resource(void *user, struct resource *r, enum resource_event event
                 break;
         case RESOURCE_EV_STRAY: on_stray(g, r); break;
         case RESOURCE_EV_STRAY_GONE:
-        case RESOURCE_EV_NOTE: report(g, ENGINE_NOTE, said); break;
+        case RESOURCE_EV_NOTE: report_note(g, r, said); break;
         case RESOURCE_EV_COPY: report(g, ENGINE_COPY, ""); return;
         }
         group_step(g);

@@ -9,7 +9,9 @@
 
 struct group_run;
 
-typedef void group_report_fn(void *user, struct group_run *g, enum engine_report_kind kind, const char *text);
+/* `resource` is as in struct engine_report. */
+typedef void group_report_fn(void *user, struct group_run *g, enum engine_report_kind kind,
+                             enum resource_kind resource, const char *text);
 
 int group_run_new(struct resource_world *world, const struct config_group *config, group_report_fn *on_report,
                   void *user, struct group_run **ret_group);

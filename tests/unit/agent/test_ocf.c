@@ -159,6 +159,7 @@ static void a_failure_is_mended_and_degraded_is_told_once(void **state)
         stage_await(&s, ENGINE_STARTED);
         put(&s, "exit-monitor", "190");
         has(stage_await(&s, ENGINE_NOTE), "one disk of two");
+        assert_int_equal(s.resource_kind[s.seen - 1], RESOURCE_OCF);
         stage_unflag(&s, "exit-monitor");
         has(stage_await(&s, ENGINE_NOTE), "as it should again");
         stage_unflag(&s, "run");

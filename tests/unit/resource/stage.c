@@ -97,6 +97,7 @@ static void on_report(void *user, const struct engine_report *report)
         assert_in_range(s->count, 0, REPORTS_MAX - 1);
         assert_in_range(report->group, 0, s->config.group_count - 1);
         s->kind[s->count] = report->kind;
+        s->resource_kind[s->count] = report->resource;
         text_copy(s->text[s->count++], sizeof(s->text[0]), report->text);
         if (getenv("STAGE_VERBOSE"))
                 fprintf(stderr, "report %d %s\n", report->kind, report->text);

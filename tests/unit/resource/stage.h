@@ -25,6 +25,7 @@ struct stage {
         int life[2];
         size_t count;
         enum engine_report_kind kind[REPORTS_MAX];
+        enum resource_kind resource_kind[REPORTS_MAX];
         char text[REPORTS_MAX][512];
         size_t seen; /* by stage_await() */
         void (*on_report)(struct stage *s, const struct engine_report *report);
