@@ -135,6 +135,10 @@ one hour, and the default is 10000. havend responds with { lock, state }, where 
 On an error, havend sends { ok: false, error } and closes the connection. After a restart of havend, a program that holds a lock must
 reconnect within 5 s and add the *token* to its request.
 
+On a separate connection, the request { *confine*: "@_NAME_" } moves the process that sends it into the cgroup of a lock that is held on
+this node. havend kills all processes in that cgroup before the lock can pass to another holder. root can also give the name of a group. The
+response is { ok, confine }, with *error* on failure. *haven lock* and *haven run* use this request if they cannot create a cgroup.
+
 The protocol does not report when the lock expires. That time is published in shared memory, which *haven_lock()* in libhaven reads (see
 _haven.h_). A program that relies on the socket alone therefore continues to work for too long if havend hangs. Its only protection in that
 case is the token, which its data store should check.

@@ -149,6 +149,10 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 	SIGTERM, followed by SIGKILL after _DURATION_. When this node is cut off or hangs, _COMMAND_ is killed before another program may
 	acquire the lock.
 
+	_COMMAND_ runs in a cgroup of havend, whichever user starts it, so that havend can kill it if *haven* itself is killed or suspended.
+	The resource limits of the caller's own cgroup therefore do not apply to it. If havend has no cgroup, as in some containers, *lock* and
+	*run* print a warning, and _COMMAND_ is terminated only by *haven* itself.
+
 	The environment contains *HAVEN_LOCK* and the fencing token *HAVEN_TOKEN*, which increases with each holder. A system that _COMMAND_
 	writes to should reject a token that is lower than one it has already seen. The exit statuses are those of *run*; *125* also means
 	that another program holds the lock.

@@ -35,13 +35,15 @@ static int say_why(const struct run *r, const char *directory, int error)
         if (error == -EPERM)
                 cli_fail("%s", haven_lock_refusal(r->haven, name));
         else if (error == -ENOTCONN)
-                cli_fail("no havend that knows locks runs here (%s)", directory);
+                cli_fail(
+                        "cannot request the lock: havend is not running, or is too old to support locks (%s)",
+                        directory);
         else if (!r->role.node[0])
                 cli_fail(
-                        "the lock %s was not given within this time: 'haven status' says whether there is a leader",
+                        "timed out waiting for lock %s; check with 'haven status' that the cluster has a quorum",
                         name);
         else if (isatty(STDERR_FILENO))
-                cli_fail("%s has the lock %s", r->role.node, name);
+                cli_fail("lock %s is held on node %s", name, r->role.node);
         return CLI_NOT_RUN;
 }
 
@@ -77,13 +79,16 @@ enum cli_status command_lock(const struct command *command, const struct argumen
         span most = LEADER_WAIT;
 
         if (!text_is_name(a->word[0]) || strlen(a->word[0]) > NAME_MAX_)
-                return command_usage_error(command,
-                                           "'%s' is not a name of up to %d letters, digits, '.', '_' and '-'",
-                                           a->word[0], NAME_MAX_);
+                return command_usage_error(
+                        command,
+                        "'%s' is not a valid lock name: use up to %d letters, digits, '.', '_' and '-'",
+                        a->word[0], NAME_MAX_);
         if (!take_wait(wait, &most))
-                return command_usage_error(command, "'%s' is not a time, such as 30 (seconds) or 5m", wait);
+                return command_usage_error(
+                        command, "--wait: '%s' is not a duration, such as 30 (seconds) or 5m", wait);
         if (!run_take_grace(&r, a->value[OPTION_GRACE]))
-                return command_usage_error(command, "'%s' is not a time of up to 1h, such as 30s",
+                return command_usage_error(command,
+                                           "--grace: '%s' is not a duration of up to 1h, such as 30s",
                                            a->value[OPTION_GRACE]);
         snprintf(name, sizeof(name), "@%s", a->word[0]);
         if (!here_directory(a->socket, directory, sizeof(directory)) || !run_open(&r, directory))

@@ -23,9 +23,8 @@ static int lock_group(const struct run *r, const char *directory)
         if (fd != -1 && fcntl(fd, F_OFD_SETLK, &lock) == 0)
                 return fd;
         if (errno == EACCES)
-                cli_fail("only root runs something that a group waits for: 'haven run %s -- runuser -u USER "
-                         "-- "
-                         "COMMAND'",
+                cli_fail("'haven run' requires root. To run a command as another user: "
+                         "haven run %s -- runuser -u USER -- COMMAND",
                          r->name);
         else
                 cli_fail("%s: %s", path, strerror(errno));
@@ -69,10 +68,11 @@ enum cli_status command_run(const struct command *command, const struct argument
         char directory[512];
 
         if (!run_take_grace(&r, a->value[OPTION_GRACE]))
-                return command_usage_error(command, "'%s' is not a time of up to 1h, such as 30s",
+                return command_usage_error(command,
+                                           "--grace: '%s' is not a duration of up to 1h, such as 30s",
                                            a->value[OPTION_GRACE]);
         if (a->word[0][0] == '@')
-                return command_usage_error(command, "'%s' is no group: a lock is taken by 'haven lock'",
+                return command_usage_error(command, "'%s' is not a group name; use 'haven lock' for locks",
                                            a->word[0]);
         if (!here_directory(a->socket, directory, sizeof(directory)) || !run_open(&r, directory))
                 return CLI_NOT_RUN;

@@ -15,7 +15,10 @@ struct run_child {
         pid_t pid;            /* its process group, too, unless it shares our terminal */
         bool shares_terminal; /* and so our process group */
         bool killed;
-        char cgroup[1024]; /* "" none */
+        char cgroup[1024];   /* created by this client; "" none */
+        bool adopts;         /* this client becomes the parent of the command's orphans */
+        pid_t inherited[64]; /* children that this client had before it started the command */
+        size_t inherited_count;
 };
 
 struct run {
@@ -50,11 +53,25 @@ int run_command(struct run *r, const char *directory);
 
 /* Starts it; a command that cannot be run ends at once, with 126 or 127. It finds HAVEN_GROUP or HAVEN_LOCK, HAVEN_EPOCH
  * and HAVEN_TOKEN in its environment. */
-void run_child_start(struct run_child *c, const char *directory, const char *name,
-                     const struct haven_role *role);
+void run_child_start(struct run *r, const char *directory);
 void run_child_signal(const struct run_child *c, int number);
 /* SIGKILL to all of it. */
 void run_child_kill(struct run_child *c);
 /* Whether it has ended, with its exit status, or 128 + the signal that ended it. Then nothing is left of it.
  */
 bool run_child_ended(struct run_child *c, int *ret_status);
+
+/* --- run_confine.c --- */
+
+enum run_confined { RUN_CONFINED, RUN_UNCONFINED, RUN_NO_ANSWER };
+
+/* Before the fork. */
+void run_confine_prepare(struct run_child *c, const char *directory, const char *name);
+/* In the new process: enters a cgroup that havend can kill. With RUN_UNCONFINED, `why` has the reason. */
+enum run_confined run_confine_self(const struct run_child *c, const char *directory, const char *name,
+                                   char *why, size_t size);
+void run_confine_kill(const struct run_child *c);
+/* Collects the adopted orphans that have exited. */
+void run_confine_reap(const struct run_child *c);
+/* After the command has been collected: ends the processes that it left behind, and removes the cgroup. */
+void run_confine_clear(struct run_child *c);

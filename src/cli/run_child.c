@@ -1,59 +1,15 @@
 #include "cli/run.h"
 
 #include "cli/cli.h"
-#include "lib/page.h"
-#include "lib/runs.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 enum { CANNOT_RUN = 126, NOT_FOUND = 127 };
-
-/* Where havend's supervisor kills it at the lease's end though we stand still. "": there is no such place, or
- * it is not ours to use. */
-static void find_cgroup(struct run_child *c, const char *directory, const char *group)
-{
-        char path[600], root[PAGE_PATH];
-
-        c->cgroup[0] = '\0';
-        snprintf(path, sizeof(path), "%s/" PAGE_FILE, directory);
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        ssize_t n = fd == -1 ? -1 : pread(fd, root, sizeof(root), offsetof(struct page, cgroup_root));
-        if (fd != -1)
-                close(fd);
-        if (n != sizeof(root) || root[0] == '\0')
-                return;
-        root[sizeof(root) - 1] = '\0';
-        runs_cgroup(root, group, c->cgroup);
-        if (mkdir(c->cgroup, 0755) == -1 && errno != EEXIST) {
-                c->cgroup[0] = '\0';
-                return;
-        }
-        size_t used = strlen(c->cgroup);
-        snprintf(c->cgroup + used, sizeof(c->cgroup) - used, "/%d", (int)getpid());
-        rmdir(c->cgroup); /* of an earlier process of that number */
-        if (mkdir(c->cgroup, 0755) == -1)
-                c->cgroup[0] = '\0';
-}
-
-static bool write_to(const char *cgroup, const char *file, const char *text)
-{
-        char path[1100];
-
-        snprintf(path, sizeof(path), "%s/%s", cgroup, file);
-        int fd = open(path, O_WRONLY | O_CLOEXEC);
-        bool done = fd != -1 && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
-        if (fd != -1)
-                close(fd);
-        return done;
-}
 
 static void set_environment(const char *group, const struct haven_role *role)
 {
@@ -69,16 +25,46 @@ static void set_environment(const char *group, const struct haven_role *role)
         setenv("HAVEN_TOKEN", text, 1);
 }
 
-static void __attribute__((noreturn)) become(const struct run_child *c, pid_t parent)
+static bool is_still_held(const struct run *r)
 {
+        struct haven_role now;
+
+        haven_role(r->haven, r->name, &now);
+        return now.state != HAVEN_AWAY && now.token == r->role.token;
+}
+
+/* In the new process. Ownership is checked after the move: from then on, havend kills the process in time. */
+static bool may_start(const struct run *r, const char *directory)
+{
+        const char *program = r->child.argv[0];
+        char why[200];
+        enum run_confined confined = run_confine_self(&r->child, directory, r->name, why, sizeof(why));
+
+        if (confined == RUN_NO_ANSWER) {
+                cli_fail("%s was not run: havend did not answer the request for a cgroup", program);
+                return false;
+        }
+        if (!is_still_held(r))
+                return false;
+        if (confined == RUN_UNCONFINED)
+                cli_fail("warning: %s. If this haven process is killed or suspended, %s can keep running "
+                         "while another node runs it too",
+                         why, program);
+        return true;
+}
+
+static void __attribute__((noreturn)) become(const struct run *r, const char *directory, pid_t parent)
+{
+        const struct run_child *c = &r->child;
+
         /* whoever kills us has the command killed; who did so before this line, too */
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         if (getppid() != parent)
                 _exit(CANNOT_RUN);
         if (!c->shares_terminal)
                 setpgid(0, 0);
-        if (c->cgroup[0])
-                write_to(c->cgroup, "cgroup.procs", "0");
+        if (!may_start(r, directory))
+                _exit(CLI_NOT_RUN);
         sigprocmask(SIG_SETMASK, &c->mask, NULL);
         execvp(c->argv[0], c->argv);
         int error = errno;
@@ -86,17 +72,17 @@ static void __attribute__((noreturn)) become(const struct run_child *c, pid_t pa
         _exit(error == ENOENT ? NOT_FOUND : CANNOT_RUN);
 }
 
-void run_child_start(struct run_child *c, const char *directory, const char *group,
-                     const struct haven_role *role)
+void run_child_start(struct run *r, const char *directory)
 {
+        struct run_child *c = &r->child;
         pid_t self = getpid();
 
-        find_cgroup(c, directory, group);
-        set_environment(group, role);
+        run_confine_prepare(c, directory, r->name);
+        set_environment(r->name, &r->role);
         c->shares_terminal = isatty(STDIN_FILENO);
         c->pid = fork();
         if (c->pid == 0)
-                become(c, self);
+                become(r, directory, self);
         if (c->pid == -1)
                 cli_fail("cannot run %s: %s", c->argv[0], strerror(errno));
         else if (!c->shares_terminal)
@@ -113,22 +99,7 @@ void run_child_kill(struct run_child *c)
 {
         c->killed = true;
         run_child_signal(c, SIGKILL);
-        if (c->cgroup[0])
-                write_to(c->cgroup, "cgroup.kill", "1");
-}
-
-/* Killed processes are gone a moment later. */
-static void clear_cgroup(struct run_child *c)
-{
-        struct timespec moment = {.tv_nsec = 1000000};
-
-        for (int i = 0; c->cgroup[0] && rmdir(c->cgroup) == -1 && errno == EBUSY && i < 1000; i++)
-                nanosleep(&moment, NULL);
-        if (c->cgroup[0]) {
-                *strrchr(c->cgroup, '/') = '\0';
-                rmdir(c->cgroup); /* stays while others are in it */
-                c->cgroup[0] = '\0';
-        }
+        run_confine_kill(c);
 }
 
 bool run_child_ended(struct run_child *c, int *ret_status)
@@ -138,11 +109,12 @@ bool run_child_ended(struct run_child *c, int *ret_status)
         *ret_status = CANNOT_RUN;
         if (c->pid == -1)
                 return true;
+        run_confine_reap(c);
         if (waitid(P_PID, (id_t)c->pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid == 0)
                 return false;
         run_child_kill(c); /* what it has left running; its number is still its own */
-        clear_cgroup(c);
         waitpid(c->pid, NULL, 0);
+        run_confine_clear(c);
         c->pid = -1;
         *ret_status = info.si_code == CLD_EXITED ? info.si_status : 128 + info.si_status;
         return true;

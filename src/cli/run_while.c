@@ -76,7 +76,7 @@ int run_command(struct run *r, const char *directory)
 {
         int status;
 
-        run_child_start(&r->child, directory, r->name, &r->role);
+        run_child_start(r, directory);
         while (!run_child_ended(&r->child, &status)) {
                 run_await(r, r->child.killed ? INSTANT_NEVER : next_look(r));
                 pass_signals(r);
@@ -85,8 +85,8 @@ int run_command(struct run *r, const char *directory)
         }
         if (!r->left)
                 return status;
-        cli_fail(r->name[0] == '@' ? "the lock %s is over here: %s was ended"
-                                   : "%s leaves this node: %s was ended",
+        cli_fail(r->name[0] == '@' ? "this node no longer holds lock %s: %s was terminated"
+                                   : "group %s is leaving this node: %s was terminated",
                  r->name + (r->name[0] == '@'), r->child.argv[0]);
         return CLI_GROUP_LEFT;
 }

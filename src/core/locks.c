@@ -9,12 +9,16 @@
  *     {"lock": "backup", "state": "leaving"}                  it is to end within its "grace" (ms)
  *     {"ok": false, "error": "..."}                           and the connection is closed
  *
+ * On a connection of its own, {"confine": "@backup"} moves the calling process into the cgroup of that lock, or of a
+ * group (run_cgroup.h).
+ *
  * Each program on this node has an epoch of its own: a store could not tell two with one token apart. */
 #include "core/core.h"
 
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "core/run_cgroup.h"
 #include "lib/runs.h"
 #include "resource/cgroup.h"
 
@@ -39,6 +43,8 @@ struct client {
         struct client *next;
         char name[DOCUMENT_NAME]; /* with LOCK_MARK; "" it has not asked yet */
         pid_t pid;
+        uid_t uid;
+        struct run_cgroup_move *move;  /* in progress, or NULL */
         char who[64];                  /* for people, once it has asked */
         char waits_for[NAME_SIZE + 1]; /* as it was told; "?" nothing yet */
         span grace;
@@ -191,6 +197,8 @@ static void part(struct client *c)
                         break;
                 }
         l->client_count--;
+        if (c->move)
+                run_cgroup_cancel(c->move);
         text_copy(name, sizeof(name), c->name);
         uv_close((uv_handle_t *)&c->pipe, on_closed);
         if (!name[0] || l->closing)
@@ -259,6 +267,48 @@ static bool claims(struct client *c, const char *token)
         return true;
 }
 
+static void on_confined(void *user, int error)
+{
+        struct client *c = user;
+        char why[160];
+
+        c->move = NULL;
+        snprintf(why, sizeof(why), "havend cannot put the command into a cgroup: %s",
+                 error == -EOPNOTSUPP ? "it has no writable cgroup on this node" : strerror(-error));
+        say(c, json_pack("{s:b, s:b, s:s*}", "ok", !error, "confine", !error, "error", error ? why : NULL));
+        part(c);
+}
+
+static bool may_confine(const struct client *c, const char *name)
+{
+        const struct config *config = c->locks->core->config;
+        const struct lock_here *h = find_held(c->locks, text_id(name));
+
+        if (name[0] == LOCK_MARK)
+                return h && strcmp(h->name, name) == 0;
+        for (size_t g = 0; c->uid == 0 && g < config->group_count; g++)
+                if (strcmp(config->group[g].name, name) == 0)
+                        return true;
+        return false;
+}
+
+static void confine(struct client *c, const char *name)
+{
+        struct core *core = c->locks->core;
+        struct run_cgroup_request request = {.loop = core->loop,
+                                             .root = core->inherited.ledger->cgroup_root,
+                                             .name = name,
+                                             .pid = c->pid,
+                                             .uid = c->uid,
+                                             .on_done = on_confined,
+                                             .user = c};
+        int error = may_confine(c, name) ? run_cgroup_move(&request, &c->move) : -EPERM;
+
+        uv_read_stop((uv_stream_t *)&c->pipe);
+        if (error)
+                on_confined(c, error);
+}
+
 static void take_request(struct client *c, const char *line, size_t n)
 {
         const char *name = "", *token = "";
@@ -266,7 +316,10 @@ static void take_request(struct client *c, const char *line, size_t n)
         char why[NOTE_TEXT];
         json_t *json = json_loadb(line, n, JSON_REJECT_DUPLICATES, NULL);
 
-        if (json_unpack(json, "{s:s, s?:s, s?:I !}", "lock", &name, "token", &token, "grace", &grace) != 0)
+        if (!c->name[0] && json_unpack(json, "{s:s !}", "confine", &name) == 0)
+                confine(c, name);
+        else if (json_unpack(json, "{s:s, s?:s, s?:I !}", "lock", &name, "token", &token, "grace", &grace) !=
+                 0)
                 refuse(c,
                        "a request is {\"lock\": \"NAME\"}, with \"token\" if it is held, and \"grace\" in milliseconds");
         else if (c->name[0])
@@ -348,6 +401,7 @@ static void on_connection(uv_stream_t *server, int status)
                 return;
         }
         c->pid = who.pid;
+        c->uid = who.uid;
         if (l->client_count > CLIENTS_MAX)
                 refuse(c, "too many programs want locks here: try again");
         else
@@ -392,6 +446,7 @@ static bool let_go(struct locks *l, struct lock_here *h)
                 resource_cgroup_kill(path);
                 return false;
         }
+        run_cgroup_remove(l->core->inherited.ledger->cgroup_root, h->name);
         return !h->away || instant_reached(now, h->free_at);
 }
 

@@ -24,7 +24,7 @@ lab_env.set('PYTHONDONTWRITEBYTECODE', '1')
 lab_files = ['services', 'copies', 'gluster', 'gluster_volumes', 'databases', 'data_postgresql', 'etcd', 'join', 'mirror', 'data_mariadb', 'data_mariadb_hand', 'ocf', 'orders',
              'kinds', 'promotable', 'witness', 'watch', 'storm', 'changeover', 'agents_examples', 'rotate', 'alerts', 'deaths', 'disk',
              'import', 'quickstart', 'full_disk', 'balance', 'databases_page', 'life', 'checks', 'web', 'farm', 'gate', 'links', 'addresses',
-             'lab_itself', 'director', 'keys', 'members', 'upgrade', 'filesystem', 'shared_forms', 'fence', 'locks', 'forms', 'groups', 'many', 'applications',
+             'lab_itself', 'director', 'keys', 'members', 'upgrade', 'filesystem', 'shared_forms', 'fence', 'locks', 'lock_cgroups', 'forms', 'groups', 'many', 'applications',
              'serial', 'udp_kinds', 'pace', 'reload', 'not_yet', 'realserver', 'vanished', 'journal', 'containers', 'crashes', 'data_copy', 'slow_disks']
 lab_first = 100
 foreach name : lab_files

@@ -65,7 +65,7 @@ def test_two_on_one_node_have_it_one_after_the_other(pair, tmp_path):
 
 def test_wrong_words_are_told(pair):
     c = pair()
-    for words, why in ((("a/b", "true"), "is not a name"), (("--wait", "soon", "x", "true"), "is not a time"),
+    for words, why in ((("a/b", "true"), "is not a valid lock name"), (("--wait", "soon", "x", "true"), "is not a duration"),
                        (("x",), "COMMAND... is missing"), (("--grace", "2h", "x", "true"), "up to 1h")):
         wrong = lock(c, "alpha", *words)
         assert wrong.returncode == 2 and why in wrong.stderr, wrong
