@@ -77,7 +77,7 @@ explicitly.
 # PROMOTABLE RESOURCES
 
 With *promotable* = yes, each node of the group runs an instance of the resource. The promoted instance is the primary. The others are
-replicas, which *haven status* shows as *follows*. The group is *exclusive = data*: an instance is promoted only after the previous primary
+replicas (the state *follows* in JSON output). The group is *exclusive = data*: an instance is promoted only after the previous primary
 has been demoted or its node is known to be off. Putting a node in standby stops its instance, and *haven stop* also stops the instances.
 
 The agent sets a promotion score to indicate whether an instance may be promoted. A node with no score or a negative score is not eligible

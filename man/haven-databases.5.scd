@@ -20,8 +20,8 @@ A *postgresql* or *mariadb* section in a group of *haven.conf*(5) runs a replica
 runs the group is the primary and accepts writes. The other nodes are replicas. When the primary fails, a replica takes over with all
 writes that were acknowledged to clients. A *drbd* section does the same for a whole disk, whatever is stored on it.
 
-In the output of *haven status*, the primary "leads", a replica "follows", and a synchronous replica is "in step". The data on one node
-is called a "copy".
+The data on one node is called a "copy". In JSON output, the role of the primary is "leads", the role of a replica is "follows", and
+"counts" is true for the primary and for each synchronous replica.
 
 The paths on this page are those of PostgreSQL 15 (Debian 12). Debian 13 has 17 in place of 15.
 
@@ -180,7 +180,7 @@ The first start depends on how many nodes have data in the directory *data*:
 
 ## Synchronous replicas and failover
 
-A replica is synchronous ("in step") if no write is acknowledged to a client before that replica has confirmed it. When the primary
+A replica is synchronous if no write is acknowledged to a client before that replica has confirmed it. When the primary
 fails, a synchronous replica takes over. If no synchronous replica is reachable, the group is *blocked* until one returns or an operator
 accepts the data loss. The status shows how large the loss would be.
 

@@ -25,6 +25,16 @@ enum tint tint_of(const char *state)
         return TINT_NONE;
 }
 
+const char *role_text(const char *role)
+{
+        return strcmp(role, "leads") == 0 ? "primary" : strcmp(role, "follows") == 0 ? "replica" : role;
+}
+
+const char *synchronous_text(const struct view_copy *c)
+{
+        return strcmp(c->role, "leads") == 0 ? "" : c->counts ? ", synchronous" : ", not synchronous";
+}
+
 void print_tinted(const struct page *p, enum tint tint, const char *text)
 {
         if (p->colour && tint != TINT_NONE)

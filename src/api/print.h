@@ -13,6 +13,10 @@ struct page {
 
 /* The tint of a state that a view can show; an unknown one, of a newer havend, has none. */
 enum tint tint_of(const char *state);
+/* "primary" for the JSON value "leads" and "replica" for "follows"; any other role or state is returned as it is. */
+const char *role_text(const char *role);
+/* ", synchronous" or ", not synchronous"; "" for the primary. */
+const char *synchronous_text(const struct view_copy *c);
 /* Control characters in `text` are replaced. */
 void print_tinted(const struct page *p, enum tint tint, const char *text);
 void print_blanks(const struct page *p, int n);

@@ -1,5 +1,7 @@
 #include "api/view_text.h"
 
+#include "api/print.h"
+
 #include <string.h>
 
 static const char *or_none(const char *text)
@@ -32,10 +34,8 @@ static int print_copy_changes(const struct view_group *old, const struct view_gr
                 const struct view_copy *was = &old->copy[i], *is = &now->copy[i];
                 if (strcmp(was->role, is->role) == 0 && was->counts == is->counts)
                         continue;
-                fprintf(to, "group %s: copy on %s %s%s\n", now->name, is->node, is->role,
-                        strcmp(is->role, "leads") == 0 ? ""
-                        : is->counts                   ? ", in step"
-                                                       : ", does not count");
+                fprintf(to, "group %s: copy on %s: %s%s\n", now->name, is->node, role_text(is->role),
+                        synchronous_text(is));
                 n++;
         }
         return n;

@@ -267,7 +267,7 @@ static void print_resources(const struct page *p, const struct view_group *g, in
                 }
                 print_blanks(p, indent);
                 print_cell(p, TINT_NONE, r->name, width);
-                print_tinted(p, tint_of(r->state), r->state);
+                print_tinted(p, tint_of(r->state), role_text(r->state));
                 fputs(r->text[0] ? ": " : "", p->to);
                 text_print(p->to, r->text);
                 fputc('\n', p->to);
@@ -295,12 +295,12 @@ static void print_group_checks(const struct page *p, const struct view_group *g,
         }
 }
 
-/* "follows, 8192 bytes and 2s behind: does not count yet" */
+/* "replica at 50323784, 8192 bytes and 2s behind, not synchronous" */
 static void print_copy(const struct page *p, const struct view_group *g, const struct view_copy *c)
 {
         bool leads = strcmp(c->role, "leads") == 0, late = c->behind > 0 || c->behind_seconds > 0;
 
-        print_tinted(p, leads || c->counts ? TINT_GOOD : TINT_WARN, c->role);
+        print_tinted(p, leads || c->counts ? TINT_GOOD : TINT_WARN, role_text(c->role));
         if (c->position)
                 fprintf(p->to, " at %llu", (unsigned long long)c->position);
         if (late && !leads) {
@@ -310,7 +310,7 @@ static void print_copy(const struct page *p, const struct view_group *g, const s
                         fprintf(p->to, " and %llds", (long long)c->behind_seconds);
                 fputs(" behind", p->to);
         }
-        fputs(leads ? "" : c->counts ? ", in step" : ", does not count", p->to);
+        fputs(synchronous_text(c), p->to);
         if (c->text[0] && !leads && !c->counts) {
                 fputs(": ", p->to);
                 text_print(p->to, c->text);

@@ -267,7 +267,7 @@ static void judge(struct database *c)
         if (r->state == RESOURCE_STOPPING && has_stopped(c))
                 resource_say(r, RESOURCE_EV_STOPPED, "%s", is->text);
         else if (resource_is_to_lead(r) && has_left(c))
-                resource_say(r, RESOURCE_EV_ENDED, "%s", is->text[0] ? is->text : "has ended");
+                resource_say(r, RESOURCE_EV_ENDED, "%s", is->text[0] ? is->text : "the server has stopped");
         else if (r->state == RESOURCE_STARTING && leads)
                 resource_say(r, RESOURCE_EV_STARTED, "%s", is->text);
         else if (r->state == RESOURCE_LOOKING && leads)
@@ -369,7 +369,7 @@ static bool expired(struct resource *r)
         struct database *c = of(r);
 
         if (resource_is_to_lead(r)) {
-                resource_say(r, RESOURCE_EV_ENDED, "cannot be written in time%s%s",
+                resource_say(r, RESOURCE_EV_ENDED, "did not become the primary within start-timeout%s%s",
                              c->view.is.text[0] ? ": " : "", c->view.is.text);
                 return true;
         }
@@ -419,7 +419,8 @@ static void copies(struct resource *r, const struct cluster_copies *wish, bool r
         if (!wish || !g) {
                 withdraw(r);
                 if (r->state == RESOURCE_STARTING)
-                        resource_say(r, RESOURCE_EV_START_REFUSED, "this node is to have no copy of it");
+                        resource_say(r, RESOURCE_EV_START_REFUSED,
+                                     "this node is not configured to have a copy of the data");
                 return;
         }
         c->copies = *wish;

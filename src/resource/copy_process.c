@@ -117,7 +117,7 @@ static void take(struct copy_process *p, const char *text, size_t n)
         enum data_message message = data_read(&p->settings, text, n, &read);
 
         if (message == DATA_MESSAGE_BAD)
-                log_warning("%s %s: haven-data says what nobody understands: %s", p->engine,
+                log_warning("%s %s: ignoring an invalid message from haven-data: %s", p->engine,
                             p->settings.resource, read.why);
         if (p->stops) {
                 if (message == DATA_MESSAGE_IS && read.is.role == DATA_ROLE_DOWN &&
@@ -229,7 +229,7 @@ static void make_cgroup(struct copy_process *p)
         mkdir(root, 0755);
         int error = resource_cgroup_make(p->cgroup);
         if (error) {
-                log_warning("%s %s: no cgroup %s: %s", p->engine, p->settings.resource, p->cgroup,
+                log_warning("%s %s: cannot create cgroup %s: %s", p->engine, p->settings.resource, p->cgroup,
                             strerror(-error));
                 p->cgroup[0] = '\0';
         }
@@ -259,7 +259,7 @@ static void launch(struct copy_process *p)
         int error = begin(p);
 
         if (error) {
-                log_error("%s %s: haven-data cannot be started: %s", p->engine, p->settings.resource,
+                log_error("%s %s: cannot start haven-data: %s", p->engine, p->settings.resource,
                           strerror(-error));
                 close_socket(p);
                 p->pause = span_min(span_max(span_times(p->pause, 2), PAUSE_FIRST), PAUSE_MOST);
@@ -285,7 +285,7 @@ static void on_time(void *user)
                 return;
         }
         if (p->pidfd != -1)
-                log_warning("%s %s: the server does not stop in time: killing it", p->engine,
+                log_warning("%s %s: the server did not stop within stop-timeout; killing it", p->engine,
                             p->settings.resource);
         kill_all(p);
         p->leaves = true;

@@ -169,7 +169,8 @@ static void answer(struct data *d, struct drbd *m)
         m->waited = waits;
         if (m->ask.count > 0 && said != DRBD_NOT_YET) {
                 if (said == DRBD_COUNTS_NOT)
-                        data_event(d, "goes on without %s, whose copy does not count any more", peer_name(d));
+                        data_event(d, "continuing without %s, which is no longer a synchronous replica",
+                                   peer_name(d));
                 drbd_ask_answer(&m->ask, said);
                 m->frozen_since = data_now_ms();
         }
@@ -501,17 +502,17 @@ static enum data_step rest(struct data *d, struct drbd *m)
         if (!m->now.known)
                 data_text(d, "is down");
         else if (!is_linked(m) && m->now.primary)
-                data_text(d, "leads alone: %s is not connected", peer);
+                data_text(d, "primary; no synchronous replica: %s is not connected", peer);
         else if (!is_linked(m) && m->now.disk == DRBD_INCONSISTENT && !m->fresh)
                 data_text(d, "has half a copy, and does not see %s, which has the rest", peer);
         else if (!is_linked(m))
                 data_text(d, "is ready, and does not see %s", peer);
         else if (m->now.primary && m->now.peer_disk == DRBD_UP_TO_DATE)
-                data_text(d, "leads; %s confirms each write", peer);
+                data_text(d, "primary; synchronous replica: %s", peer);
         else if (m->now.primary)
-                data_text(d, "leads; %s still lacks %llu MB", peer, missing);
+                data_text(d, "primary; %s is catching up, %llu MB remaining", peer, missing);
         else if (m->now.disk == DRBD_UP_TO_DATE)
-                data_text(d, "follows %s", peer);
+                data_text(d, "replicating from %s", peer);
         else
                 data_text(d, "copies from %s: %llu MB are missing", peer, missing);
         return DATA_DONE;

@@ -175,16 +175,16 @@ static void tell(struct data *d, uint64_t nodes)
 
         name_nodes(d, silent != 0 ? silent : safe, names, sizeof(names));
         if (silent != 0)
-                n = text_format(text, sizeof(text), "leads; writes wait for %s", names);
+                n = text_format(text, sizeof(text),
+                                "primary; commits are waiting for %s, which is not responding", names);
         else if (safe != 0)
-                n = text_format(text, sizeof(text), "leads; %s confirm%s each write", names,
-                                __builtin_popcountll(safe) == 1 ? "s" : "");
+                n = text_format(text, sizeof(text), "primary; synchronous replica%s: %s",
+                                __builtin_popcountll(safe) == 1 ? "" : "s", names);
         else
-                n = text_format(text, sizeof(text), "leads; no other node has all that is written");
+                n = text_format(text, sizeof(text), "primary; no synchronous replica");
         if (comes != 0) {
                 name_nodes(d, comes, names, sizeof(names));
-                n += text_format(text + n, sizeof(text) - n, "; %s catch%s up", names,
-                                 __builtin_popcountll(comes) == 1 ? "es" : "");
+                n += text_format(text + n, sizeof(text) - n, "; catching up: %s", names);
         }
         if (pg->careless[0] != '\0')
                 n += text_format(text + n, sizeof(text) - n, "; %s: what was acknowledged last can be lost",

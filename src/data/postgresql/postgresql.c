@@ -422,8 +422,8 @@ static enum data_step follow_running(struct data *d, bool nobody)
         }
         if (!pg->seen.streams)
                 return find_out(d);
-        data_text(d, "follows %s%s%s", d->settings.node[d->want.owner].name, pg->sorting[0] ? "; " : "",
-                  pg->sorting);
+        data_text(d, "replicating from %s%s%s", d->settings.node[d->want.owner].name,
+                  pg->sorting[0] ? "; " : "", pg->sorting);
         return DATA_DONE;
 }
 

@@ -176,7 +176,7 @@ void situation_copies(struct view *v)
         v->node_count = v->group_count = 0;
         add_node(v, "alpha", "online", "");
         struct view_group *db = add_group(v, "shop-db", "started", "alpha", "7.3");
-        add_resource(db, "main", "postgresql", "started", "leads; beta confirms each write");
+        add_resource(db, "main", "postgresql", "started", "primary; synchronous replica: beta");
         SET(db->copies_unit, "bytes");
         add_copy(db,
                  &(struct view_copy){.node = "alpha", .role = "leads", .counts = true, .position = 50331976});
@@ -185,7 +185,7 @@ void situation_copies(struct view *v)
                                          .counts = true,
                                          .position = 50331976,
                                          .behind_seconds = -1,
-                                         .text = "follows alpha"});
+                                         .text = "replicating from alpha"});
         add_copy(db, &(struct view_copy){.node = "gamma",
                                          .role = "follows",
                                          .position = 50323784,

@@ -90,7 +90,7 @@ static void test_is(void **state)
                 .full = true,
                 .lag = 15,
                 .position = INT64_MAX,
-                .text = "leads; alpha confirms each write",
+                .text = "primary; synchronous replica: alpha",
                 .waits = 1,
                 .complete = 1,
                 .answers = 1,

@@ -152,7 +152,7 @@ static void one_that_does_not_come_to_lead_blames_nobody(void **state)
         begin(&s);
         engine_start(s.engine, 0, first, ENGINE_ALL, false);
         const char *text = stage_await(&s, ENGINE_ENDED);
-        assert_non_null(strstr(text, "cannot be written in time"));
+        assert_non_null(strstr(text, "did not become the primary within start-timeout"));
         assert_int_equal(stage_reported(&s, ENGINE_START_FAILED), 0);
         end(&s);
 }
