@@ -165,6 +165,25 @@ static void unwell_is_better_than_unable(struct stage *s)
         expect_holder(s, 0, other);
 }
 
+/* The target of a switchover does not catch up. The owner serves throughout, and the group moves when the target has the files. */
+static void target_has_a_backlog(struct stage *s)
+{
+        uint8_t owner = world_holder(s->w, 0), target = stage_other(s, owner);
+
+        world_backlog(s->w, target, 0, true);
+        world_reset_figures(s->w);
+        stage_move(s, 0, target);
+        stage_run(s, span_s(2));
+        world_unable(s->w, target, 0, true);
+        stage_run(s, span_s(2));
+        expect_holder(s, 0, owner);
+        expect_unheld_at_most(s, 0, SPAN_ZERO);
+        world_backlog(s->w, target, 0, false);
+        world_unable(s->w, target, 0, false);
+        stage_run(s, span_s(2));
+        expect_holder(s, 0, target);
+}
+
 const struct scenario scenarios_not_yet[] = {
         {"carrier-comes-after-two-servers", "not yet is no failure", {.nodes = 2}, switch_boots_last_of_two},
         {"carrier-comes-after-three-servers", "the same", {.nodes = 3}, switch_boots_last_of_three},
@@ -180,5 +199,9 @@ const struct scenario scenarios_not_yet[] = {
          "no waiting for a carrier then",
          {.nodes = 2},
          unwell_is_better_than_unable},
+        {"switchover-target-has-a-backlog",
+         "the owner keeps the group until the target has caught up",
+         {.nodes = 2},
+         target_has_a_backlog},
         {0},
 };

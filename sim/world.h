@@ -138,6 +138,8 @@ void world_break_group(struct world *w, uint8_t node, uint8_t group);
 void world_unfit(struct world *w, uint8_t node, uint8_t group, bool unfit);
 /* A carrier, an interface or an address of the node's own is missing: what is started there waits for it. */
 void world_unable(struct world *w, uint8_t node, uint8_t group, bool unable);
+/* The node's mirror has a backlog: the node does not become ready for a switchover, and if it is unable, that is the reason. */
+void world_backlog(struct world *w, uint8_t node, uint8_t group, bool backlog);
 /* Checks that only make the node less preferred. */
 void world_penalty(struct world *w, uint8_t node, uint16_t penalty);
 void world_refuse_probe(struct world *w, bool refuse); /* probes see a living holder */

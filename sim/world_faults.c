@@ -172,6 +172,11 @@ void world_unable(struct world *w, uint8_t node, uint8_t group, bool unable)
         machine_tell_fit(w, &w->machine[node], group);
 }
 
+void world_backlog(struct world *w, uint8_t node, uint8_t group, bool backlog)
+{
+        w->machine[node].backlog[group] = backlog;
+}
+
 void world_penalty(struct world *w, uint8_t node, uint16_t penalty)
 {
         if (w->machine[node].core_up)

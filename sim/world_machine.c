@@ -274,6 +274,7 @@ void machine_tell_fit(struct world *w, struct machine *m, uint8_t g)
                                              .group = (uint8_t)index,
                                              .yes = !m->unfit[g] && !m->unable[g],
                                              .unable = m->unable[g],
+                                             .files = m->backlog[g],
                                              .text = m->unable[g]  ? "no carrier"
                                                      : m->unfit[g] ? "a check is down"
                                                                    : "all is there"});
@@ -357,6 +358,8 @@ static void do_action(struct world *w, struct machine *m, const struct cluster_a
         h->epoch = a->epoch;
         switch (a->kind) {
         case ACTION_WARM:
+                if (m->backlog[a->group])
+                        break;
                 group_result(w, m, a->group, world_random_span(w, SPAN_ZERO, w->config.start_max),
                              CLUSTER_EV_WARMED);
                 break;

@@ -338,6 +338,8 @@ static void settle_group(struct cluster *c, uint8_t g)
                         tenure_stop(c, g, "the move was called off");
                 else if (owes_itself(c, a))
                         tenure_stop(c, g, "this node is said to owe it");
+                else if (t->unable && t->files) /* rule 16: the old owner can keep the group */
+                        tenure_stop(c, g, "the files on this node are not up to date");
                 else if (t->warm_ready)
                         start(c, g, a);
                 return;
