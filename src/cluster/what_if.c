@@ -57,3 +57,11 @@ void what_if(const struct cluster *c, const struct what_if *what,
                                 ret_group[g] = turn[g];
         }
 }
+
+bool would_switch_over(const struct cluster *c, uint8_t group, uint8_t node)
+{
+        enum place p = fitness(c, group, node);
+
+        return (p == PLACE_FIT || p == PLACE_LEAVING || p == PLACE_STANDBY) &&
+               (!is_self(c, node) || cluster_has_lease(c, c->now));
+}

@@ -14,3 +14,6 @@ struct what_if {
  * settings, with the reason of its move. `ret_place`, which may be NULL: what `to` is to the group. */
 void what_if(const struct cluster *c, const struct what_if *what,
              struct placement ret_group[static CLUSTER_GROUPS_MAX], enum place *ret_place);
+
+/* Whether the group would leave `node` by a switchover: the node could go on serving it. Otherwise a move is a failover. */
+bool would_switch_over(const struct cluster *c, uint8_t group, uint8_t node);

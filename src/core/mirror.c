@@ -1,6 +1,8 @@
 /* Trees of files that follow the owner of their group. */
 #include "core/core.h"
 
+#include "cluster/what_if.h"
+
 #include <string.h>
 
 /* During a planned move the one before is followed until it has let go: by then everybody has what it had. */
@@ -13,6 +15,17 @@ static bool is_moving(const struct core *core, int group, const struct assignmen
         return s == GROUP_STARTED || s == GROUP_STOPPING;
 }
 
+/* The node whose files are replicated, or -1. An assignment to an earlier boot of this node has ended. */
+static int primary_of(const struct core *core, const struct assignment *a, bool moves)
+{
+        if (moves)
+                return a->from;
+        if (!a || a->owner == NODE_NONE ||
+            (a->owner == core->self && a->owner_boot != cluster_incarnation(core->brain, a->owner).boot))
+                return -1;
+        return a->owner;
+}
+
 void core_mirrors_turn(struct core *core)
 {
         for (size_t i = 0; i < core->config->group_count; i++) {
@@ -21,11 +34,12 @@ void core_mirrors_turn(struct core *core)
                 if (!config_has_mirror(g, NULL) || !memchr(g->node, core->self, g->node_count))
                         continue;
                 bool moves = a && is_moving(core, (int)i, a);
-                uint8_t owner = !a ? NODE_NONE : moves ? a->from : a->owner;
+                uint8_t holder = !a ? NODE_NONE : a->from != NODE_NONE ? a->from : a->owner;
+                bool planned = holder != NODE_NONE && would_switch_over(core->brain, (uint8_t)i, holder);
                 struct epoch epoch = {0};
                 if (a)
                         epoch = moves ? a->from_epoch : a->epoch;
-                engine_follow(core->engine, (int)i, owner == NODE_NONE ? -1 : owner,
-                              (struct engine_epoch){.term = epoch.term, .n = epoch.n});
+                engine_follow(core->engine, (int)i, primary_of(core, a, moves),
+                              (struct engine_epoch){.term = epoch.term, .n = epoch.n}, planned);
         }
 }

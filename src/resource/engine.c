@@ -173,9 +173,9 @@ void engine_copies(struct engine *e, int group, const struct cluster_copies *wis
         group_run_copies(group_at(e, group), wish, rests);
 }
 
-void engine_follow(struct engine *e, int group, int owner, struct engine_epoch epoch)
+void engine_follow(struct engine *e, int group, int owner, struct engine_epoch epoch, bool planned)
 {
-        group_run_follow(group_at(e, group), owner, epoch);
+        group_run_follow(group_at(e, group), owner, epoch, planned);
 }
 
 const struct copy_view *engine_copy(const struct engine *e, int group)

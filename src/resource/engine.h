@@ -137,8 +137,8 @@ void engine_ready(struct engine *e, int group, bool ready, bool held);
  */
 void engine_copies(struct engine *e, int group, const struct cluster_copies *wish, bool rests);
 /* Who has the group (index into config.node; -1: nobody), and under which epoch: its trees follow. To be said as often
- * as one likes, on nodes of the group. */
-void engine_follow(struct engine *e, int group, int owner, struct engine_epoch epoch);
+ * as one likes, on nodes of the group. `planned`: the node that holds the group is healthy, so a move is a switchover. */
+void engine_follow(struct engine *e, int group, int owner, struct engine_epoch epoch, bool planned);
 /* What the group's database said last (copy.h); NULL if it has none. */
 const struct copy_view *engine_copy(const struct engine *e, int group);
 /* Nothing will be started any more: what was made ready goes, before this returns. True: databases are still

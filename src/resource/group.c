@@ -187,6 +187,8 @@ static bool step_starting(struct group_run *g)
                 resource_start(r, g->epoch, g->probe);
                 return true;
         }
+        if (g->part == ENGINE_WARM && group_catches_up(g))
+                return false;
         enum engine_report_kind owed = g->owed;
         group_set_state(g, GROUP_UP);
         g->whole = g->part == ENGINE_ALL;

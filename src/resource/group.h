@@ -32,7 +32,7 @@ void group_run_resume(struct group_run *g);
 void group_run_announce(struct group_run *g);
 void group_run_ready(struct group_run *g, bool ready, bool held);
 void group_run_withdraw(struct group_run *g);
-void group_run_follow(struct group_run *g, int owner, struct engine_epoch epoch);
+void group_run_follow(struct group_run *g, int owner, struct engine_epoch epoch, bool planned);
 void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bool rests);
 /* Takes over a new generation of its configuration; what differs is replaced in place (group_reload.c). 0, or
  * a negative errno: then nothing has changed. */

@@ -66,11 +66,21 @@ void group_run_withdraw(struct group_run *g)
                         g->resource[i]->kind->withdraw(g->resource[i]);
 }
 
-void group_run_follow(struct group_run *g, int owner, struct engine_epoch epoch)
+void group_run_follow(struct group_run *g, int owner, struct engine_epoch epoch, bool planned)
 {
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->kind->follow)
-                        g->resource[i]->kind->follow(g->resource[i], owner, epoch);
+                        g->resource[i]->kind->follow(g->resource[i], owner, epoch, planned);
+}
+
+bool group_catches_up(struct group_run *g)
+{
+        bool any = false;
+
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->kind->catches_up)
+                        any |= g->resource[i]->kind->catches_up(g->resource[i]);
+        return any;
 }
 
 /* Something that starts after the group's copy is being stopped. */

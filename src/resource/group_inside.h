@@ -73,3 +73,5 @@ int group_take_budget(struct group_run *g, const struct config_group *config);
 void group_reload_done(struct group_run *g);
 /* For resource_new(): `user` is the group. */
 void group_on_resource(void *user, struct resource *r, enum resource_event event, const char *text);
+/* Whether a resource has to catch up before the old owner may stop. */
+bool group_catches_up(struct group_run *g);

@@ -99,7 +99,10 @@ struct kind {
         void (*copies)(struct resource *r, const struct cluster_copies *wish, bool rests, bool closes);
         /* Of trees that follow: who has the group, -1: nobody; also while that is this node. Said again and again, on
          * nodes of the group; may be NULL. */
-        void (*follow)(struct resource *r, int owner, struct engine_epoch epoch);
+        void (*follow)(struct resource *r, int owner, struct engine_epoch epoch, bool planned);
+        /* Whether the target of a switchover still has to catch up, so that the old owner must keep serving. Asked again
+         * after each event of the resource; may be NULL. */
+        bool (*catches_up)(struct resource *r);
         void (*lease)(struct resource *r);    /* world->lease_end moved; may be NULL */
         void (*lapse)(struct resource *r);    /* engine_lapse(); may be NULL */
         void (*announce)(struct resource *r); /* may be NULL */

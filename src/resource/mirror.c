@@ -612,7 +612,7 @@ static void withdraw(struct resource *r)
         let_go(of(r));
 }
 
-static void follow(struct resource *r, int owner, struct engine_epoch epoch)
+static void follow(struct resource *r, int owner, struct engine_epoch epoch, bool planned)
 {
         struct mirrored *m = of(r);
 
