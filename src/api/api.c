@@ -9,6 +9,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <signal.h>
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -58,9 +59,19 @@ static json_t *wrapped(const char *key, json_t *value)
         return json;
 }
 
+/* Leaves the unused groups untouched: they are still zero, and occupy no memory. */
+static void clear_view(struct view *v)
+{
+        size_t used = offsetof(struct view, group) + (size_t)v->group_count * sizeof(v->group[0]);
+        size_t rest = offsetof(struct view, group) + sizeof(v->group);
+
+        memset(v, 0, used);
+        memset((char *)v + rest, 0, sizeof(*v) - rest);
+}
+
 static json_t *present_view(struct api *api)
 {
-        memset(&api->view, 0, sizeof(api->view));
+        clear_view(&api->view);
         api->hooks.view(api->user, &api->view);
         return view_to_json(&api->view);
 }

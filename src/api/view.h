@@ -36,7 +36,7 @@ struct view_resource {
         char name[96];
         char kind[16];
         char state[16]; /* stopped starting started stopping failed waiting unknown */
-        char text[160];
+        char text[512];
 };
 
 struct view_check {
@@ -76,7 +76,7 @@ struct view_copy {
         uint64_t position;      /* grows with each write; 0: not known */
         int64_t behind;         /* the one that leads, in the group's copies_unit; -1: not known */
         int64_t behind_seconds; /* -1: not known; the owner knows it */
-        char text[200];         /* what its database says, on its own node; or "" */
+        char text[512];         /* what its database says, on its own node; or "" */
 };
 
 struct view_group {
