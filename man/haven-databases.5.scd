@@ -131,6 +131,10 @@ LVM snapshot of the volume, named after the epoch (the number that identifies on
 also creates a snapshot on a node whose newest writes were abandoned with *--accept-loss*. *haven files* lists the snapshots, with the
 commands to inspect and to remove each one. A snapshot takes up space and slows down writes until you remove it.
 
+Any other *disk* cannot have a snapshot, so haven leaves the losing node's data untouched and does not resynchronize that node. The group
+runs without a replica in the meantime. Copy the disk elsewhere if you need its data, and then run *drbdadm invalidate NAME* on that node.
+Set *keep = no* to resynchronize without waiting.
+
 To restore a backup, write it to *device* on the node that runs the group. If the backing disk is reverted to an older state while DRBD
 is down, DRBD does not notice and treats that state as up to date. In that case, run *drbdadm invalidate NAME* on the affected node to
 force a full resynchronization.
@@ -158,7 +162,7 @@ That command explains what will happen to the existing data. DRBD needs a few me
 *keep* = *yes*|*no*
 	Whether a snapshot is required before data that only one node has is overwritten. With *yes*, a node that has no space for the
 	snapshot is not resynchronized until there is space, and reports what is missing. With *no*, haven creates no snapshot and
-	discards the data that only this node has. Without LVM, nothing is preserved. Default: yes.
+	discards the data that only this node has. Default: yes.
 
 *start-timeout* = _TIME_
 	Timeout for becoming the primary. The start fails if the device is not writable within this time.

@@ -26,7 +26,7 @@ node beta { address = {%(beta)s} }
 group files {
     nodes = {alpha, beta}
     failback = manual
-    drbd files { disk = %(disk)s }
+    drbd files { disk = %(disk)s  keep = %(keep)s }
     filesystem /guest-data { device = /dev/drbd0 }
     process rows { command = "%(database)s" }
     address %(floating)s/24 { device = front }
@@ -40,6 +40,14 @@ echo 'devices { types = ["ubd", 16]  use_devicesfile = 0 } activation { udev_syn
 : >/etc/lvm/lvmlocal.conf
 vgs vg0 >/dev/null 2>&1 || { vgcreate -y vg0 /dev/ubda && lvcreate -y -Zn -Wn -n files -L 32M vg0; } >/dev/null
 vgchange -ay vg0 >/dev/null; vgmknodes >/dev/null"""
+
+WRITE_ALONE = """pkill -STOP -x haven-data
+drbdadm disconnect --force files
+drbdadm primary --force files &
+# DRBD asks haven even now, and waits for its word
+until grep -q ro:Primary /proc/drbd; do pkill -x haven-drbd; sleep 1; done
+wait
+yes %s | dd of=/dev/drbd0 bs=4k seek=5000 count=8 iflag=fullblock oflag=direct"""
 
 WHO_WAITS = "ps -eLo pid,stat,wchan:30,args | awk '$2 ~ /^[DZT]/ || /haven/'; grep . /sys/block/ubd?/inflight; dmesg | tail -n 30"
 
@@ -65,7 +73,8 @@ class Pair:
             run("cp", "-p", key, g.directory)
             self.write(g, "haven.conf", CONFIG % {
                 "alpha": self.guests["alpha"].address6["front"], "beta": self.guests["beta"].address6["front"],
-                "witness": witness.arbiter(), "floating": lab.floating(), "database": database("/guest-data"), "disk": DISK})
+                "witness": witness.arbiter(), "floating": lab.floating(), "database": database("/guest-data"), "disk": DISK,
+                "keep": "yes" if LVM else "no"})
         for name in self.guests:
             self.start(name, "%s init -n %s --state-dir /var/lib/lab/haven" % (haven_program(), name))
 
@@ -130,6 +139,18 @@ def rows(pair):
     return Rows(pair.lab.add_client(), pair.lab.floating(), pause=0.05)
 
 
+def split_brain_waits_for_the_operator(storm):
+    """The storm's disks are not logical volumes, so haven cannot keep a snapshot."""
+    replica = next(node for name, node in storm.cluster.nodes.items() if name != storm.cluster.owner("files"))
+    replica.machine.run(WRITE_ALONE % "only-here", timeout=120)
+    storm.writer.wait_more(storm.story)
+    replica.machine.run("pkill -CONT -x haven-data")
+    wait_for(lambda: "drbdadm invalidate files" in replica.log(), 120, storm.story, 0.5)
+    storm.writer.wait_more(storm.story)
+    replica.machine.run("dd if=/dev/ubda bs=4k skip=5000 count=8 iflag=direct | grep -c ^only-here$ && drbdadm invalidate files")
+    storm.wait_well()
+
+
 def test_a_storm_loses_no_row(request):
     """It comes first, for the others' machines stay on until the last of them."""
     seed = choose_seed()
@@ -137,7 +158,10 @@ def test_a_storm_loses_no_row(request):
     with Lab(keep=request.config.getoption("--keep"), memory=True) as lab:
         storm = DrbdStorm(lab, seed, say=print)
         storm.start()
-        storm.run(5)
+        storm.run(int(os.environ.get("HAVEN_STORM_FAULTS", "5")))
+        for first in ("alpha", "beta"):
+            storm.fail_all(first)
+        split_brain_waits_for_the_operator(storm)
         storm.check_copies()
         storm.cluster.check_end()
 
@@ -227,7 +251,7 @@ def test_a_disk_that_is_used_stays_whatever_the_file_says(pair, rows):
     config = there.text("haven.conf")
     pair.write(there, "haven.conf", config.replace(DISK, "/dev/ubda9"))
     pair.haven(owner, "reload")
-    wait_for(lambda: "%s below it goes on" % DISK in there.text("havend.log"), 60, pair.story, 0.5)
+    wait_for(lambda: "on disk %s remains in use" % DISK in there.text("havend.log"), 60, pair.story, 0.5)
     rows.wait_more(pair.story)
     pair.wait_in_step(owner)
     pair.write(there, "haven.conf", config)
@@ -238,13 +262,7 @@ def test_a_disk_that_is_used_stays_whatever_the_file_says(pair, rows):
 
 def write_beside(pair, rows, there, text):
     """Against haven, which stands still meanwhile: both nodes have then written, each alone."""
-    there.run("""pkill -STOP -x haven-data
-        drbdadm disconnect --force files
-        drbdadm primary --force files &
-        # DRBD asks haven even now, and waits for its word
-        until grep -q ro:Primary /proc/drbd; do pkill -x haven-drbd; sleep 1; done
-        wait
-        yes %s | dd of=/dev/drbd0 bs=4k seek=5000 count=8 iflag=fullblock oflag=direct""" % text, timeout=120)
+    there.run(WRITE_ALONE % text, timeout=120)
     rows.wait_more(pair.story)
     there.run("pkill -CONT -x haven-data")
 
@@ -258,7 +276,7 @@ def test_what_somebody_writes_on_the_other_node_gives_way(pair, rows):
         wait_for(lambda: there.text("havend.log").count(text) > before[text], 120, lambda: "%s says: %s\n%s" % (
             other, text, pair.story()), 0.5)
 
-    before = {text: there.text("havend.log").count(text) for text in ("both nodes have written", "cannot be kept")}
+    before = {text: there.text("havend.log").count(text) for text in ("split brain: replacing", "cannot be kept")}
     replaced = None
     if LVM:  # in the middle of the snapshot
         replaced = there.start("""until pgrep -f 'lvm lvcreate' || grep 'is kept as' %s/havend.log; do sleep 0.2; done
@@ -266,7 +284,7 @@ def test_what_somebody_writes_on_the_other_node_gives_way(pair, rows):
             until %s -s /run/haven/haven.sock restart || grep 'is kept as' %s/havend.log; do sleep 5; done""" % (
                 there.directory, haven_program(), there.directory))
     write_beside(pair, rows, there, "one")
-    wait_said("both nodes have written")
+    wait_said("split brain: replacing")
     if replaced:
         there.end(replaced, 120)
     pair.wait_in_step(owner)

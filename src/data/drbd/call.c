@@ -36,7 +36,7 @@ int main(int argc, char **argv)
         struct sockaddr_un address = {.sun_family = AF_UNIX};
 
         if (argc != 3 || !text_copy(address.sun_path, sizeof(address.sun_path), argv[2])) {
-                fprintf(stderr, "haven-drbd is called by DRBD, not by hand: haven-databases(5), drbd\n");
+                fprintf(stderr, "haven-drbd is a handler that DRBD runs; see haven-databases(5)\n");
                 return NOT_KNOWN;
         }
         int tries = strcmp(argv[1], "fence-peer") == 0 ? TRIES : TELLS;

@@ -55,7 +55,7 @@ static const char *peer_name(const struct data *d)
 {
         const struct drbd *m = d->own;
 
-        return m->at.peer == DATA_NOBODY ? "nobody" : d->settings.node[m->at.peer].name;
+        return m->at.peer == DATA_NOBODY ? "the other node" : d->settings.node[m->at.peer].name;
 }
 
 static uint64_t peer_bit(const struct drbd *m)
@@ -75,7 +75,7 @@ static int begin(struct data *d)
         m->adjust = m->at.changed;
         int r = drbd_ask_open(&m->ask, m->at.socket);
         if (r != 0) {
-                data_text(d, "%s cannot be made: %s", m->at.socket, strerror(-r));
+                data_text(d, "cannot create socket %s: %s", m->at.socket, strerror(-r));
                 return -1;
         }
         d->gone = m->ask.listens;
@@ -239,7 +239,7 @@ static void lose_disk(struct data *d, const struct drbd *m)
                 data_copy_void(d);
         if (!m->now.primary || d->memory.left)
                 return;
-        data_text(d, "has lost its disk, %s", d->settings.disk);
+        data_text(d, "the backing disk %s is detached or has failed", d->settings.disk);
         data_lead_failed(d);
 }
 
@@ -298,7 +298,7 @@ static enum data_step start(struct data *d, char *const argv[], const char *name
 
         if (r == 0)
                 return DATA_AGAIN;
-        data_text(d, "%s cannot be run: %s", argv[0], strerror(-r));
+        data_text(d, "cannot run %s: %s", argv[0], strerror(-r));
         return DATA_FAILED;
 }
 
@@ -336,7 +336,22 @@ static const char *last_words(struct data_job *job)
         while (n > 0 && (job->said[n - 1] == '\n' || job->said[n - 1] == ' '))
                 job->said[--n] = '\0';
         char *line = strrchr(job->said, '\n');
-        return line ? line + 1 : job->said[0] ? job->said : "it does not say why";
+        return line ? line + 1 : job->said[0] ? job->said : "no error output";
+}
+
+/* Whether a disk that was never synchronized has data from before DRBD. The device can be up already, after a restart of
+ * haven-data. False: the disk cannot be read, so it must not be reported as empty. */
+static bool find_earlier_data(struct data *d, struct drbd *m)
+{
+        bool receives = is_linked(m) && m->now.peer_disk > DRBD_INCONSISTENT;
+
+        if (!m->fresh || receives || m->now.primary)
+                return true;
+        int blank = drbd_disk_is_blank(d->settings.disk, false);
+        if (blank < 0)
+                data_text(d, "cannot read %s: %s", d->settings.disk, strerror(-blank));
+        m->holds = blank != 1;
+        return blank >= 0;
 }
 
 static void note_generation(struct data *d, struct drbd *m,
@@ -347,8 +362,6 @@ static void note_generation(struct data *d, struct drbd *m,
         char text[DATA_NOTE];
 
         m->fresh = generation[0] == DRBD_JUST_MADE;
-        if (m->fresh && !m->now.known)
-                m->holds = drbd_disk_is_blank(d->settings.disk, false) == 0;
         m->older = !whole && remembered != 0;
         for (size_t i = 0; i < DRBD_GENERATIONS; i++)
                 m->older &= generation[i] != remembered;
@@ -369,7 +382,8 @@ static bool take_probe(struct data *d, struct drbd *m)
         for (const char *at = d->job.said; *at; at += strcspn(at, "\n"), at += *at == '\n')
                 if (drbd_generations_read(at, generation)) {
                         note_generation(d, m, generation);
-                        return m->probed = m->made = true;
+                        m->made = true;
+                        return m->probed = find_earlier_data(d, m);
                 }
         if (m->now.known) /* it was set up or lost its disk meanwhile: asked again when it rests */
                 return true;
@@ -377,7 +391,8 @@ static bool take_probe(struct data *d, struct drbd *m)
         /* it says nothing at all when it finds nothing */
         m->probed = WIFEXITED(d->job.status) && d->job.said[strspn(d->job.said, " \n")] == '\0';
         if (!m->probed)
-                data_text(d, "what is on %s cannot be seen: %s", d->settings.disk, last_words(&d->job));
+                data_text(d, "cannot read the DRBD metadata on %s: %s", d->settings.disk,
+                          last_words(&d->job));
         return m->probed;
 }
 
@@ -398,7 +413,8 @@ static bool take_result(struct data *d, struct drbd *m)
                 m->failed += strcmp(name, "secondary") != 0;
                 m->refused += strcmp(name, "primary") == 0;
                 m->detached &= strcmp(name, "detach") != 0;
-                data_text(d, "%s fails: %s", name, last_words(&d->job));
+                data_text(d, "%s%s failed: %s", strcmp(name, "mkfs") == 0 ? "" : "drbdadm ", name,
+                          last_words(&d->job));
                 return false;
         }
         m->failed = 0;
@@ -427,17 +443,17 @@ static enum data_step prepare(struct data *d, struct drbd *m)
         int blank = drbd_disk_is_blank(d->settings.disk, true);
 
         if (blank == 1) {
-                data_text(d, "prepares %s, which is empty", d->settings.disk);
+                data_text(d, "creating DRBD metadata on the empty disk %s", d->settings.disk);
                 return start(d, argv, "create-md");
         }
         m->probed = false; /* somebody may prepare it by hand */
         if (blank < 0)
-                data_text(d, "%s cannot be read: %s", d->settings.disk, strerror(-blank));
+                data_text(d, "cannot read %s: %s", d->settings.disk, strerror(-blank));
         else
                 data_text(
                         d,
-                        "%s is not empty, and not prepared for DRBD: 'drbdadm create-md %s' does that, and says what "
-                        "becomes of what is there",
+                        "%s contains data but no DRBD metadata. Run 'drbdadm create-md %s', which explains what "
+                        "will happen to the data before it proceeds",
                         d->settings.disk, d->settings.resource);
         return DATA_FAILED;
 }
@@ -449,7 +465,7 @@ static enum data_step format(struct data *d, struct drbd *m)
         char *argv[] = {program, "-q", m->at.device, NULL};
 
         text_format(program, sizeof(program), "/sbin/mkfs.%s", d->settings.filesystem);
-        data_text(d, "makes an empty file system, %s", d->settings.filesystem);
+        data_text(d, "creating an empty %s file system", d->settings.filesystem);
         return start(d, argv, "mkfs");
 }
 
@@ -471,12 +487,12 @@ static enum data_step promote(struct data *d, struct drbd *m, enum drbd_deed dee
                 return DATA_FAILED;
         }
         if (!d->leading && data_lead_begin(d) != 0) {
-                data_text(d, "%s cannot be written", d->settings.memory);
+                data_text(d, "cannot write the state file %s", d->settings.memory);
                 return DATA_FAILED;
         }
         m->formats = d->want.begin == DATA_EMPTY && d->settings.filesystem[0] != '\0' &&
                      drbd_disk_is_blank(d->settings.disk, false) == 1;
-        data_text(d, "begins to lead");
+        data_text(d, "promoting to primary");
         return order(d, deeds[deed].word, deeds[deed].option);
 }
 
@@ -500,13 +516,13 @@ static enum data_step rest(struct data *d, struct drbd *m)
             d->want.set >> d->settings.self & 1)
                 data_copy_restore(d);
         if (!m->now.known)
-                data_text(d, "is down");
+                data_text(d, "DRBD device is down");
         else if (!is_linked(m) && m->now.primary)
                 data_text(d, "primary; no synchronous replica: %s is not connected", peer);
         else if (!is_linked(m) && m->now.disk == DRBD_INCONSISTENT && !m->fresh)
-                data_text(d, "has half a copy, and does not see %s, which has the rest", peer);
+                data_text(d, "replica with incomplete data; not connected to %s, which has the rest", peer);
         else if (!is_linked(m))
-                data_text(d, "is ready, and does not see %s", peer);
+                data_text(d, "replica; not connected to %s", peer);
         else if (m->now.primary && m->now.peer_disk == DRBD_UP_TO_DATE)
                 data_text(d, "primary; synchronous replica: %s", peer);
         else if (m->now.primary)
@@ -514,20 +530,20 @@ static enum data_step rest(struct data *d, struct drbd *m)
         else if (m->now.disk == DRBD_UP_TO_DATE)
                 data_text(d, "replicating from %s", peer);
         else
-                data_text(d, "copies from %s: %llu MB are missing", peer, missing);
+                data_text(d, "replica; resynchronizing from %s, %llu MB remaining", peer, missing);
         return DATA_DONE;
 }
 
 static enum data_step yield(struct data *d, struct drbd *m)
 {
-        enum data_step kept = drbd_keep(d, &m->keep);
+        enum data_step kept = drbd_keep(d, &m->keep, m->now.disk == DRBD_INCONSISTENT);
 
         if (kept != DATA_DONE)
                 return kept;
         if (is_early(&m->connect_next, CONNECT_MS))
                 return rest(d, m);
-        data_event(d, "both nodes have written: what only this one has is given up for what %s has%s",
-                   peer_name(d), drbd_is_kept(&d->memory) ? "" : ", and not kept");
+        data_event(d, "split brain: replacing the data of this node with the data of %s%s", peer_name(d),
+                   drbd_is_kept(&d->memory) ? "" : ", without a snapshot");
         return order(d, deeds[DRBD_YIELD].word, deeds[DRBD_YIELD].option);
 }
 
@@ -551,7 +567,8 @@ static enum data_step carry_out(struct data *d, struct drbd *m, const struct drb
                         return attach(d, m);
                 break;
         case DRBD_DETACH:
-                data_event(d, "this node has lost the group: writes that wait for %s fail now", peer_name(d));
+                data_event(d, "this node no longer owns the group: failing the writes that wait for %s",
+                           peer_name(d));
                 m->detached = true; /* before it shows: else it would look like a disk that fails */
                 break;
         default: break;
@@ -564,12 +581,15 @@ static enum data_step enter_next(struct data *d, const struct drbd *m, const str
 {
         if (!w->alone && m->now.link != DRBD_LINKED && !m->now.frozen) {
                 data_lead_failed(d);
-                data_text(d, "goes on without %s, whose copy counts", peer_name(d));
+                data_text(
+                        d,
+                        "cannot remain primary: DRBD writes without %s, which the cluster still regards as synchronous",
+                        peer_name(d));
                 return DATA_FAILED;
         }
         if (data_lead_begin(d) == 0)
                 return DATA_AGAIN;
-        data_text(d, "%s cannot be written", d->settings.memory);
+        data_text(d, "cannot write the state file %s", d->settings.memory);
         return DATA_FAILED;
 }
 
@@ -586,14 +606,14 @@ static enum data_step act(struct data *d, enum data_goal goal)
                 return good || m->failed < TRIES ? DATA_AGAIN : DATA_FAILED;
         }
         if (!m->seen) {
-                data_text(d, "DRBD's programs do not answer");
+                data_text(d, "cannot read the state of the DRBD device; retrying");
                 return DATA_AGAIN;
         }
         if (goal == DATA_DOWN && !m->now.known)
                 return rest(d, m);
         if (m->adjust && m->now.known && !(wish.counted && m->now.link == DRBD_ALONE))
                 return order(d, "adjust", NULL);
-        if (!m->now.known && !m->probed && data_now_ms() < m->probe_next)
+        if ((!m->now.known || m->fresh) && !m->probed && data_now_ms() < m->probe_next)
                 return DATA_FAILED; /* as it was said */
         if (!m->probed && (!m->now.known || m->now.disk >= DRBD_INCONSISTENT))
                 return order(d, "get-gi", NULL);

@@ -164,8 +164,9 @@ struct drbd_keep {
         char name[DRBD_VOLUME_NAME];
         bool told; /* why there is none */
 };
-/* One step: DATA_DONE when there is one, or nothing to make it with, or none is wanted. */
-enum data_step drbd_keep(struct data *d, struct drbd_keep *k);
+/* One step: DATA_DONE when the disk may be overwritten. A disk that is not a logical volume cannot have a snapshot: it
+ * stays as it is until an operator has `invalidated` it. */
+enum data_step drbd_keep(struct data *d, struct drbd_keep *k, bool invalidated);
 /* One of its jobs, whose names begin with "lv", has ended. `differs`: bytes, as far as DRBD knows. */
 void drbd_keep_take(struct data *d, struct drbd_keep *k, uint64_t differs);
 /* Whether there is one of what this node has now. */

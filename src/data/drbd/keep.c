@@ -63,8 +63,8 @@ static void note_kept(struct data *d, struct drbd_keep *k)
         data_memory_save(&d->settings, &d->memory);
         data_event(
                 d,
-                "what only this node has is kept as /dev/%s: 'haven files' says how to look at it, and how to "
-                "remove it",
+                "the data that only this node has is kept as snapshot /dev/%s; 'haven files' shows how to inspect "
+                "and remove it",
                 snapshot + 1);
 }
 
@@ -75,7 +75,8 @@ static enum data_step run(struct data *d, const char *name, char *const argv[])
 
         if (r == 0)
                 return DATA_AGAIN;
-        data_text(d, "what only this node has cannot be kept: %s: %s", argv[0], strerror(-r));
+        data_text(d, "cannot create a snapshot of the data that only this node has: cannot run %s: %s",
+                  argv[0], strerror(-r));
         return DATA_FAILED;
 }
 
@@ -118,8 +119,10 @@ static enum data_step ask_for(struct data *d, char *lvm, const char *snapshot)
 
 static void fail(struct data *d, struct drbd_keep *k, const char *why)
 {
-        data_text(d, "does not follow, for what only this node has would be lost, and cannot be kept: %s",
-                  why);
+        data_text(
+                d,
+                "split brain: not resynchronizing, because data that only this node has cannot be kept in a snapshot: %s",
+                why);
         if (!k->told)
                 data_event(d, "%s", d->is.text);
         k->told = true;
@@ -130,7 +133,7 @@ static void take_begun(struct data *d, struct drbd_keep *k)
 {
         if (!WIFEXITED(d->job.status) || WEXITSTATUS(d->job.status) != 0) {
                 k->next = data_now_ms() + AGAIN_MS;
-                fail(d, k, d->job.said[0] ? d->job.said : "lvs cannot say whether there is a snapshot");
+                fail(d, k, d->job.said[0] ? d->job.said : "lvs failed to list the snapshots");
                 return;
         }
         const char *snapshot = strchr(d->memory.note, BEGUN);
@@ -180,20 +183,36 @@ static enum data_step make(struct data *d, char *lvm, struct drbd_keep *k)
         snprintf(origin, sizeof(origin), "%s/%s", k->volume.group, k->volume.name);
         int r = note_begun(d, k);
         if (r != 0) {
-                data_text(d, "%s cannot be written: %s", d->settings.memory, strerror(-r));
+                data_text(d, "cannot write the state file %s: %s", d->settings.memory, strerror(-r));
                 return DATA_FAILED;
         }
-        data_text(d, "keeps what only this node has, as %s/%s", k->volume.group, k->name);
+        data_text(d, "creating snapshot %s/%s of the data that only this node has", k->volume.group, k->name);
         return run(d, "lvcreate", argv);
 }
 
-enum data_step drbd_keep(struct data *d, struct drbd_keep *k)
+static enum data_step wait_for_operator(struct data *d, struct drbd_keep *k)
+{
+        char why[DATA_TEXT];
+
+        text_format(why, sizeof(why),
+                    "%s is not a logical volume. Copy it elsewhere if you need that data, then run "
+                    "'drbdadm invalidate %s' on this node, or set keep = no",
+                    d->settings.disk, d->settings.resource);
+        fail(d, k, why);
+        return DATA_FAILED;
+}
+
+enum data_step drbd_keep(struct data *d, struct drbd_keep *k, bool invalidated)
 {
         char *lvm = access("/sbin/lvm", X_OK) == 0 ? "/sbin/lvm" : "/usr/sbin/lvm";
         struct stat at;
 
-        if (!d->settings.keep || drbd_is_kept(&d->memory) || !drbd_volume_find(d->settings.disk, &at))
+        if (!d->settings.keep || drbd_is_kept(&d->memory))
                 return DATA_DONE;
+        if (!drbd_volume_find(d->settings.disk, &at)) {
+                k->told &= !invalidated;
+                return invalidated ? DATA_DONE : wait_for_operator(d, k);
+        }
         char *begun = strchr(d->memory.note, BEGUN);
         if (begun == NULL && k->room != 0)
                 return make(d, lvm, k);
@@ -210,7 +229,7 @@ static void take_volume(struct data *d, struct drbd_keep *k, uint64_t differs)
         char why[DATA_TEXT];
 
         if (!drbd_volume_read(d->job.said, &k->volume)) {
-                fail(d, k, d->job.said[0] ? d->job.said : "lvs does not know its disk");
+                fail(d, k, d->job.said[0] ? d->job.said : "lvs does not list the backing disk");
                 return;
         }
         k->room = k->volume.pool[0] ? 1 : drbd_volume_room(&k->volume, differs);
@@ -218,7 +237,7 @@ static void take_volume(struct data *d, struct drbd_keep *k, uint64_t differs)
                 return;
         text_format(why, sizeof(why),
                     "volume group %s has %" PRIu64 " MB free, and %" PRIu64
-                    " are needed. Make room there, or write keep = no",
+                    " MB are needed. Free some space there, or set keep = no",
                     k->volume.group, k->volume.spare / MB, drbd_volume_least(&k->volume, differs) / MB + 1);
         fail(d, k, why);
 }
@@ -239,5 +258,5 @@ void drbd_keep_take(struct data *d, struct drbd_keep *k, uint64_t differs)
                 return;
         }
         drbd_keep_again(d);
-        fail(d, k, d->job.said[0] ? d->job.said : "lvcreate fails");
+        fail(d, k, d->job.said[0] ? d->job.said : "lvcreate failed");
 }

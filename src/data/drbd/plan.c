@@ -15,10 +15,13 @@ static struct drbd_plan wait_for(const char *why)
 static const char *lacks(const struct drbd_state *s, const struct drbd_wish *w)
 {
         switch (s->disk) {
-        case DRBD_NO_DISK: return "its disk is gone";
-        case DRBD_COMING: return "its disk is being looked at";
-        case DRBD_INCONSISTENT: return w->chosen && s->fresh ? NULL : "its copy is not whole";
-        case DRBD_OUTDATED: return w->chosen ? NULL : "its copy is older than the other";
+        case DRBD_NO_DISK: return "cannot become primary: the backing disk is detached or has failed";
+        case DRBD_COMING: return "attaching the backing disk";
+        case DRBD_INCONSISTENT:
+                return w->chosen && s->fresh ? NULL
+                                             : "cannot become primary: the data on this node is incomplete";
+        case DRBD_OUTDATED:
+                return w->chosen ? NULL : "cannot become primary: the data on this node is outdated";
         default: return NULL;
         }
 }
@@ -30,11 +33,13 @@ static struct drbd_plan take(const struct drbd_state *s, const struct drbd_wish 
         if (why)
                 return wait_for(why);
         if (s->link == DRBD_LINKED && s->peer_primary)
-                return w->alone ? do_it(DRBD_CUT) : wait_for("the other node has not let go of it yet");
+                return w->alone ? do_it(DRBD_CUT)
+                                : wait_for("waiting for the other node to give up the primary role");
         if (s->link != DRBD_LINKED && !w->alone)
                 return s->link == DRBD_ALONE
                                ? do_it(DRBD_CONNECT)
-                               : wait_for("waits for the other copy, or for word that it does not count");
+                               : wait_for(
+                                         "waiting for the other node to connect, or for the cluster to mark it as out of date");
         return do_it(s->disk < DRBD_CONSISTENT ? DRBD_PRIMARY_CHOSEN : DRBD_PRIMARY);
 }
 
@@ -44,7 +49,8 @@ static struct drbd_plan fail_writes(const struct drbd_state *s)
 {
         if (s->disk == DRBD_NO_DISK)
                 return do_it(DRBD_RESUME);
-        return s->busy ? wait_for("its disk has not done yet what it was given") : do_it(DRBD_DETACH);
+        return s->busy ? wait_for("waiting for the backing disk to complete pending writes")
+                       : do_it(DRBD_DETACH);
 }
 
 static struct drbd_plan keep(const struct drbd_state *s, const struct drbd_wish *w)
@@ -54,7 +60,8 @@ static struct drbd_plan keep(const struct drbd_state *s, const struct drbd_wish 
                         return fail_writes(s);
                 if (w->alone && w->unasked)
                         return do_it(DRBD_RESUME);
-                return wait_for("writes wait until the other copy is back, or does not count any more");
+                return wait_for(
+                        "writes are suspended until the replica reconnects or the cluster marks it as out of date");
         }
         if (s->link == DRBD_LINKED && w->alone && w->dropped)
                 return do_it(DRBD_CUT);
@@ -82,7 +89,8 @@ static struct drbd_plan follow(const struct drbd_state *s, const struct drbd_wis
             DRBD_NO_DISK) /* it is attached anew with the next start, and only so after a DRBD_DETACH */
                 return do_it(DRBD_DOWN);
         if (stays_away(s, w))
-                return wait_for("was away, and comes back when the cluster has noted that");
+                return wait_for(
+                        "waiting for the cluster to mark this replica as out of date before it reconnects");
         if (s->link == DRBD_ALONE)
                 return do_it(w->yields ? DRBD_YIELD : DRBD_CONNECT);
         return do_it(DRBD_REST);

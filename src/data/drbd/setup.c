@@ -90,18 +90,23 @@ static int write_resource(struct data *d, struct drbd_setup *m, const struct drb
         size_t n = drbd_file_write(&d->settings, file, text);
 
         if (n == 0)
-                return fail(d, "%s, %s or %s has a character in its name that DRBD's files cannot hold",
-                            d->settings.disk, file->program, file->socket);
+                return fail(
+                        d,
+                        "one of the paths %s, %s and %s contains a character that DRBD's configuration does not allow",
+                        d->settings.disk, file->program, file->socket);
         text_format(path, sizeof(path), FILES "/%s.res", d->settings.resource);
         ssize_t had = file_read(path, there, sizeof(there));
         if (had == (ssize_t)n && memcmp(text, there, n) == 0)
                 return 0;
         if (had != -ENOENT && (had < (ssize_t)strlen(DRBD_FILE_HEAD) ||
                                memcmp(there, DRBD_FILE_HEAD, strlen(DRBD_FILE_HEAD)) != 0))
-                return fail(d, "%s is not haven's: move it out of " FILES ", and haven writes its own", path);
+                return fail(d,
+                            "%s was not written by haven. Move it out of " FILES
+                            ", so that haven can write its own",
+                            path);
         int r = file_replace(path, text, n, 0600);
         if (r != 0)
-                return fail(d, "%s cannot be written: %s", path, strerror(-r));
+                return fail(d, "cannot write %s: %s", path, strerror(-r));
         m->changed = had != -ENOENT;
         return 0;
 }
@@ -117,7 +122,7 @@ static int write_config(struct data *d, struct drbd_setup *m)
                 text_format(text, sizeof(text), "global { usage-count no; }\ninclude \"" FILES "/%s.res\";\n",
                             d->settings.resource);
         int r = file_replace(m->config, text, n, 0600);
-        return r == 0 ? 0 : fail(d, "%s cannot be written: %s", m->config, strerror(-r));
+        return r == 0 ? 0 : fail(d, "cannot write %s: %s", m->config, strerror(-r));
 }
 
 /* One of its own: DRBD's programs have it among their arguments, which all users of the machine can see. */
@@ -141,7 +146,7 @@ static int write_files(struct data *d, struct drbd_setup *m)
         program[n < 0 ? 0 : n] = '\0';
         char *slash = strrchr(program, '/');
         if (slash == NULL || uname(&host) == -1)
-                return fail(d, "does not know where it is");
+                return fail(d, "cannot determine the path of haven-drbd or the host name");
         snprintf(slash, sizeof(program) - (size_t)(slash - program), "/haven-drbd");
         make_secret(&d->settings, secret);
         const struct drbd_file file = {.version = find_version(),
@@ -153,7 +158,7 @@ static int write_files(struct data *d, struct drbd_setup *m)
                                        .secret = secret};
         m->version = file.version;
         if (file.version < 8)
-                return fail(d, "the kernel has no DRBD: modprobe drbd says why");
+                return fail(d, "the DRBD kernel module is not available; run 'modprobe drbd' to see why");
         return write_resource(d, m, &file) != 0 || write_config(d, m) != 0 ? -1 : 0;
 }
 
@@ -174,8 +179,8 @@ static void leave_what_is_up(struct data *d, struct drbd_setup *m)
                 return;
         data_event(
                 d,
-                "%s with %s below it goes on: %s with %s takes a 'systemctl restart havend' here, while the other "
-                "node is in step",
+                "%s on disk %s remains in use. To change to %s on disk %s, run 'systemctl restart havend' on this node "
+                "while the other node is synchronous",
                 device, disk, m->device, d->settings.disk);
         text_copy(m->device, sizeof(m->device), device);
         text_copy(d->settings.disk, sizeof(d->settings.disk), disk);
@@ -193,6 +198,6 @@ int drbd_set_up(struct data *d, struct drbd_setup *m)
         find_peer(d, m);
         if (!find_program(&d->settings, "drbdadm", m->adm) ||
             !find_program(&d->settings, "drbdsetup", m->setup))
-                return fail(d, "there is no drbdadm: install drbd-utils");
+                return fail(d, "drbdadm or drbdsetup not found: install drbd-utils");
         return write_files(d, m);
 }

@@ -120,6 +120,27 @@ class DrbdStorm(SharedStorm):
         owner = self.cluster.owner(GROUP)
         return self.power_cut(self.cluster[next((n for n in self.cluster.nodes if n != owner), "beta")])
 
+    def all_power_cut(self, node):
+        """Both nodes lose power together, and this one boots first."""
+        second = next(n for n in self.cluster.nodes.values() if n is not node)
+        for machine in self.cluster.machines():
+            machine.freeze()
+        for name in self.cluster.nodes:
+            self.cluster.power_cut(name)
+
+        def boot():
+            for each in (node, second):
+                self.power_on(each)
+                wait_for(each.status, 120, each.name + " answers", 0.5)
+        return boot
+
+    def fail_all(self, first):
+        self.all_power_cut(self.cluster[first])()
+        back = now()
+        wait_for(lambda: self.served(back), self.bound, lambda: "rows are acknowledged again\n" + self.story(), 0.2)
+        self.wait_well()
+        self.check()
+
     def copy_link_cut(self, _):
         """The nodes go on hearing each other."""
         self.lab.cut_pair(*self.cluster.machines(), "front")
@@ -156,7 +177,7 @@ class DrbdStorm(SharedStorm):
     KINDS = SINGLE + [SharedStorm.power_cut, SharedStorm.power_cut, SharedStorm.machine_frozen, SharedStorm.supervisor_killed,
                       SharedStorm.left, SharedStorm.nodes_apart, SharedStorm.alone, SharedStorm.clients_away, SharedStorm.lossy,
                       SharedStorm.moved, SharedStorm.moved, SharedStorm.standby, replaced, follower_cut, copy_link_cut, one_way, disk_full,
-                      disk_lost, two_at_once]
+                      disk_lost, two_at_once, all_power_cut]
 
     def mend(self):
         """Nobody comes to look: only a machine without power gets it back."""

@@ -334,6 +334,18 @@ static void test_a_snapshot_that_cannot_be_looked_for_is_not_given_up(void **sta
         assert_true(k.next > data_now_ms()); /* it is asked again, and not at once */
 }
 
+static void test_a_disk_without_snapshots_is_overwritten_only_on_request(void **state)
+{
+        static struct data d = {.settings = {.disk = "/dev/no-such-disk", .keep = true}, .talk = -1};
+        struct drbd_keep k = {0};
+
+        assert_int_equal(drbd_keep(&d, &k, false), DATA_FAILED);
+        assert_true(k.told);
+        assert_int_equal(drbd_keep(&d, &k, true), DATA_DONE);
+        d.settings.keep = false;
+        assert_int_equal(drbd_keep(&d, &k, false), DATA_DONE);
+}
+
 static const struct drbd_file good_file = {.version = 8,
                                            .host = "web1.example.org",
                                            .device = "/dev/drbd0",
@@ -442,6 +454,7 @@ int main(void)
                 cmocka_unit_test(test_kernel_is_told_what_the_document_says),
                 cmocka_unit_test(test_room_for_what_only_one_has),
                 cmocka_unit_test(test_what_is_kept_is_remembered),
+                cmocka_unit_test(test_a_disk_without_snapshots_is_overwritten_only_on_request),
                 cmocka_unit_test(test_a_snapshot_that_cannot_be_looked_for_is_not_given_up),
                 cmocka_unit_test(test_file_is_taken_by_both_versions),
                 cmocka_unit_test(test_file),
