@@ -264,6 +264,9 @@ _/run/haven/haven.sock_
 	The control socket. Root, members of root's group, and the *operators* of *haven.conf*(5) may send commands. Each line is one JSON
 	object.
 
+_/run/haven/view.sock_, _/run/haven/locks.sock_
+	The read-only socket, and the socket for cluster-wide locks. See *haven-socket*(7).
+
 _/run/haven/running.conf_
 	The configuration that is in effect. A core that is restarted after a crash uses this copy if a group that runs on this node is missing
 	from the configuration file. An event reports this.

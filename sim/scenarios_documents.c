@@ -1,5 +1,5 @@
 /* Plays of votes, commits and documents: each for a rule whose removal no random schedule has found
- * (docs/removed-rules.md). What they have in common: somebody acts by a document that others have overtaken,
+ * (tests/rules/README.md). What they have in common: somebody acts by a document that others have overtaken,
  * or were never told. */
 #include "stage.h"
 

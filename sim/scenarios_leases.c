@@ -1,5 +1,5 @@
 /* Plays of promises, grants and boots: each for a rule whose removal no random schedule has found
- * (docs/removed-rules.md). What they have in common: a lease is lengthened, or held to be over, by words that
+ * (tests/rules/README.md). What they have in common: a lease is lengthened, or held to be over, by words that
  * meant something else. */
 #include "stage.h"
 

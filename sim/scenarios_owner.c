@@ -1,5 +1,5 @@
 /* Plays about who may have what, each built for one rule whose removal chance does not find: several things
- * in one order, or what a weak arbiter is forgiven otherwise (docs/removed-rules.md). */
+ * in one order, or what a weak arbiter is forgiven otherwise (tests/rules/README.md). */
 #include "stage.h"
 
 #define LONG_FROZEN span_s(100)

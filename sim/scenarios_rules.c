@@ -1,5 +1,5 @@
 /* Plays built for rules whose removal random schedules do not find: each needs several things in one order
- * within a few milliseconds (docs/removed-rules.md). */
+ * within a few milliseconds (tests/rules/README.md). */
 #include "stage.h"
 
 /* Rule 1: the vote that is told is on disk. The voter's disk is slow; it dies before the vote is there, is

@@ -1,6 +1,6 @@
 """Resource agents of the Open Cluster Framework, as their package has them: real ones, run by havend.
 
-docs/agents.md has the list that these tests make: HAVEN_AGENTS=all HAVEN_AGENTS_LIST=docs/agents.md tests/lab/run -k watched."""
+tested-agents.md lists the agents, and explains how these tests update that list."""
 import json
 import os
 import re
