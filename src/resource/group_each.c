@@ -79,7 +79,7 @@ bool group_catches_up(struct group_run *g)
 
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->kind->catches_up)
-                        any |= g->resource[i]->kind->catches_up(g->resource[i]);
+                        any |= g->resource[i]->kind->catches_up(g->resource[i], g->epoch);
         return any;
 }
 

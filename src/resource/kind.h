@@ -102,7 +102,7 @@ struct kind {
         void (*follow)(struct resource *r, int owner, struct engine_epoch epoch, bool planned);
         /* Whether the target of a switchover still has to catch up, so that the old owner must keep serving. Asked again
          * after each event of the resource; may be NULL. */
-        bool (*catches_up)(struct resource *r);
+        bool (*catches_up)(struct resource *r, struct engine_epoch epoch);
         void (*lease)(struct resource *r);    /* world->lease_end moved; may be NULL */
         void (*lapse)(struct resource *r);    /* engine_lapse(); may be NULL */
         void (*announce)(struct resource *r); /* may be NULL */
