@@ -18,11 +18,12 @@ static const struct {
         int least; /* words behind the program's name */
         const char *words;
 } programs[] = {
-        {"keepalived", import_keepalived, 1, "NODE=FILE of each node"},
-        {"heartbeat", import_heartbeat, 0, "its directory"},
-        {"mon", import_mon, 1, "its mon.cf"},
-        {"ldirectord", import_ldirectord, 1, "its file"},
-        {"pacemaker", import_pacemaker, 1, "cib.xml, or what 'crm configure show' prints,"},
+        {"keepalived", import_keepalived, 1, "NODE=FILE for each node"},
+        {"heartbeat", import_heartbeat, 0, "the configuration directory"},
+        {"mon", import_mon, 1, "the path of mon.cf"},
+        {"ldirectord", import_ldirectord, 1, "the path of ldirectord.cf"},
+        {"pacemaker", import_pacemaker, 1,
+         "the path of cib.xml, or of a file with the output of 'crm configure show'"},
 };
 
 /* What is there already stays: somebody may need it. */
@@ -32,14 +33,14 @@ static enum cli_status write_new(const char *path, const char *text, size_t size
         FILE *f = fd == -1 ? NULL : fdopen(fd, "w");
 
         if (!f)
-                return errno == EEXIST ? cli_fail("%s is there already: -o takes a new file", path)
-                                       : cli_fail("%s: %s", path, strerror(errno));
+                return errno == EEXIST ? cli_fail("%s already exists; -o never overwrites a file", path)
+                                       : cli_fail("cannot create %s: %s", path, strerror(errno));
         bool good = fwrite(text, 1, size, f) == size;
         int error = errno;
         if (fclose(f) == 0 && good)
                 return CLI_DONE;
         unlink(path);
-        return cli_fail("%s: %s", path, strerror(good ? errno : error));
+        return cli_fail("cannot write %s: %s", path, strerror(good ? errno : error));
 }
 
 /* The remarks come last: on a terminal they are what is read first. */
@@ -51,14 +52,14 @@ static enum cli_status finish(struct import *im, const char *path)
         FILE *to = open_memstream(&text, &size), *remarks = open_memstream(&report, &report_size);
 
         if (!to || !remarks)
-                return cli_fail("%s", strerror(errno));
+                return cli_fail("cannot allocate the output buffer: %s", strerror(errno));
         enum import_result result = import_finish(im, path ? path : "haven.conf", to, remarks);
         fclose(to);
         fclose(remarks);
         if (result != IMPORT_FAILED && path)
                 status = write_new(path, text, size, im->secret);
         else if (result != IMPORT_FAILED && (fwrite(text, 1, size, stdout) != size || fflush(stdout) != 0))
-                status = cli_fail("standard output: %s", strerror(errno));
+                status = cli_fail("cannot write to standard output: %s", strerror(errno));
         if (status == CLI_DONE)
                 fwrite(report, 1, report_size, stderr);
         free(text);
@@ -75,10 +76,15 @@ enum cli_status command_import(const struct command *command, const struct argum
         while (i < sizeof(programs) / sizeof(programs[0]) && strcmp(programs[i].name, a->word[0]) != 0)
                 i++;
         if (i == sizeof(programs) / sizeof(programs[0]))
-                return command_usage_error(command, "'%s' is no program whose files haven reads", a->word[0]);
+                return command_usage_error(
+                        command,
+                        "cannot import from '%s'; use keepalived, heartbeat, mon, ldirectord or pacemaker",
+                        a->word[0]);
         if (a->count - 1 < programs[i].least)
-                return command_usage_error(command, "%s: %s is missing", programs[i].name, programs[i].words);
+                return command_usage_error(command, "%s: missing argument; specify %s", programs[i].name,
+                                           programs[i].words);
         import_init(&im);
+        im.to_file = path != NULL;
         import_ask_machine(&im, "/etc/hosts");
         programs[i].read(&im, a->count - 1, a->word + 1);
         enum cli_status status = finish(&im, path);

@@ -1,5 +1,7 @@
 #include "import/directive.h"
 
+#include "config/secret.h"
+
 #include <ctype.h>
 #include <string.h>
 
@@ -64,6 +66,15 @@ bool directive_flag(struct directive *in, const char *keyword)
         return strcmp(said, "no") != 0 && strcmp(said, "off") != 0 && strcmp(said, "false") != 0;
 }
 
+/* A setting that was commented out may still contain a valid password. */
+static bool may_hold_secret(const char *line)
+{
+        if (strstr(line, "stonith_host") || strstr(line, "auth_pass"))
+                return true;
+        return strchr(line, '=') &&
+               (secret_is_named(line) || strcasestr(line, "key") || strstr(line, "stonith:"));
+}
+
 void comment_keep(struct growing *waiting, const char *text)
 {
         size_t n = strcspn(text, "\n");
@@ -72,7 +83,7 @@ void comment_keep(struct growing *waiting, const char *text)
                 text++, n--;
         while (n && isspace((unsigned char)text[n - 1]))
                 n--;
-        if (n && waiting->length + n < COMMENT_MAX)
+        if (n && waiting->length + n < COMMENT_MAX && !may_hold_secret(arena_text(waiting->arena, text, n)))
                 grow_text(waiting, "%.*s\n", (int)n, text);
 }
 
@@ -127,13 +138,13 @@ void directive_report(struct import *im, struct directive *root, const struct re
                         r++;
                 if (!r->keyword)
                         remark(im, REMARK_LEFT, d->at, NULL,
-                               "%.100s: haven has nothing like it, or it is no word", directive_word(d, 0));
+                               "%.100s: unknown keyword, or haven has no equivalent", directive_word(d, 0));
                 else if (r->why)
                         remark(im, REMARK_LEFT, d->at, NULL, "%s: %s", r->keyword, r->why);
                 else
                         report_needless(im, root, &told, &needless, d);
         }
         if (needless.text)
-                remark(im, REMARK_LEFT, (struct place){root->at.file, 0}, NULL, "haven has no need of %s",
+                remark(im, REMARK_LEFT, (struct place){root->at.file, 0}, NULL, "not needed with haven: %s",
                        needless.text);
 }

@@ -99,19 +99,18 @@ static void draft_timing(struct hb *h, struct item *cluster)
 
         if (heartbeat > 10 * SECOND || heartbeat < 10000) {
                 heartbeat = heartbeat > SECOND ? 10 * SECOND : 10000;
-                remark(im, REMARK_OTHER, at, NULL, "keepalive: haven's heartbeats come every 10 ms to 10 s");
+                remark(im, REMARK_OTHER, at, NULL,
+                       "keepalive was adjusted, because haven's heartbeat interval must be between 10 ms and 10 s");
         }
         if (dead < 3 * heartbeat) {
                 dead = 3 * heartbeat;
                 remark(im, REMARK_OTHER, at, NULL,
-                       "deadtime: %s, for haven wants three heartbeats at least, and better five: a shorter "
-                       "keepalive makes "
-                       "room",
+                       "deadtime: %s is used instead, because haven requires at least three heartbeat intervals (five are recommended); shorten keepalive for a shorter timeout",
                        time_text(im, dead));
         }
         if (dead > 300LL * SECOND) {
                 dead = 300LL * SECOND;
-                remark(im, REMARK_OTHER, at, NULL, "deadtime: 5 minutes is the most");
+                remark(im, REMARK_OTHER, at, NULL, "deadtime was reduced to the maximum of 5 minutes");
         }
         keep_comments(item_set(im, cluster, "heartbeat", "%s", time_text(im, heartbeat)), alive);
         keep_comments(item_set(im, cluster, "dead", "%s", time_text(im, dead)), silent);
@@ -119,16 +118,14 @@ static void draft_timing(struct hb *h, struct item *cluster)
                 item_set(im, cluster, "warn", "%s", time_text(im, warn));
         else if (late)
                 remark(im, REMARK_LEFT, late->at, NULL,
-                       "warntime: it has to lie between keepalive and deadtime");
+                       "warntime: the value must be between keepalive and deadtime");
         if (first)
                 item_set(im, cluster, "start-wait", "%s", time_text(im, time_of(first, dead)));
         if (port && strcmp(directive_word(port, 1), "694") != 0)
                 item_set(im, cluster, "port", "%s", directive_word(port, 1));
         if (alive || silent)
                 remark(im, REMARK_OTHER, at, NULL,
-                       "keepalive, deadtime: they are as they were. Without 'heartbeat' and 'dead' another "
-                       "node takes over after "
-                       "half a second");
+                       "keepalive and deadtime became 'heartbeat' and 'dead'; if you remove both settings, failover begins after half a second");
 }
 
 static void collect_nodes(struct hb *h)
@@ -141,17 +138,18 @@ static void collect_nodes(struct hb *h)
                         char *save = NULL;
                         for (name = strtok_r(name, ",", &save); name; name = strtok_r(NULL, ",", &save)) {
                                 if (h->node_count == NODES_MAX) {
-                                        remark(h->im, REMARK_LEFT, d->at, NULL,
-                                               "node %.60s: haven has %d nodes at most", name, NODES_MAX);
+                                        remark(h->im, REMARK_UNSAFE, d->at, NULL,
+                                               "node %.60s is not imported: haven supports at most %d nodes",
+                                               name, NODES_MAX);
                                         continue;
                                 }
                                 h->node_at[h->node_count] = d->at;
-                                h->node[h->node_count++] = import_name(h->im, "node", name);
+                                h->node[h->node_count++] = import_node_name(h->im, name, d->at);
                         }
                 }
         if (!h->node_count)
                 remark(h->im, REMARK_WRITE, h->conf->at, item_section(h->im, NULL, "node", "NAME"),
-                       "the nodes: ha.cf names none (autojoin has no counterpart)");
+                       "add the nodes: ha.cf defines none, and haven has no equivalent of autojoin");
 }
 
 /* Hosts that are asked whether the network is well, by whoever can reach them. */
@@ -169,30 +167,28 @@ static void draft_ping(struct hb *h)
                         continue;
                 }
                 remark(im, REMARK_LEFT, d->at, NULL,
-                       "respawn %.100s: a 'process' in a group that runs 'everywhere' is kept alive as "
-                       "well%s",
+                       "respawn %.100s: to keep a program running, define it as a 'process' in a group with 'everywhere = yes'%s",
                        directive_word(d, 2),
                        program && strcmp(program, "/dopd") == 0
-                               ? "; but dopd speaks by heartbeat alone: DRBD's 'fencing' has "
-                                 "other handlers"
+                               ? "; however, dopd works only with heartbeat, so configure another handler for DRBD's 'fencing'"
                                : "");
         }
         const char *gives_away =
-                ipfail ? "; and, as with ipfail, who does not reach it gives its groups away" : "";
+                ipfail ? "; as with ipfail, groups leave a node that cannot reach the target" : "";
         for (size_t i = 0; i < COUNT(words); i++)
                 for (struct directive *d = directive_use(h->conf, words[i]); d;
                      d = directive_next(d, words[i]))
                         for (size_t w = 1 + (i == 2); w < d->count; w++) {
                                 if (h->node_count % 2)
                                         remark(im, REMARK_OTHER, d->at, NULL,
-                                               "%s: a majority of %d nodes decides, and wants no arbiter%s",
+                                               "%s: no arbiter is needed, because a majority of %d nodes decides%s",
                                                words[i], h->node_count, gives_away);
                                 else if (!arbiter) {
                                         arbiter = item_section(im, NULL, "arbiter", "ping");
                                         arbiter->comment = d->comment;
                                         remark(im, REMARK_OTHER, d->at, arbiter,
-                                               "%s: whoever reaches it may go on alone%s", words[i],
-                                               gives_away);
+                                               "%s became 'arbiter ping': a node that reaches the target may continue alone%s",
+                                               words[i], gives_away);
                                 }
                                 if (arbiter)
                                         item_add(im, arbiter, "target", d->word[w]);
@@ -232,6 +228,29 @@ static void draft_others(struct hb *h)
         }
 }
 
+/* What prevented split brain under heartbeat. The parameters of a STONITH plug-in are not printed: they include its password. */
+static void report_protection(struct hb *h)
+{
+        for (struct directive *d = h->conf->first; d; d = d->next) {
+                const char *word = directive_word(d, 0);
+                bool per_host = strcmp(word, "stonith_host") == 0,
+                     stonith = per_host || strcmp(word, "stonith") == 0;
+                if (stonith)
+                        remark(h->im, REMARK_UNSAFE, d->at, NULL,
+                               "%s: the plug-in %.60s is not imported, so failed nodes are no longer fenced; write a 'fence' section with an "
+                               "agent of the package fence-agents, and %s",
+                               word, directive_word(d, 1 + per_host),
+                               h->node_count == 2 ? "use 'arbiter fence'"
+                                                  : "set 'exclusive = data' in the groups");
+                else if (strcmp(word, "quorum_server") == 0)
+                        remark(h->im, REMARK_UNSAFE, d->at, NULL,
+                               "quorum_server is not imported, so a network partition can cause groups to run twice; use 'arbiter witness'");
+                else
+                        continue;
+                d->used = h->protected = true;
+        }
+}
+
 static const struct reason reasons[] = {
         {"logfile", NULL},
         {"logfacility", NULL},
@@ -254,15 +273,11 @@ static const struct reason reasons[] = {
         {"conn_logd_time", NULL},
         {"memreserve", NULL},
         {"traditional_compression", NULL},
-        {"autojoin", "every node is named; 'haven invite' and 'haven join' make a new one"},
-        {"stonith", "a 'fence' section does this, with an agent of the package fence-agents in place of "
-                    "heartbeat's plug-in"},
-        {"stonith_host", "a 'fence' section does this, with an agent of the package fence-agents in place of "
-                         "heartbeat's plug-in"},
-        {"quorum_server", "'arbiter witness' is such a third vote"},
+        {"autojoin",
+         "all nodes must be listed in the configuration; add nodes with 'haven invite' and 'haven join'"},
         {"failfast",
-         "a 'process' of a group that runs everywhere is kept alive; nothing reboots a node for it"},
-        {"use_apphbd", "a 'check' of a group or of a node looks whether a program works"},
+         "define the program as a 'process' in a group with 'everywhere = yes'; haven restarts the program, but does not reboot the node"},
+        {"use_apphbd", "use a 'check' of a group or of a node to monitor a program"},
         {NULL, NULL},
 };
 
@@ -284,14 +299,13 @@ void import_heartbeat(struct import *im, int count, char *const *word)
         hb_links(&h);
         draft_ping(&h);
         draft_others(&h);
+        report_protection(&h);
         if (crm && !is_no(directive_word(crm, 1)))
-                remark(im, REMARK_LEFT, crm->at, NULL,
-                       "the resources are Pacemaker's: 'haven import pacemaker' reads them; haresources does "
-                       "not count");
+                remark(im, REMARK_UNSAFE, crm->at, NULL,
+                       "no resources were imported, because Pacemaker manages them and haresources is not used; run 'haven import pacemaker'");
         else
                 hb_groups(&h, arena_format(&im->arena, "%s/haresources", directory));
         remark(im, REMARK_OTHER, (struct place){keys, 0}, NULL,
-               "heartbeats are sealed with a key of haven's own: haven keygen, then copy /etc/haven/key to "
-               "all nodes");
+               "haven encrypts and authenticates heartbeats with its own key; run 'haven keygen', and copy /etc/haven/key to all nodes");
         directive_report(im, h.conf, reasons);
 }

@@ -9,8 +9,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PARTS_MAX 8
-
 /* heartbeat's scripts that only call an agent, with the names of its parameters in the order of their
  * arguments. */
 static const struct wrapper {
@@ -53,7 +51,10 @@ static bool is_address(const char *word)
 static void draft_address(struct line *l, const char *text)
 {
         struct import *im = l->h->im;
-        char *copy = arena_text(&im->arena, text, strlen(text)), *address = strsep(&copy, "/"),
+        size_t length =
+                strlen(text) -
+                (strlen(text) > 2 && strchr(text, '.') && strcmp(text + strlen(text) - 2, "::") == 0 ? 2 : 0);
+        char *copy = arena_text(&im->arena, text, length), *address = strsep(&copy, "/"),
              *bits = strsep(&copy, "/"), *device = strsep(&copy, "/");
         const struct machine_address *network = NULL;
         struct ip ip;
@@ -71,13 +72,18 @@ static void draft_address(struct line *l, const char *text)
                 if (*label && ip_parse(address, &ip) == 0 && ip.family == AF_INET)
                         item_set(im, a, "label", "%s", label);
         }
+        const char *broadcast = device && isdigit((unsigned char)*device) ? device : copy;
+        if (broadcast && *broadcast)
+                remark(im, REMARK_LEFT, l->d->at, a,
+                       "broadcast address %.60s of %.60s: haven derives it from the prefix length", broadcast,
+                       address);
         if (network)
                 remark(im, REMARK_OTHER, l->d->at, a,
-                       "%s: without a prefix it is taken from this machine's network on %s: /%d", address,
-                       network->device, network->bits);
+                       "address %s has no prefix length; the one of this machine's network on %s is used: /%d",
+                       address, network->device, network->bits);
         else if (strcmp(prefix, "PREFIX") == 0)
                 remark(im, REMARK_WRITE, l->d->at, a,
-                       "the prefix of the network in which %.60s is, such as /24", address);
+                       "replace PREFIX with the prefix length of the network of %.60s, such as 24", address);
 }
 
 /* Where ldirectord finds it: haven wants the whole path. */
@@ -94,8 +100,7 @@ static void draft_ldirectord(struct line *l, const char *name)
 
         item_add(im, d, "ldirectord", path);
         remark(im, REMARK_OTHER, l->d->at, d,
-               "ldirectord: haven balances by the same file; 'haven import ldirectord' makes haven's own "
-               "words of it");
+               "ldirectord became a 'director' that reads the same file; 'haven import ldirectord' converts that file to haven's syntax");
 }
 
 static void draft_script(struct line *l, const char *name, char *const *part, int parts)
@@ -113,8 +118,7 @@ static void draft_script(struct line *l, const char *name, char *const *part, in
         item_set(im, s, "style", "heartbeat");
         l->data |= strncmp(name, "drbd", 4) == 0;
         remark(im, REMARK_OTHER, l->d->at, s,
-               "%.100s: heartbeat's script is called as before: keep /etc/ha.d/resource.d when heartbeat "
-               "goes",
+               "%.100s: haven calls heartbeat's script as before; keep /etc/ha.d/resource.d when you uninstall heartbeat",
                name);
 }
 
@@ -129,10 +133,11 @@ static void draft_agent(struct line *l, const struct wrapper *w, char *const *pa
                         item_set(im, o, w->parameter[i - 1], "%s", part[i]);
                 else
                         remark(im, REMARK_LEFT, l->d->at, o,
-                               "%s: %.100s: heartbeat's script has no use for it", w->name, part[i]);
+                               "%s: argument %.100s is not used by heartbeat's script", w->name, part[i]);
         l->data |= w->data;
         remark(im, REMARK_OTHER, l->d->at, o,
-               "%s: the agent behind heartbeat's script, of the package resource-agents", w->name);
+               "%s became the OCF agent that heartbeat's script calls; it requires the package resource-agents",
+               w->name);
 }
 
 /* As udev writes it in the names of its links: the label of old disks is the directory, "/data". */
@@ -206,6 +211,9 @@ static bool draft_filesystem(struct line *l, char *const *part, int parts)
         }
         if (options.text)
                 item_set(im, f, "options", "%s", options.text);
+        for (int i = 5; i < parts; i++)
+                remark(im, REMARK_LEFT, l->d->at, f,
+                       "argument %.100s of Filesystem: heartbeat's script does not use it", part[i]);
         l->disk = true;
         return true;
 }
@@ -213,9 +221,11 @@ static bool draft_filesystem(struct line *l, char *const *part, int parts)
 static void draft_resource(struct line *l, const char *word)
 {
         struct import *im = l->h->im;
-        char *copy = arena_text(&im->arena, word, strlen(word)), *part[PARTS_MAX] = {copy};
+        char *copy = arena_text(&im->arena, word, strlen(word)),
+             **part = arena_new(&im->arena, (strlen(word) / 2 + 1) * sizeof(*part));
         int parts = 1;
 
+        part[0] = copy;
         if (is_address(word)) {
                 draft_address(l, word);
                 return;
@@ -224,7 +234,7 @@ static void draft_resource(struct line *l, const char *word)
                 draft_address(l, word + 10);
                 return;
         }
-        for (char *c = copy; parts < PARTS_MAX && (c = strstr(c, "::")); c += 2) {
+        for (char *c = copy; (c = strstr(c, "::")); c += 2) {
                 *c = '\0';
                 part[parts++] = c + 2;
         }
@@ -234,7 +244,7 @@ static void draft_resource(struct line *l, const char *word)
                 return; /* it stands before the addresses already */
         }
         if (strcmp(copy, "IPaddr") == 0 || strcmp(copy, "IPaddr2") == 0) {
-                draft_address(l, parts > 1 ? part[1] : "");
+                draft_address(l, parts > 1 ? word + strlen(copy) + 2 : "");
                 return;
         }
         if (strcmp(copy, "Filesystem") == 0 && draft_filesystem(l, part, parts))
@@ -253,7 +263,7 @@ static void draft_resource(struct line *l, const char *word)
         item_section(im, l->group, "service", unit);
         if (unit != copy)
                 remark(im, REMARK_OTHER, l->d->at, NULL,
-                       "apache: its unit is apache2 in Debian; it is httpd elsewhere");
+                       "apache became the service apache2, as on Debian; on other distributions, change it to httpd");
 }
 
 /* After what it does, or else its address. */
@@ -280,7 +290,7 @@ static void draft_nodes(struct line *l, const char *first)
                         item_add(h->im, l->group, "nodes", h->node[n]);
         if (!found)
                 remark(h->im, REMARK_OTHER, l->d->at, l->group,
-                       "%.60s is no node of ha.cf: the group prefers the first one that is", first);
+                       "%.60s is not a node in ha.cf; the group prefers the first node listed there", first);
 }
 
 static void draft_group(struct hb *h, struct directive *d)
@@ -299,25 +309,24 @@ static void draft_group(struct hb *h, struct directive *d)
                 item_set(h->im, l.group, "failback", "%s", h->failback);
         struct item *after = l.group->last;
         for (size_t w = 1; w < d->count; w++)
-                if (strncmp(d->word[w], "ldirectord", 10) == 0 && (!d->word[w][10] || d->word[w][10] == ':'))
-                        draft_ldirectord(&l, d->word[w][10] ? d->word[w] + 12 : "ldirectord.cf");
+                if (strcmp(d->word[w], "ldirectord") == 0 || strncmp(d->word[w], "ldirectord::", 12) == 0)
+                        draft_ldirectord(&l, strlen(d->word[w]) > 12 ? d->word[w] + 12 : "ldirectord.cf");
         for (size_t w = 1; w < d->count; w++)
                 draft_resource(&l, d->word[w]);
         if (l.disk) /* it is exclusive by itself, and must never be twice */
                 remark(h->im, REMARK_WRITE, d->at, l.group,
-                       "a third vote or 'fence' for %s, if 'haven check' asks for it: heartbeat let a network "
-                       "split mount its disk on both nodes, haven does not",
+                       "group %s mounts a shared disk, and haven does not allow a network partition to mount it on both nodes; add a witness or fence devices if 'haven check' requires them",
                        l.group->title);
         else if (l.data) {
                 struct item settings = {.section = true};
                 item_set(h->im, &settings, "exclusive", "data");
-                item_set(h->im, &settings, "accept-split", "yes");
+                if (!h->protected)
+                        item_set(h->im, &settings, "accept-split", "yes");
                 item_insert(l.group, after, &settings);
-                remark(h->im, REMARK_OTHER, d->at, l.group,
-                       "accept-split: as with heartbeat, a network split can have the data of %s written on "
-                       "both nodes. 'fence', or a "
-                       "third vote, rules that out",
-                       l.group->title);
+                if (!h->protected)
+                        remark(h->im, REMARK_OTHER, d->at, l.group,
+                               "group %s has 'accept-split = yes': as with heartbeat, a network partition can cause both nodes to write its data (split brain); add fence devices or a witness to prevent that",
+                               l.group->title);
         }
 }
 
@@ -355,5 +364,5 @@ void hb_groups(struct hb *h, const char *path)
         }
         if (!root->first && !h->im->failed)
                 remark(h->im, REMARK_WRITE, at, item_section(h->im, NULL, "group", "NAME"),
-                       "a group: there is no haresources, or nothing in it");
+                       "add a group: haresources is missing or empty");
 }

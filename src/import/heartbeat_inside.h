@@ -12,6 +12,7 @@ struct hb {
         const char *node[NODES_MAX];
         struct place node_at[NODES_MAX];
         struct item *node_item[NODES_MAX];
+        bool protected;       /* heartbeat used fencing or a quorum server */
         const char *failback; /* of all groups */
 };
 

@@ -25,8 +25,8 @@ static struct medium *find_medium(struct media *m, const char *device, struct pl
                 if (strcmp(m->medium[i].device, device) == 0)
                         return &m->medium[i];
         if (m->count == LINKS_MAX) {
-                remark(m->h->im, REMARK_LEFT, at, NULL, "%.50s: haven has %d links at most", device,
-                       LINKS_MAX);
+                remark(m->h->im, REMARK_LEFT, at, NULL,
+                       "the link over %.50s: haven supports at most %d links", device, LINKS_MAX);
                 return NULL;
         }
         m->medium[m->count] = (struct medium){.device = device, .at = at};
@@ -59,9 +59,7 @@ static void collect(struct media *m)
                         }
                         if (!is_peer)
                                 remark(m->h->im, REMARK_OTHER, d->at, NULL,
-                                       "%s: the nodes speak to each other's addresses; 'broadcast' and "
-                                       "'multicast' of a node are there, "
-                                       "too",
+                                       "%s: haven sends heartbeats by unicast; to change that, set 'broadcast' or 'multicast' in the nodes",
                                        words[i]);
                 }
 }
@@ -138,9 +136,7 @@ void hb_links(struct hb *h)
                         continue;
                 if (!is_complete(h, more)) {
                         remark(h->im, REMARK_LEFT, more->at, NULL,
-                               "the link over %.50s: write each node's address there behind its first one, "
-                               "as in address = {10.0.0.1, "
-                               "192.168.7.1}",
+                               "the link over %.50s: its addresses are unknown; append each node's address on it to the node's list, as in address = {10.0.0.1, 192.168.7.1}",
                                more->device);
                         continue;
                 }

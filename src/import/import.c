@@ -7,6 +7,8 @@
 #include <stdarg.h>
 #include <string.h>
 
+#define NAME_LENGTH_MAX (NAME_SIZE - 5) /* leaves space for a number that makes the name unique */
+
 void import_init(struct import *im)
 {
         *im = (struct import){0};
@@ -92,6 +94,16 @@ struct item *item_find(const struct item *in, const char *word)
         return NULL;
 }
 
+bool item_has(const struct item *in, const char *word, const char *value)
+{
+        const struct item *i = item_find(in, word);
+
+        for (const struct item_value *v = i ? i->value : NULL; v; v = v->next)
+                if (strcmp(v->text, value) == 0)
+                        return true;
+        return false;
+}
+
 static void add_value(struct import *im, struct item *i, const char *text)
 {
         struct item_value *v = arena_new(&im->arena, sizeof(*v));
@@ -141,7 +153,7 @@ const char *import_name(struct import *im, const char *word, const char *text)
         char name[NAME_SIZE];
         size_t n = 0;
 
-        for (; *text && n < NAME_SIZE - 5; text++) {
+        for (; *text && n < NAME_LENGTH_MAX; text++) {
                 bool is_good =
                         isascii(*text) && (isalnum((unsigned char)*text) || (n && strchr("._-", *text)));
                 if (is_good)
@@ -166,6 +178,18 @@ const char *import_name(struct import *im, const char *word, const char *text)
         while (names_find(&im->titles, numbered));
         names_put(&im->titles, numbered, arena_new(&im->arena, sizeof(int)));
         return numbered + strlen(word) + 1;
+}
+
+const char *import_node_name(struct import *im, const char *host, struct place at)
+{
+        size_t length = strlen(host) > NAME_LENGTH_MAX ? strcspn(host, ".") : strlen(host);
+        const char *name = import_name(im, "node", arena_text(&im->arena, host, length));
+
+        if (!config_is_host(name, host))
+                remark(im, REMARK_OTHER, at, NULL,
+                       "node %.100s is renamed to %s, which does not match its host name; start havend there with '--node %s'",
+                       host, name, name);
+        return name;
 }
 
 const char *import_label(const char *text)
@@ -252,7 +276,7 @@ struct item *import_node(struct import *im, const char *name, const char *known,
         }
         struct item *i = item_add(im, node, "address", arena_format(&im->arena, "the address of %s", name));
         remark(im, REMARK_WRITE, at, i,
-               "the address by which the others reach node %s: neither the files nor /etc/hosts have it",
+               "enter the IP address of node %s; it was found neither in the imported files nor in /etc/hosts",
                name);
         return node;
 }

@@ -30,13 +30,15 @@ struct item {
                 struct item_value *next;
         } * value, **value_end;           /* of a setting */
         struct item *first, *last, *next; /* of a section */
+        const void *origin;               /* the input that a section was made from; NULL: not recorded */
         int line;                         /* in the new file, once that is written */
 };
 
 enum remark_kind {
-        REMARK_WRITE, /* the new file lacks it: somebody has to write it there */
-        REMARK_OTHER, /* carried over as something else */
-        REMARK_LEFT,  /* not carried over */
+        REMARK_WRITE,  /* the new file lacks it: somebody has to write it there */
+        REMARK_UNSAFE, /* the new file is less safe than the original: the import fails */
+        REMARK_OTHER,  /* carried over as something else */
+        REMARK_LEFT,   /* not carried over */
 };
 #define REMARK_KINDS (REMARK_LEFT + 1)
 
@@ -59,8 +61,9 @@ struct import {
         struct names titles; /* "WORD TITLE": the sections that are there */
         struct names said;   /* remarks by their text */
         struct remark *remark, **remark_end;
-        bool failed; /* a file could not be read: there is no new one */
-        bool secret; /* the new file holds a password, for which haven has no file */
+        bool failed;  /* a file could not be read: there is no new one */
+        bool to_file; /* the import creates the new file itself, and can therefore restrict its mode */
+        bool secret;  /* the new file holds a password, for which haven has no file */
 };
 
 void import_init(struct import *im);
@@ -85,6 +88,10 @@ void item_sign(struct growing *to, const struct item *in);
 /* A list without a value. */
 struct item *item_empty(struct import *im, struct item *in, const char *word);
 struct item *item_find(const struct item *in, const char *word);
+/* Whether the setting `word` of the section has `value`, alone or in its list. */
+bool item_has(const struct item *in, const char *word, const char *value);
+/* A node name that matches the host of that name; reports it if there is none. */
+const char *import_node_name(struct import *im, const char *host, struct place at);
 /* A name as haven takes it, made of `text`, that no other section of that word has. */
 const char *import_name(struct import *im, const char *word, const char *text);
 
@@ -120,7 +127,7 @@ struct item *import_node(struct import *im, const char *name, const char *known,
 
 enum import_result {
         IMPORT_GOOD,
-        IMPORT_INCOMPLETE, /* `haven check` finds something that has to be written */
+        IMPORT_INCOMPLETE, /* something must be added, or the result is less safe than the original */
         IMPORT_FAILED,     /* a file could not be read: nothing is written */
 };
 

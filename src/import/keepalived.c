@@ -36,6 +36,18 @@ const char *ka_time_text(struct import *im, int64_t us)
         return arena_format(&im->arena, "%lldus", (long long)us);
 }
 
+int64_t ka_interval(struct ka *k, int64_t interval, const struct directive *timeout)
+{
+        int64_t least = ka_time(timeout, 0);
+
+        if (!timeout || least <= interval)
+                return interval;
+        remark(k->im, REMARK_OTHER, timeout->at, NULL,
+               "%s: the check interval was raised to %s, because haven's timeout cannot exceed the interval",
+               directive_word(timeout, 0), ka_time_text(k->im, least));
+        return least;
+}
+
 struct directive *ka_setting(const struct ka *k, int node, struct directive *in, const char *word,
                              const char *global_word)
 {
@@ -53,11 +65,11 @@ static void read_node(struct ka *k, const char *word)
         struct ka_node *n = &k->node[k->node_count];
 
         if (k->node_count == KA_NODES) {
-                refuse(im, (struct place){word, 0}, "haven has %d nodes at most", KA_NODES);
+                refuse(im, (struct place){word, 0}, "haven supports at most %d nodes", KA_NODES);
                 return;
         }
         if (equals == word || (equals && !equals[1])) {
-                refuse(im, (struct place){word, 0}, "a node and its file belong here, as in web1=FILE");
+                refuse(im, (struct place){word, 0}, "expected NODE=FILE, as in web1=keepalived.conf");
                 return;
         }
         n->path = equals ? equals + 1 : word;
@@ -65,11 +77,11 @@ static void read_node(struct ka *k, const char *word)
         for (int i = 0; i < k->node_count; i++)
                 if (strcmp(k->node[i].name, n->name) == 0) {
                         refuse(im, (struct place){n->path, 0},
-                               "node %s has a file already: one file a node, as in web1=FILE web2=FILE",
+                               "node %s is specified twice; specify one file for each node, as in web1=FILE web2=FILE",
                                n->name);
                         return;
                 }
-        n->name = import_name(im, "node", n->name);
+        n->name = import_node_name(im, n->name, (struct place){n->path, 0});
         n->conf = keepalived_read(im, n->path, n->name);
         n->global = directive_use(n->conf, "global_defs");
         k->node_count++;
@@ -104,7 +116,7 @@ static void draft_nodes(struct ka *k)
                                               (struct place){k->node[n].path, 0});
         if (k->node_count == 1)
                 remark(k->im, REMARK_OTHER, (struct place){k->node[0].path, 0}, NULL,
-                       "one file, one node: name the others' too, as in web1=FILE web2=FILE");
+                       "only one node was imported; specify the file of every node, as in web1=FILE web2=FILE");
 }
 
 /* After how much silence the next best node takes over: RFC 5798, 6.1. */
@@ -140,7 +152,7 @@ static void draft_timing(struct ka *k, struct item *cluster)
                 return;
         if (least > 10 * SECOND) {
                 remark(k->im, REMARK_OTHER, said->at, NULL,
-                       "advert_int: a heartbeat leaves every 10 s at least");
+                       "advert_int was reduced to haven's maximum heartbeat interval of 10 s");
                 least = 10 * SECOND;
         }
         dead = (dead + 99999) / 100000 * 100000;
@@ -148,9 +160,7 @@ static void draft_timing(struct ka *k, struct item *cluster)
         item_set(k->im, cluster, "dead", "%s",
                  ka_time_text(k->im, dead > 300LL * SECOND ? 300LL * SECOND : dead));
         remark(k->im, REMARK_OTHER, said->at, cluster,
-               "advert_int: heartbeat and dead, with the skew of the priority. Without both lines another "
-               "node takes "
-               "over after half a second");
+               "advert_int became 'heartbeat' and 'dead', including VRRP's skew time; if you remove both settings, failover begins after half a second");
 }
 
 static bool is_sample(const char *address)
@@ -176,16 +186,15 @@ static void draft_mail(struct ka *k)
                         d->used = true;
                         if (is_sample(address)) {
                                 remark(im, REMARK_LEFT, d->at, NULL,
-                                       "%s: the address of keepalived's sample file", address);
+                                       "mail address %s: it comes from keepalived's sample configuration",
+                                       address);
                                 continue;
                         }
                         if (!alert) {
                                 alert = item_section(im, NULL, "alert", "mail");
                                 alert->comment = to->comment;
                                 remark(im, REMARK_OTHER, to->at, alert,
-                                       "notification_email: mail comes for all that haven tells of; 'on' "
-                                       "picks "
-                                       "some");
+                                       "notification_email became 'alert mail', which reports all events; use 'on' to select some");
                         }
                         if (!names_find(&told, address))
                                 item_add(im, alert, "to", address);
@@ -204,40 +213,41 @@ static void draft_mail(struct ka *k)
 
 static const struct reason reasons[] = {
         {"smtp_connect_timeout", NULL},
-        {"smtp_alert", "an 'alert mail' is for all groups; its 'for' picks some"},
-        {"smtp_helo_name", "haven greets with the sender's host name"},
+        {"smtp_alert", "'alert mail' applies to all groups; use 'for' to select some"},
+        {"smtp_helo_name", "haven uses the sender's host name in the SMTP greeting"},
         {"router_id", NULL},
         {"authentication",
-         "haven seals each heartbeat with a key of its own: haven keygen, then copy /etc/haven/key "
-         "to all nodes"},
-        {"use_vmac", "the address comes with the node's own MAC, and the neighbours are told of it"},
+         "haven encrypts and authenticates heartbeats with its own key; run 'haven keygen', and copy /etc/haven/key to all nodes"},
+        {"use_vmac", "haven uses the node's own MAC address, and announces it with gratuitous ARP"},
         {"vmac_xmit_base", NULL},
         {"virtual_router_id", NULL},
         {"state", NULL},
         {"script_user", NULL},
-        {"enable_script_security", "haven refuses programs that others than root may write"},
+        {"enable_script_security", "haven always refuses programs that users other than root can modify"},
         {"vrrp_skip_check_adv_addr", NULL},
         {"vrrp_strict", NULL},
         {"strict_mode", NULL},
         {"vrrp_garp_interval", NULL},
         {"vrrp_gna_interval", NULL},
-        {"vrrp_garp_master_refresh", "haven asks whether the neighbours know: 'verify' of an address"},
-        {"garp_master_refresh", "haven asks whether the neighbours know: 'verify' of an address"},
+        {"vrrp_garp_master_refresh",
+         "use 'verify' in an address to confirm that other hosts have learned its location"},
+        {"garp_master_refresh",
+         "use 'verify' in an address to confirm that other hosts have learned its location"},
         {"garp_master_delay", NULL},
         {"garp_master_repeat", NULL},
         {"garp_lower_prio_repeat", NULL},
         {"vrrp_garp_master_delay", NULL},
         {"vrrp_garp_master_repeat", NULL},
-        {"vrrp_iptables", "with 'no_accept' alone it has a meaning"},
+        {"vrrp_iptables", "it has an effect only together with no_accept"},
         {"vrrp_mcast_group4",
-         "heartbeats go to each node by itself; 'multicast' of a node has them sent to a group"},
+         "haven sends heartbeats by unicast; set 'multicast' in the nodes to use a multicast group"},
         {"vrrp_version", NULL},
         {"version", NULL},
         {"accept", NULL},
-        {"no_accept", "whoever has the address answers for it: filter by nftables what shall not be reached"},
+        {"no_accept", "the active node accepts packets for the virtual IP; use nftables to filter them"},
         {"debug", NULL},
-        {"dont_track_primary", "an address without a carrier serves nobody, and moves"},
-        {"lvs_sync_daemon", "'sync-interface' of a director does this"},
+        {"dont_track_primary", "haven always moves a virtual IP away from an interface that has no carrier"},
+        {"lvs_sync_daemon", "set 'sync-interface' in a director instead"},
         {"linkbeat_use_polling", NULL},
         {"preempt", NULL},
         {"nat_mask", NULL},
@@ -248,31 +258,32 @@ static const struct reason reasons[] = {
         {"delay", NULL},
         {"helo_name", NULL},
         {"garp_master_refresh_repeat", NULL},
-        {"alpha", "a server is used until a check has found it down"},
-        {"omega", "a director that gives its group away keeps its table, so that connections go on"},
-        {"quorum_up", "an 'alert exec' runs a program when something fails, and when it is back"},
-        {"quorum_down", "an 'alert exec' runs a program when something fails, and when it is back"},
-        {"notify_up", "an 'alert exec' runs a program when something fails, and when it is back"},
-        {"notify_down", "an 'alert exec' runs a program when something fails, and when it is back"},
-        {"bindto", "'source' of a check is the address it speaks from"},
-        {"UDP_CHECK", "a 'check command' can ask by UDP; 'dns', 'sip' and 'radius' do"},
-        {"BFD_CHECK", "a 'check icmp' with a short interval is as quick"},
-        {"FILE_CHECK", "'haven drain' and 'undrain' take a server out by hand"},
+        {"alpha", "haven uses a real server until a check reports it down"},
+        {"omega",
+         "a director keeps its table after its group has moved, so that established connections continue"},
+        {"quorum_up", "use 'alert exec' to run a program on failure and on recovery"},
+        {"quorum_down", "use 'alert exec' to run a program on failure and on recovery"},
+        {"notify_up", "use 'alert exec' to run a program on failure and on recovery"},
+        {"notify_down", "use 'alert exec' to run a program on failure and on recovery"},
+        {"bindto", "set 'source' in a check to choose its source address"},
+        {"UDP_CHECK", "use a 'dns', 'sip' or 'radius' check, or a 'check command' that uses UDP"},
+        {"BFD_CHECK", "use a 'check icmp' with a short interval instead"},
+        {"FILE_CHECK", "use 'haven drain' and 'haven undrain' to disable and enable a real server manually"},
         {"linkbeat_interfaces", NULL},
-        {"static_routes", "routes that are always there belong to the system's network configuration"},
-        {"static_ipaddress", "addresses that are always there belong to the system's network configuration"},
-        {"static_rules", "rules that are always there belong to the system's network configuration"},
-        {"enable_snmp_vrrp", "haven status --json, and alerts"},
-        {"enable_snmp_keepalived", "haven status --json, and alerts"},
-        {"enable_snmp_checker", "haven status --json, and alerts"},
-        {"enable_traps", "an 'alert' tells of changes"},
-        {"enable_dbus", "haven status --json, and alerts"},
-        {"vrrp_startup_delay", "'start-wait' of the cluster is alike"},
-        {"notify_fifo", "haven events -f --json prints each event as it comes"},
-        {"vrrp_notify_fifo", "haven events -f --json prints each event as it comes"},
-        {"track_file", "a file that holds a number: 'check command' can read it"},
-        {"bfd_instance", "'heartbeat' and 'dead' can be as short"},
-        {"track_bfd", "'heartbeat' and 'dead' can be as short"},
+        {"static_routes", "put static routes in the system's network configuration"},
+        {"static_ipaddress", "put static addresses in the system's network configuration"},
+        {"static_rules", "put static rules in the system's network configuration"},
+        {"enable_snmp_vrrp", "use 'haven status --json' and alerts instead"},
+        {"enable_snmp_keepalived", "use 'haven status --json' and alerts instead"},
+        {"enable_snmp_checker", "use 'haven status --json' and alerts instead"},
+        {"enable_traps", "use an 'alert' section to report changes"},
+        {"enable_dbus", "use 'haven status --json' and alerts instead"},
+        {"vrrp_startup_delay", "the closest equivalent is 'start-wait' in the cluster section"},
+        {"notify_fifo", "use 'haven events -f --json', which prints each event as it occurs"},
+        {"vrrp_notify_fifo", "use 'haven events -f --json', which prints each event as it occurs"},
+        {"track_file", "use a 'check command' that reads the file"},
+        {"bfd_instance", "for fast failure detection, set 'heartbeat' and 'dead' to short times"},
+        {"track_bfd", "for fast failure detection, set 'heartbeat' and 'dead' to short times"},
         {"vrrp_priority", NULL},
         {"checker_priority", NULL},
         {"vrrp_rt_priority", NULL},
@@ -280,7 +291,7 @@ static const struct reason reasons[] = {
         {"max_auto_priority", NULL},
         {"dynamic_interfaces", NULL},
         {"default_interface", NULL},
-        {"SSL", "'certificate', 'key' and 'ca' of a 'check http' say the same"},
+        {"SSL", "set 'certificate', 'key' and 'ca' in a 'check http' instead"},
         {NULL, NULL},
 };
 
@@ -301,12 +312,13 @@ void import_keepalived(struct import *im, int count, char *const *word)
         ka_track(&k);
         ka_lvs(&k);
         ka_addresses(&k);
+        ka_audit_addresses(&k);
         ka_notify(&k);
         ka_prefer(&k);
         draft_mail(&k);
         if (!k.group)
                 remark(im, REMARK_WRITE, (struct place){k.node[0].path, 0}, NULL,
-                       "a group: no vrrp_instance and no virtual_server is there");
+                       "add a group: the file has no vrrp_instance and no virtual_server");
         for (int n = 0; n < k.node_count; n++)
                 directive_report(im, k.node[n].conf, reasons);
 }

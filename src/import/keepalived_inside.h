@@ -57,11 +57,17 @@ const char *ka_time_text(struct import *im, int64_t us);
 struct directive *ka_setting(const struct ka *k, int node, struct directive *in, const char *word,
                              const char *global_word);
 
+/* A script of keepalived as a command line with the same arguments, for haven or for a shell. */
+const char *ka_command(struct ka *k, const char *text, struct place at);
+/* The interval for a check with this timeout, which haven does not allow to exceed the interval. */
+int64_t ka_interval(struct ka *k, int64_t interval, const struct directive *timeout);
+
 /* In this order, for in this order it is written. */
 void ka_vrrp(struct ka *k);   /* reads who may run what; drafts nothing */
 void ka_groups(struct ka *k); /* groups without what is in them */
 void ka_track(struct ka *k);  /* what they depend on: checks, mostly of the nodes */
 void ka_lvs(struct ka *k);    /* virtual servers */
 void ka_addresses(struct ka *k);
-void ka_notify(struct ka *k); /* routes, rules, and programs that are told */
-void ka_prefer(struct ka *k); /* by how much each node is preferred */
+void ka_audit_addresses(struct ka *k); /* reports each virtual IP of the files that the draft lacks */
+void ka_notify(struct ka *k);          /* routes, rules, and programs that are told */
+void ka_prefer(struct ka *k);          /* by how much each node is preferred */

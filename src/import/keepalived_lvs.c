@@ -1,5 +1,7 @@
 #include "import/keepalived_inside.h"
 
+#include "base/text.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -70,7 +72,8 @@ static void draft_rhythm(struct lvs *l, struct item *check, struct directive *re
 
         retries = ka_number(get ? get : retry, retries);
         again = ka_time(anywhere(l, real, checker, "delay_before_retry"), again);
-        interval = interval < 50000 ? 50000 : interval;
+        interval = ka_interval(l->k, interval < 50000 ? 50000 : interval,
+                               anywhere(l, real, checker, "connect_timeout"));
         if (timeout > interval)
                 timeout = interval;
         item_set(im, check, "interval", "%s", ka_time_text(im, interval));
@@ -101,7 +104,7 @@ static void set_place(struct lvs *l, struct item *check, struct directive *check
 
         if (ip)
                 remark(l->k->im, REMARK_LEFT, ip->at, NULL,
-                       "connect_ip: a pool's check asks the server itself");
+                       "connect_ip: a check of a pool always connects to the real server itself");
         if (port && has_port)
                 item_set(l->k->im, check, "port", "%s", directive_word(port, 1));
 }
@@ -133,7 +136,7 @@ static void draft_url(struct lvs *l, struct item *in, struct directive *real, st
                 item_set(im, check, "expect", "(*PERL)%s", directive_text(im, regex));
         if (digest)
                 remark(im, REMARK_LEFT, digest->at, check,
-                       "digest: the page is not compared byte by byte; 'expect' wants some words in it");
+                       "digest: haven does not compare checksums; use 'expect' to require some text in the response");
         set_place(l, check, checker, false);
         draft_rhythm(l, check, real, checker, 1, 3000000);
 }
@@ -191,8 +194,9 @@ static void draft_misc(struct lvs *l, struct item *in, struct directive *real, s
         struct directive *timeout = directive_use(checker, "misc_timeout");
 
         item_set(im, check, "command", "%s",
-                 import_command(im, import_for_any_server(im, command, directive_word(real, 1),
-                                                          real_port(l, real))));
+                 ka_command(l->k,
+                            import_for_any_server(im, command, directive_word(real, 1), real_port(l, real)),
+                            checker->at));
         if (!strstr(item_find(check, "command")->value->text, "%h"))
                 item_empty(im, check, "hosts");
         draft_rhythm(l, check, real, checker, 0, 1000000);
@@ -200,12 +204,10 @@ static void draft_misc(struct lvs *l, struct item *in, struct directive *real, s
                 item_set(im, check, "timeout", "%s", ka_time_text(im, ka_time(timeout, 5000000)));
         directive_use(checker, "user");
         remark(im, REMARK_OTHER, checker->at, check,
-               "MISC_CHECK: it runs as user haven, or nobody, without privileges");
+               "MISC_CHECK: haven runs the command as the unprivileged user haven (or nobody)");
         if (dynamic)
                 remark(im, REMARK_LEFT, dynamic->at, check,
-                       "misc_dynamic: exit status 2 and more is a failure; with 'weight = yes' the first "
-                       "line says the "
-                       "weight, as 75%%");
+                       "misc_dynamic: haven treats an exit status of 2 or more as a failure; with 'weight = yes', the first line of output sets the weight, such as 75%%");
 }
 
 static const struct {
@@ -234,7 +236,7 @@ static struct item *draft_pool(struct lvs *l, struct directive *real)
                 return pool;
         if (l->pool_count == sizeof(l->pool) / sizeof(l->pool[0])) {
                 remark(im, REMARK_LEFT, real->at, NULL,
-                       "the servers are checked in more than %zu ways: this way is that of others",
+                       "the checks of this real server: a virtual server can have at most %zu different sets of checks, so those of the first real server are used",
                        l->pool_count);
                 return l->pool[0];
         }
@@ -244,7 +246,7 @@ static struct item *draft_pool(struct lvs *l, struct directive *real)
                 draft_forward(im, pool, l->method);
         if (!checks.first)
                 remark(im, REMARK_OTHER, real->at, pool,
-                       "servers without a checker: nobody looks at them, they are always used");
+                       "real servers without a checker are not monitored and always receive connections");
         item_adopt(pool, &checks);
         names_put(&l->pools, key, pool);
         l->pool[l->pool_count++] = pool;
@@ -274,7 +276,7 @@ static void draft_real(struct lvs *l, struct directive *real)
 
         if (!masq && l->port && strcmp(directive_word(real, 2), l->port) != 0)
                 remark(im, REMARK_OTHER, real->at, NULL,
-                       "real_server: its port is that of the virtual server, as packets are not rewritten");
+                       "real_server: the port of the virtual server is used, because direct routing and tunneling do not rewrite packets");
         struct item *r =
                 item_section(im, pool, "real", endpoint(im, directive_word(real, 1), real_port(l, real)));
         r->comment = real->comment;
@@ -296,6 +298,12 @@ static void draft_scheduler(struct lvs *l, struct item *v)
         d = d ? d : anywhere(l, NULL, NULL, "lb_algo");
         if (!d)
                 return;
+        if (!text_has_word("rr,wrr,lc,wlc,lblc,lblcr,sh,mh,dh,fo,ovf,sed,nq,twos", directive_word(d, 1))) {
+                remark(im, REMARK_LEFT, d->at, v,
+                       "scheduler %.50s: keepalived ignores an unknown scheduler, so the default is used",
+                       directive_word(d, 1));
+                return;
+        }
         item_set(im, v, "scheduler", "%s", directive_word(d, 1));
         for (size_t w = 2; w < d->count; w++) {
                 const char *flag = d->word[w], *dash = strchr(flag, '-');
@@ -340,7 +348,7 @@ static void draft_quorum(struct lvs *l, struct item *v)
                 item_set(im, v, "quorum-down", "%d", need - slack);
         if (quorum)
                 remark(im, REMARK_OTHER, quorum->at, v,
-                       "quorum: haven counts servers that work, not their weights");
+                       "quorum: haven counts healthy real servers, not the sum of their weights");
         if (sorry) {
                 const char *port = directive_word(sorry, 2);
                 const char *forward = method ? forward_word(directive_word(method, 1)) : l->forward;
@@ -365,7 +373,7 @@ static void draft_virtual(struct lvs *l, struct place at, const char *title, boo
                 const char *pool = import_name(im, l->director->title, "nobody");
                 l->pool[l->pool_count++] = item_section(im, l->director, "pool", pool);
                 remark(im, REMARK_WRITE, at, l->pool[0],
-                       "the real servers of %.100s: keepalived has none for it", title);
+                       "add real servers for %.100s: the keepalived configuration has none", title);
         }
         for (size_t i = 0; i < l->pool_count; i++)
                 item_add(im, v, "pool", l->pool[i]->title);
@@ -410,8 +418,8 @@ static struct item *director_of(struct ka *k, struct directive *server, const ch
         if (!g) {
                 g = (struct ka_group *)first;
                 remark(k->im, REMARK_OTHER, server->at, g->item,
-                       "%.100s is no virtual_ipaddress: its service goes with group %s", address,
-                       g->item->title);
+                       "%.100s is not a virtual_ipaddress of any instance; its virtual server was put into group %s",
+                       address, g->item->title);
         }
         struct item *d = item_find(g->item, "director");
         if (d)
@@ -469,7 +477,7 @@ static void draft_server(struct lvs *l)
                 entries = g ? g->first : NULL;
                 if (!entries) {
                         remark(k->im, REMARK_LEFT, l->server->at, NULL,
-                               "there is no virtual_server_group %.100s, or nothing in it",
+                               "this virtual_server: virtual_server_group %.100s is not defined or is empty",
                                directive_word(l->server, 2));
                         return;
                 }
@@ -520,8 +528,7 @@ void ka_lvs(struct ka *k)
                         if (before) {
                                 if (!same(before->first, d->first))
                                         remark(k->im, REMARK_LEFT, d->at, NULL,
-                                               "virtual_server %.100s: it is another one at %.200s:%d, which "
-                                               "counts",
+                                               "this definition of virtual_server %.100s: it differs from the one at %.200s:%d, which is used",
                                                directive_text(k->im, d), before->at.file, before->at.line);
                                 directive_use_all(d);
                                 continue;

@@ -1,5 +1,7 @@
 #include "import/keepalived_inside.h"
 
+#include "base/text.h"
+
 #include <pwd.h>
 #include <string.h>
 
@@ -24,18 +26,26 @@ static const char *script_user(struct ka *k, int node)
         return d ? directive_word(d, 1) : getpwnam("keepalived_script") ? "keepalived_script" : "root";
 }
 
+static bool names_user(const struct directive *d)
+{
+        return d->count > 2 && !strchr("/-", d->word[2][0]);
+}
+
+static const char *user_of(struct ka *k, int node, const struct directive *d)
+{
+        return names_user(d) ? d->word[2] : script_user(k, node);
+}
+
 /* "COMMAND [USER [GROUP]]", called with `arguments`, as a shell has it. */
 static const char *told_command(struct ka *k, int node, const struct directive *d, const char *arguments)
 {
-        bool names_user = d->count > 2 && !strchr("/-", d->word[2][0]);
-        const char *user = names_user ? d->word[2] : script_user(k, node);
-        const char *command = names_user ? d->word[1] : directive_text(k->im, d);
+        const char *user = user_of(k, node, d);
+        const char *command = ka_command(k, names_user(d) ? d->word[1] : directive_text(k->im, d), d->at);
 
         if (strcmp(user, "root") == 0)
                 return arena_format(&k->im->arena, "%s%s", command, arguments);
-        command = arena_format(&k->im->arena, "%s%s", command, arguments[0] ? " \"$@\"" : "");
-        return arena_format(&k->im->arena, "runuser -u %s -- /bin/sh -c %s%s%s", shell_quote(k->im, user),
-                            shell_quote(k->im, command), arguments[0] ? " notify" : "", arguments);
+        return arena_format(&k->im->arena, "runuser -u %s -- %s%s", shell_quote(k->im, user), command,
+                            arguments);
 }
 
 /* Programs that hear what becomes of a node, as a shell's text: what haven calls it with are its $1 to $4. */
@@ -70,8 +80,8 @@ static void take_told(struct ka *k, int node, struct directive *in, const char *
                 return;
         const char *arguments =
                 arena_format(&k->im->arena, " %s %s \"$3\" \"$4\"", kind, shell_quote(k->im, name));
-        bool as_root = strcmp(told_command(k, node, always, ""), directive_text(k->im, always)) == 0;
-        t->plain = alone && !t->text.text && as_root ? directive_text(k->im, always) : NULL;
+        bool as_root = strcmp(user_of(k, node, always), "root") == 0;
+        t->plain = alone && !t->text.text && as_root ? told_command(k, node, always, "") : NULL;
         t->at = always->at;
         grow_text(&t->text, "%s; ", told_command(k, node, always, arguments));
 }
@@ -88,13 +98,22 @@ static void take_routes(struct ka *k, struct directive *in, const char *word, co
                 d->used = true;
                 for (size_t w = 0; w < d->count; w++) {
                         const char *said = strcmp(d->word[w], "gw") == 0 ? "via" : d->word[w];
+                        w += strcmp(said, "track_group") == 0;
+                        if (text_has_word("no_track,no-track,track_group",
+                                          said)) /* keepalived's own options */
+                                continue;
+                        if (strcmp(said, "or") == 0)
+                                remark(k->im, REMARK_WRITE, d->at, NULL,
+                                       "ip(8) does not accept 'or' in a route; rewrite the route in the group's script with 'nexthop via ADDRESS' for each gateway");
                         bool plain = !strpbrk(said, "|&;<>()$`*?[]{}~#'\"\\ ");
                         six = strchr(said, ':') ? " -6" : six;
                         grow_text(&text, " %s", plain ? said : shell_quote(k->im, said));
                 }
                 if (!text.text)
                         continue;
-                grow_text(&s->start, "ip%s %s %s%s; ", six, object, verb, text.text);
+                if (strcmp(object, "rule") == 0) /* a rule cannot be replaced */
+                        grow_text(&s->start, "ip%s rule del%s 2>/dev/null; ", six, text.text);
+                grow_text(&s->start, "ip%s %s %s%s || exit 1; ", six, object, verb, text.text);
                 grow_text(&s->stop, "ip%s %s del%s; ", six, object, text.text);
                 s->at = d->at;
         }
@@ -118,7 +137,7 @@ static void draft_steps(struct ka *k, const struct ka_group *g, const struct ste
         item_set(im, script, "command", "/bin/sh -c %s %s", shell_quote(im, text), title);
         item_set(im, script, "style", "heartbeat");
         remark(im, REMARK_OTHER, s->at, script,
-               "routes and rules: a script of the group sets them and takes them away");
+               "virtual_routes and virtual_rules became a 'script' of the group, which adds and removes them");
 }
 
 static void compare(struct ka *k, const struct steps *a, const struct steps *b, const char *name)
@@ -128,8 +147,7 @@ static void compare(struct ka *k, const struct steps *a, const struct steps *b, 
         for (int i = 0; i < 4; i += 2)
                 if (b->at.file && strcmp(at[i] ? at[i] : "", at[i + 1] ? at[i + 1] : "") != 0) {
                         remark(k->im, REMARK_LEFT, b->at, NULL,
-                               "the programs or routes of %.100s are others than on the first node, whose "
-                               "are taken for all",
+                               "the routes or rules of %.100s on this node: they differ from those on the first node, which are used on all nodes",
                                name);
                         return;
                 }
@@ -192,7 +210,7 @@ static void draft_work(struct ka *k, const struct ka_group *g, const struct told
         item_set(im, script, "command", "/bin/sh -c %s %s", shell_quote(im, text), title);
         item_set(im, script, "style", "heartbeat");
         remark(im, REMARK_OTHER, told->at, script,
-               "notify: the instance has no address, so its programs are what the group is made of");
+               "the instance has no virtual IP, so its notify scripts became the resource of the group");
 }
 
 static void draft_told(struct ka *k, struct ka_group *g)
@@ -205,8 +223,7 @@ static void draft_told(struct ka *k, struct ka_group *g)
                         first = t;
                 else if (t.at.file && strcmp(first.text.text, t.text.text) != 0)
                         remark(k->im, REMARK_LEFT, t.at, NULL,
-                               "the programs that hear of %.100s are others than on the first node, whose are "
-                               "taken for all",
+                               "the notify scripts of %.100s on this node: they differ from those on the first node, which are used on all nodes",
                                g->name);
         }
         if (!first.at.file)
@@ -222,8 +239,7 @@ static void draft_told(struct ka *k, struct ka_group *g)
                 item_set(k->im, g->item, "notify", "/bin/sh -c %s notify",
                          shell_quote(k->im, first.text.text));
         remark(k->im, REMARK_OTHER, first.at, g->item,
-               "notify: called as by keepalived. What it starts is better a 'service' of the group: haven then "
-               "sees when it dies");
+               "notify scripts are called as in keepalived; if one starts a service, define a 'service' in the group instead, so that haven detects its failure");
 }
 
 void ka_notify(struct ka *k)
@@ -240,8 +256,7 @@ void ka_prefer(struct ka *k)
                 const struct item *failback = g->item ? item_find(g->item, "failback") : NULL;
                 if (g->weighs && failback && strcmp(failback->value->text, "manual") == 0)
                         remark(k->im, REMARK_OTHER, g->at, g->item,
-                               "nopreempt and weight: as under keepalived, a script that fails moves nothing "
-                               "while the master lives; with 'failback = auto' it does");
+                               "nopreempt with weight: as in keepalived, a failing script does not move the group while the master is running; set 'failback = auto' to change that");
                 for (int at = 0; g->counts && at < g->node_count; at++) {
                         int n = g->order[at];
                         item_add(k->im, g->item, "preference",

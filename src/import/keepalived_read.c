@@ -88,7 +88,7 @@ static char *expand(struct reader *r, char *line, struct place at)
         expand_into(r, line, 0, to);
         fclose(to);
         if (r->expanded >= EXPANDED_MAX)
-                refuse(r->im, at, "with its parameters in place the text is larger than %d MiB",
+                refuse(r->im, at, "the file is larger than %d MiB after parameter substitution",
                        EXPANDED_MAX >> 20);
         line = arena_text(&r->im->arena, text, size);
         free(text);
@@ -177,19 +177,19 @@ static void include(struct reader *r, const struct directive *d, struct place at
         if (pattern[0] != '/' && slash)
                 pattern = arena_format(&r->im->arena, "%.*s/%s", (int)(slash - at.file), at.file, pattern);
         if (r->include_depth >= INCLUDE_DEPTH) {
-                refuse(r->im, at, "files include each other more than %d deep", INCLUDE_DEPTH);
+                refuse(r->im, at, "includes are nested more than %d levels deep", INCLUDE_DEPTH);
                 return;
         }
         if (glob(pattern, GLOB_BRACE, NULL, &found) != 0) {
                 remark(r->im, may_find_nothing(r, pattern) ? REMARK_LEFT : REMARK_WRITE, at, NULL,
-                       "%.40s %.200s: there is no such file here: copy it too, and import again",
+                       "%.40s %.200s: no such file on this machine; copy it from the node and repeat the import",
                        directive_word(d, 0), pattern);
                 return;
         }
         size_t top = strcspn(pattern + 1, "/") + 1;
         if (pattern[0] == '/' && strncmp(pattern, at.file, top) != 0) /* copied from another node? */
                 remark(r->im, REMARK_OTHER, at, NULL,
-                       "%.40s %.200s: the files of this machine were read: is that node's the same?",
+                       "%.40s %.200s was read from this machine; verify that the node has the same files",
                        directive_word(d, 0), pattern);
         r->include_depth++;
         for (size_t i = 0; i < found.gl_pathc && !r->im->failed; i++)
@@ -201,7 +201,7 @@ static void include(struct reader *r, const struct directive *d, struct place at
 static void open_block(struct reader *r, struct directive *d, struct place at)
 {
         if (r->depth >= BLOCK_DEPTH) {
-                refuse(r->im, at, "braces stand more than %d deep in each other", BLOCK_DEPTH);
+                refuse(r->im, at, "blocks are nested more than %d levels deep", BLOCK_DEPTH);
                 return;
         }
         if (!d) { /* a brace on a line of its own belongs to the line before */
@@ -220,7 +220,7 @@ static void close_block(struct reader *r, struct place at)
                 r->in = r->in->in;
                 r->depth--;
         } else {
-                remark(r->im, REMARK_LEFT, at, NULL, "a closing brace with nothing to close");
+                remark(r->im, REMARK_LEFT, at, NULL, "unmatched closing brace");
         }
 }
 
@@ -278,8 +278,9 @@ static void read_words(struct reader *r, const char *line, struct place at, cons
 /* "@ID ..." and "@^ID ...": the rest where the line is for this node, else NULL. */
 static char *for_node(const struct reader *r, char *line)
 {
-        if (line[0] != '@')
+        if (line[strspn(line, " \t")] != '@')
                 return line;
+        line += strspn(line, " \t");
         bool other = line[1] == '^';
         char *id = line + 1 + other;
         size_t n = strcspn(id, " \t");
@@ -311,8 +312,8 @@ static void read_line(struct reader *r, char *line, struct place at)
         }
         if (strncmp(line + strspn(line, " \t"), "~SEQ", 4) == 0 ||
             strncmp(line + strspn(line, " \t"), "~LST", 4) == 0) {
-                remark(r->im, REMARK_LEFT, at, NULL,
-                       "a line made of a sequence (~SEQ, ~LST): write its lines out");
+                remark(r->im, REMARK_UNSAFE, at, NULL,
+                       "lines with ~SEQ or ~LST are not imported, and may define virtual IPs or servers; expand them by hand and repeat the import");
                 return;
         }
         read_words(r, expand(r, line, at), at, beside && *beside ? beside : NULL);
@@ -324,7 +325,7 @@ static void read_file(struct reader *r, const char *path)
         struct place at = {path, 0};
 
         if (text && ++r->files > FILES_MAX) {
-                refuse(r->im, at, "it includes more than %d files", FILES_MAX);
+                refuse(r->im, at, "more than %d files are included", FILES_MAX);
                 return;
         }
         for (char *line = text; line && *line && !r->im->failed; line = next) {
@@ -349,6 +350,6 @@ struct directive *keepalived_read(struct import *im, const char *path, const cha
         free(r.word);
         if (r.in != root && !im->failed)
                 remark(im, REMARK_OTHER, r.in->at, NULL,
-                       "the block that begins here has no end: it ends with the file");
+                       "this block has no closing brace; it is assumed to end with the file");
         return im->failed ? NULL : root;
 }

@@ -24,8 +24,9 @@ struct tracking {
         struct tracked *first, **end;
 };
 
-/* "killall -0 haproxy" and its like ask whether a program runs: then it is that program's name. */
-static const char *program_asked_for(struct import *im, const char *command)
+/* "killall -0 haproxy" and its like ask whether a program runs: then it is that program's name. `ret_pattern`: it is a
+ * pattern that matches any part of a name, as with pgrep and pkill. */
+static const char *program_asked_for(struct import *im, const char *command, bool *ret_pattern)
 {
         char *copy = arena_text(&im->arena, command, strlen(command)), *save = NULL;
         char *program = strtok_r(copy, " \t", &save), *base = program ? strrchr(program, '/') : NULL;
@@ -44,6 +45,7 @@ static const char *program_asked_for(struct import *im, const char *command)
         }
         if (!name)
                 return NULL;
+        *ret_pattern = strcmp(base, "pgrep") == 0 || strcmp(base, "pkill") == 0;
         if (strcmp(base, "killall") == 0 || strcmp(base, "pkill") == 0)
                 return has_zero ? name : NULL;
         return strcmp(base, "pidof") == 0 || strcmp(base, "pgrep") == 0 ? name : NULL;
@@ -67,7 +69,7 @@ static void draft_rhythm(struct ka *k, struct item *check, struct directive *d)
         int64_t interval = ka_time(directive_use(d, "interval"), 1000000);
         int64_t timeout = ka_time(directive_use(d, "timeout"), interval);
 
-        interval = interval < 50000 ? 50000 : interval;
+        interval = ka_interval(k, interval < 50000 ? 50000 : interval, directive_use(d, "timeout"));
         item_set(k->im, check, "interval", "%s", ka_time_text(k->im, interval));
         item_set(k->im, check, "timeout", "%s", ka_time_text(k->im, timeout > interval ? interval : timeout));
         item_set(k->im, check, "fall", "%d", ka_number(directive_use(d, "fall"), 1));
@@ -79,8 +81,14 @@ static void draft_script(struct ka *k, struct item *in, struct directive *d)
         const struct directive *script = directive_use(d, "script"),
                                *init_fail = directive_use(d, "init_fail");
         struct directive *user = directive_use(d, "user");
+        bool pattern = false;
         const char *command = script ? directive_text(k->im, script) : "",
-                   *program = program_asked_for(k->im, command);
+                   *program = program_asked_for(k->im, command, &pattern);
+
+        if (program && pattern) { /* unlike pkill -0, pgrep needs no privileges */
+                command = arena_format(&k->im->arena, "/usr/bin/pgrep %s", program);
+                program = NULL;
+        }
         struct item *check = NULL;
         bool is_port = draft_listening(k->im, in, command, &check);
 
@@ -92,16 +100,15 @@ static void draft_script(struct ka *k, struct item *in, struct directive *d)
         if (program)
                 item_set(k->im, check, "program", "%s", program);
         else if (!is_port)
-                item_set(k->im, check, "command", "%s", import_command(k->im, command));
+                item_set(k->im, check, "command", "%s", ka_command(k, command, script ? script->at : d->at));
         draft_rhythm(k, check, d);
         if (!program && !is_port)
                 remark(k->im, REMARK_OTHER, script ? script->at : d->at, check,
-                       "script: a check runs as user haven, or nobody, without privileges%s%.50s: try it "
-                       "with 'haven checks --try'",
+                       "script: haven runs checks as the unprivileged user haven (or nobody)%s%.50s; test this one with 'haven checks --try'",
                        user ? ", not as " : "", user ? directive_word(user, 1) : "");
         if (init_fail)
                 remark(k->im, REMARK_LEFT, init_fail->at, NULL,
-                       "init_fail: until a check has said something, nothing moves for its sake");
+                       "init_fail: a check has no effect until it has produced its first result");
 }
 
 static void draft_process(struct ka *k, struct item *in, struct directive *d)
@@ -113,7 +120,8 @@ static void draft_process(struct ka *k, struct item *in, struct directive *d)
         item_set(k->im, check, "name", "%s", import_name(k->im, in->title, directive_word(d, 1)));
         item_set(k->im, check, "program", "%s", process ? directive_word(process, 1) : directive_word(d, 1));
         if (process && process->count > 2)
-                remark(k->im, REMARK_LEFT, process->at, NULL, "process: its arguments are not looked at");
+                remark(k->im, REMARK_LEFT, process->at, NULL,
+                       "arguments of 'process': haven compares only the program name");
         int quorum = ka_number(directive_use(d, "quorum"), 1);
         if (quorum > 1)
                 item_set(k->im, check, "least", "%d", quorum);
@@ -204,8 +212,9 @@ static void collect(struct tracking *t, struct ka_group *g, int node, struct dir
                         if (!kinds[kind].define && own_device && strcmp(own_device, name) == 0)
                                 continue; /* haven moves an address that has no carrier */
                         if (!of) {
-                                remark(t->k->im, REMARK_LEFT, line->at, NULL, "%s: there is no %s %.100s",
-                                       kinds[kind].track, kinds[kind].define, name);
+                                remark(t->k->im, REMARK_LEFT, line->at, NULL,
+                                       "%s: no %s named %.100s is defined", kinds[kind].track,
+                                       kinds[kind].define, name);
                                 continue;
                         }
                         struct tracked *what = find_tracked(t, kinds[kind].track, name);
@@ -227,8 +236,8 @@ static void draft(struct ka *k, struct tracked *what)
                 if (!what->counts[n])
                         continue;
                 if (++k->check_count[n] > CHECKS_MAX) {
-                        remark(k->im, REMARK_LEFT, what->of[n]->at, NULL,
-                               "%.100s: a node has %d checks at most: let one command look at several things",
+                        remark(k->im, REMARK_UNSAFE, what->of[n]->at, NULL,
+                               "check %.100s is not imported: a node can have at most %d checks; combine several tests in one command",
                                what->name, CHECKS_MAX);
                         continue;
                 }
@@ -237,7 +246,7 @@ static void draft(struct ka *k, struct tracked *what)
                         item_set(k->im, k->node[n].item->last, "penalty", "%d", what->penalty[n]);
                 if (what->groups[n] < k->group_count[n])
                         remark(k->im, REMARK_OTHER, what->of[n]->at, NULL,
-                               "%.100s: not all groups of %s go by it; now it counts for all of them",
+                               "%.100s is tracked by only some instances on node %s; in haven, it applies to all groups of that node",
                                what->name, k->node[n].name);
         }
 }

@@ -1,5 +1,7 @@
 #include "import/keepalived_inside.h"
 
+#include "base/text.h"
+
 #include <string.h>
 
 static struct ka_instance *find_instance(struct ka *k, struct names *by_name, struct names *by_number,
@@ -33,7 +35,7 @@ static void collect_instances(struct ka *k)
                         if (i && i->of[n]) {
                                 if (strcmp(i->name, name) == 0)
                                         remark(k->im, REMARK_LEFT, d->at, NULL,
-                                               "vrrp_instance %.100s stands there twice: the first counts",
+                                               "vrrp_instance %.100s is defined twice; only the first definition is imported",
                                                name);
                                 i = strcmp(i->name, name) == 0 ? i : NULL;
                                 if (i)
@@ -49,7 +51,7 @@ static void collect_instances(struct ka *k)
                                         names_put(&by_number, number, i);
                         } else if (strcmp(i->name, name) != 0) {
                                 remark(k->im, REMARK_OTHER, d->at, NULL,
-                                       "vrrp_instance %.100s: by its number it is %.100s of the other file",
+                                       "vrrp_instance %.100s was merged with %.100s of another node, which has the same virtual_router_id",
                                        name, i->name);
                                 names_put(&by_name, name, i);
                         }
@@ -80,7 +82,8 @@ static void join_members(struct ka *k, struct ka_group *g, const struct names *b
                         if (i && !i->group)
                                 i->group = g;
                         else if (!i)
-                                remark(k->im, REMARK_LEFT, d->at, NULL, "there is no vrrp_instance %.100s",
+                                remark(k->im, REMARK_LEFT, d->at, NULL,
+                                       "member %.100s of the sync group: no vrrp_instance has that name",
                                        d->word[w]);
                 }
         }
@@ -138,10 +141,20 @@ static void order_nodes(struct ka *k, const struct ka_instance *i)
         }
         if (g->node_count > 1 && g->priority[g->order[0]] == g->priority[g->order[1]])
                 remark(k->im, REMARK_OTHER, i->of[g->order[0]]->at, NULL,
-                       "%.100s has the same priority on %s and %s: keepalived then goes by the higher "
-                       "address, haven by "
-                       "the order of 'nodes'",
+                       "%.100s has the same priority on %s and %s; keepalived then prefers the higher IP address, whereas haven follows the order of 'nodes'",
                        i->name, k->node[g->order[0]].name, k->node[g->order[1]].name);
+}
+
+/* keepalived ignores nopreempt in an instance whose initial state is MASTER. */
+static const struct directive *find_nopreempt(struct ka *k, const struct ka_instance *i, int node)
+{
+        const struct directive *d = directive_use(i->of[node], "nopreempt");
+
+        if (!d || !is_master(i, node))
+                return d;
+        remark(k->im, REMARK_LEFT, d->at, NULL,
+               "nopreempt: keepalived ignores it with 'state MASTER'; set 'failback = manual' to prevent failback");
+        return NULL;
 }
 
 static void draft_failback(struct ka *k, const struct ka_instance *i, int best)
@@ -149,17 +162,16 @@ static void draft_failback(struct ka *k, const struct ka_instance *i, int best)
         const struct directive *delay = directive_use(i->of[best], "preempt_delay");
         struct item *item = i->group->item;
 
-        if (directive_use(i->of[best], "nopreempt"))
+        if (find_nopreempt(k, i, best))
                 item_set(k->im, item, "failback", "manual");
         else if (delay && ka_time(delay, 0) > 0)
                 item_set(k->im, item, "failback", "after %s", ka_time_text(k->im, ka_time(delay, 0)));
         for (int n = 0; n < k->node_count; n++) {
-                struct directive *d = directive_use(i->of[n], "nopreempt");
+                const struct directive *d = find_nopreempt(k, i, n);
                 directive_use(i->of[n], "preempt_delay");
-                if (d && n != best && !directive_use(i->of[best], "nopreempt"))
+                if (d && n != best && !find_nopreempt(k, i, best))
                         remark(k->im, REMARK_LEFT, d->at, NULL,
-                               "nopreempt of %s alone: %s has the higher priority, and takes the address "
-                               "back",
+                               "nopreempt on node %s only: node %s has the higher priority and takes the virtual IP back",
                                k->node[n].name, k->node[best].name);
         }
 }
@@ -171,12 +183,11 @@ static void join_failback(struct ka *k, const struct ka_instance *i)
         bool stays = failback && strcmp(failback->value->text, "manual") == 0;
 
         for (int n = 0; n < k->node_count; n++) {
-                const struct directive *d = directive_use(i->of[n], "nopreempt");
+                const struct directive *d = find_nopreempt(k, i, n);
                 directive_use(i->of[n], "preempt_delay");
                 if (d && !stays)
                         remark(k->im, REMARK_LEFT, d->at, NULL,
-                               "nopreempt of %.100s alone: the instances of %.100s go back together, as the first of "
-                               "them says",
+                               "nopreempt of instance %.100s only: all instances of %.100s fail back together, as configured for the first one",
                                i->name, i->group->name);
         }
 }
@@ -232,9 +243,7 @@ static const char *device_of(struct ka *k, const struct ka_instance *i)
                 const struct directive *d = directive_use(i->of[n], "interface");
                 if (d && device && strcmp(device, directive_word(d, 1)) != 0) {
                         remark(k->im, REMARK_OTHER, d->at, NULL,
-                               "interface %.50s is %.50s on the other node: without 'device', each node "
-                               "finds the one "
-                               "that has an address in the same network",
+                               "interface %.50s is called %.50s on another node, so 'device' is not set; each node uses the interface that has an address in the same network",
                                directive_word(d, 1), device);
                         return NULL;
                 }
@@ -257,10 +266,10 @@ static const char *take_address_words(struct ka *k, const struct directive *d, c
                 } else if (strcmp(word, "scope") == 0) {
                         if (strcmp(value, "global") != 0)
                                 remark(k->im, REMARK_LEFT, d->at, NULL,
-                                       "scope %.50s: the address has scope global", value);
+                                       "scope %.50s: haven adds addresses with global scope", value);
                 } else if (strcmp(word, "brd") != 0 && strcmp(word, "broadcast") != 0) {
-                        remark(k->im, REMARK_LEFT, d->at, NULL, "%.50s: haven's addresses know no such word",
-                               word);
+                        remark(k->im, REMARK_LEFT, d->at, NULL,
+                               "address option %.50s: haven has no equivalent", word);
                         continue;
                 }
                 w++;
@@ -268,7 +277,20 @@ static const char *take_address_words(struct ka *k, const struct directive *d, c
         return device;
 }
 
-static void draft_address(struct ka *k, const struct ka_instance *i, struct directive *d,
+/* Every node's file repeats the addresses. Within one file, an address may be on several interfaces, as fe80::1 often is. */
+static bool is_drafted(struct ka *k, struct names *drafted, const char *address, int node, const char *device)
+{
+        const struct ka_node *first = names_find(drafted, address);
+        const char *key = arena_format(&k->im->arena, "%s %s", address, device ? device : "");
+
+        if ((first && first != &k->node[node]) || names_find(drafted, key))
+                return true;
+        names_put(drafted, address, &k->node[node]);
+        names_put(drafted, key, &k->node[node]);
+        return false;
+}
+
+static void draft_address(struct ka *k, const struct ka_instance *i, int node, struct directive *d,
                           struct names *drafted)
 {
         const char *label = "", *device = take_address_words(k, d, &label), *name, *title;
@@ -279,15 +301,14 @@ static void draft_address(struct ka *k, const struct ka_instance *i, struct dire
 
         if (ip_parse_prefix(directive_word(d, 0), &ip, &bits) != 0) {
                 struct item *odd = item_section(k->im, i->group->item, "address", directive_word(d, 0));
-                remark(k->im, REMARK_WRITE, d->at, odd, "an address in place of %.100s, which is none",
+                remark(k->im, REMARK_WRITE, d->at, odd, "%.100s is not a valid IP address; replace it",
                        directive_word(d, 0));
                 return;
         }
         name = arena_format(&k->im->arena, "%s", ip_format(&ip, text));
-        if (names_find(drafted, name))
-                return;
-        names_put(drafted, name, d);
         device = device ? device : device_of(k, i);
+        if (is_drafted(k, drafted, name, node, device))
+                return;
         title = arena_format(&k->im->arena, device || has_prefix ? "%s/%d" : "%s/PREFIX", name, bits);
         struct item *a = item_section(k->im, i->group->item, "address", title);
         a->comment = d->comment;
@@ -298,10 +319,10 @@ static void draft_address(struct ka *k, const struct ka_instance *i, struct dire
                 item_set(k->im, a, "label", "%s", label);
         if (!has_prefix && device)
                 remark(k->im, REMARK_OTHER, d->at, a,
-                       "an address without a prefix: keepalived takes /%d, and so does haven", bits);
+                       "an address without a prefix length was given /%d, as in keepalived", bits);
         else if (!has_prefix)
-                remark(k->im, REMARK_WRITE, d->at, a, "the prefix of the network in which %s is, such as /24",
-                       name);
+                remark(k->im, REMARK_WRITE, d->at, a,
+                       "replace PREFIX with the prefix length of the network of %s, such as 24", name);
 }
 
 void ka_addresses(struct ka *k)
@@ -311,11 +332,57 @@ void ka_addresses(struct ka *k)
 
         for (const struct ka_instance *i = k->instance; i; i = i->next)
                 for (int at = 0; at < 2 * i->group->node_count; at++) {
-                        struct directive *block =
-                                directive_use(i->of[i->group->order[at / 2]], blocks[at % 2]);
-                        for (struct directive *d = block ? block->first : NULL; d; d = d->next) {
-                                d->used = true;
-                                draft_address(k, i, d, &drafted);
-                        }
+                        int node = i->group->order[at / 2];
+                        for (struct directive *block = directive_use(i->of[node], blocks[at % 2]); block;
+                             block = directive_next(block, blocks[at % 2]))
+                                for (struct directive *d = block->first; d; d = d->next) {
+                                        d->used = true;
+                                        draft_address(k, i, node, d, &drafted);
+                                }
                 }
+}
+
+/* The address without its prefix length, in canonical form; NULL: the word is not an address. */
+static const char *address_of(struct ka *k, const char *word)
+{
+        char text[IP_TEXT];
+        struct ip ip;
+
+        if (ip_parse(arena_text(&k->im->arena, word, strcspn(word, "/")), &ip) != 0)
+                return NULL;
+        return arena_format(&k->im->arena, "%s", ip_format(&ip, text));
+}
+
+static void audit_block(struct ka *k, const struct directive *in, const struct names *drafted)
+{
+        for (const struct directive *d = in->first; d; d = d->next) {
+                bool addresses = strncmp(directive_word(in, 0), "virtual_ipaddress", 17) == 0 ||
+                                 strncmp(directive_word(d, 0), "virtual_ipaddress", 17) == 0;
+                for (size_t w = 0; addresses && w < d->count; w++) {
+                        const char *address = address_of(k, d->word[w]);
+                        if (address && !names_find(drafted, address) &&
+                            !(w && text_has_word("brd,broadcast,peer", d->word[w - 1])))
+                                remark(k->im, REMARK_UNSAFE, d->at, NULL,
+                                       "virtual IP %s is missing from the new configuration; add it to a group",
+                                       address);
+                }
+                audit_block(k, d, drafted);
+        }
+}
+
+/* Compares the files with the draft, regardless of how the instances were translated. */
+void ka_audit_addresses(struct ka *k)
+{
+        struct names drafted = {.arena = &k->im->arena};
+
+        for (const struct item *group = k->im->root.first; group; group = group->next)
+                for (struct item *i = group->first; i; i = i->next) {
+                        const char *address = i->section && strcmp(i->word, "address") == 0
+                                                      ? address_of(k, i->title)
+                                                      : NULL;
+                        if (address)
+                                names_put(&drafted, address, i);
+                }
+        for (int n = 0; n < k->node_count; n++)
+                audit_block(k, k->node[n].conf, &drafted);
 }

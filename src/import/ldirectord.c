@@ -55,8 +55,7 @@ static bool keep_password(struct ld *l, struct item *check, const struct word *w
         struct item *i = item_set(l->im, check, "password-file", "/etc/haven/%s-%s.password",
                                   l->director->title, check->title);
         remark(l->im, REMARK_WRITE, (struct place){l->path, l->service->line}, i,
-               "the password that %s has for this service: write it into that file, readable by user haven "
-               "alone",
+               "the password that %s defines for this service was not copied; write it to the password file, readable only by user haven",
                l->path);
         return false;
 }
@@ -176,13 +175,13 @@ static void tell_manners(struct ld *l)
 
         if (f->common.fallbackcommand)
                 remark(l->im, REMARK_LEFT, at, NULL,
-                       "fallbackcommand: 'alert exec' runs a program when something fails");
+                       "fallbackcommand: use 'alert exec' to run a program on failure");
         if (f->common.emailalert)
                 remark(l->im, REMARK_LEFT, at, NULL,
-                       "emailalert: a 'watch' of the servers with an 'alert mail' tells of each");
+                       "emailalert: to get mail about each real server, define a 'watch' for the servers and an 'alert mail'");
         if (f->monitorfile)
                 remark(l->im, REMARK_LEFT, at, NULL,
-                       "monitorfile: haven lvs --json says the same to programs");
+                       "monitorfile: programs can read the same information with 'haven lvs --json'");
         if (ldirectord_check_lack(f)[0])
                 remark(l->im, REMARK_OTHER, at, NULL, "service %s: %s", f->service, ldirectord_check_lack(f));
 }
@@ -210,7 +209,7 @@ static void draft_service(struct ld *l)
                         item_section(im, l->director, "pool", import_name(im, l->director->title, "nobody"));
                 item_add(im, v, "pool", pool->title);
                 remark(im, REMARK_WRITE, (struct place){l->path, f->line}, pool,
-                       "the real servers of %s: ldirectord has none for it", title);
+                       "add real servers for %s: the ldirectord configuration has none", title);
         }
         item_set(im, v, "scheduler", "%s", f->scheduler);
         draft_flags(l, v);
@@ -249,8 +248,7 @@ static void draft_addresses(struct ld *l, struct item *group, struct names *done
                                  "device", "%s", network->device);
                 else
                         remark(l->im, REMARK_OTHER, (struct place){l->path, f->line}, group,
-                               "%s: who has this address is not said there. To let haven move it, write into "
-                               "the group: address %s/24 { }",
+                               "the file does not say which node holds %s; to make it a virtual IP, add to the group: address %s/24 { }",
                                name, name);
         }
 }
@@ -281,13 +279,13 @@ static void read_file(struct import *im, const char *path, struct item *group, s
                 draft_addresses(&l, group, done);
                 if (file.maintenancedir)
                         remark(im, REMARK_LEFT, (struct place){path, 0}, NULL,
-                               "maintenancedir: 'haven drain SERVER' does this");
+                               "maintenancedir: use 'haven drain SERVER' instead");
                 if (file.execute_count)
                         remark(im, REMARK_LEFT, (struct place){path, 0}, NULL,
-                               "execute: name those files behind this one");
+                               "execute: specify those files as further arguments of the import");
                 if (file.callback)
                         remark(im, REMARK_LEFT, (struct place){path, 0}, NULL,
-                               "callback: haven.conf is the same on all nodes: copy it by scp");
+                               "callback: haven.conf is the same on all nodes; copy it with scp after a change");
         }
         ldirectord_free(&file);
 }
@@ -304,9 +302,7 @@ void import_ldirectord(struct import *im, int count, char *const *word)
         for (int i = 0; i < count && !im->failed; i++)
                 read_file(im, word[i], group, &done);
         remark(im, REMARK_OTHER, (struct place){word[0], 0}, NULL,
-               "a server is used until a check has found it down; ldirectord waits until one has found it "
-               "up");
+               "haven uses a real server until a check reports it down, whereas ldirectord waits until a check reports it up");
         remark(im, REMARK_OTHER, (struct place){word[0], 0}, NULL,
-               "the group has this machine alone: add the other director to the nodes, or take the group "
-               "into your haven.conf");
+               "this machine is the only node of the group; add the other load balancer to 'nodes', or copy the group into your haven.conf");
 }

@@ -11,23 +11,30 @@ static bool is_host(const char *text)
                !text[strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:")];
 }
 
+/* The enabled members of a hostgroup. */
+struct members {
+        struct growing text;
+        bool odd; /* one of them is not a host name */
+};
+
 static void add_host(struct mon *m, struct item *watch, const char *host, struct place at,
-                     struct growing *odd)
+                     struct members *members)
 {
         if (host[0] == '*')
                 remark(m->im, REMARK_LEFT, at, NULL,
-                       "%.100s: a host that is disabled; 'haven disable @HOST' does this", host);
+                       "disabled host %.100s: add it to 'hosts' and run 'haven disable @HOST' instead", host);
         else if (is_host(host))
                 item_add(m->im, watch, "hosts", host);
-        else
-                grow_text(odd, " %s", host);
+        if (host[0] != '*')
+                grow_text(&members->text, " %s", host);
+        members->odd |= host[0] != '*' && !is_host(host);
 }
 
-/* What is no host, as a file system, goes to the monitor by its command line. Returns all such, or NULL. */
+/* If a member is not a host, such as a file system, all members go on the monitor's command line. Returns them then, or NULL. */
 static const char *draft_hosts(struct mon *m, struct item *watch, const struct directive *d)
 {
         struct directive *group = names_find(&m->hosts, directive_word(d, 1));
-        struct growing odd = {.arena = &m->im->arena};
+        struct members members = {.text.arena = &m->im->arena};
 
         if (!group) {
                 item_add(m->im, watch, "hosts", directive_word(d, 1));
@@ -35,17 +42,20 @@ static const char *draft_hosts(struct mon *m, struct item *watch, const struct d
         }
         group->used = true;
         if (mon_is_local(d)) {
+                remark(m->im, REMARK_OTHER, d->at, watch,
+                       "watch %.100s: no monitor is given the hosts of its hostgroup, so its only host is localhost",
+                       directive_word(d, 1));
                 item_add(m->im, watch, "hosts", "localhost");
                 return NULL;
         }
         for (size_t w = 2; w < group->count; w++)
-                add_host(m, watch, group->word[w], group->at, &odd);
+                add_host(m, watch, group->word[w], group->at, &members);
         for (const struct directive *more = group->first; more; more = more->next)
                 for (size_t w = 0; w < more->count; w++)
-                        add_host(m, watch, more->word[w], more->at, &odd);
+                        add_host(m, watch, more->word[w], more->at, &members);
         if (!item_find(watch, "hosts"))
                 item_add(m->im, watch, "hosts", "localhost");
-        return odd.text;
+        return members.odd ? members.text.text : NULL;
 }
 
 /* "SELF:ping && routers:ping": only what has to work as a whole. */
@@ -59,14 +69,18 @@ static void draft_depends(struct mon *m, struct item *service, struct directive 
                 char *copy = arena_text(&m->im->arena, text, strlen(text)), *save = NULL;
                 if (depend && strpbrk(text, "|!")) {
                         remark(m->im, REMARK_LEFT, depend->at, NULL,
-                               "%s with 'or' or 'not': 'depends' is a list of all that has to work",
+                               "%s with 'or' or 'not': 'depends' supports only a list of services that must all be up",
                                words[i]);
                         continue;
                 }
                 for (char *w = strtok_r(copy, " \t&()", &save); w; w = strtok_r(NULL, " \t&()", &save)) {
                         char *colon = strchr(w, ':');
-                        if (!colon)
+                        if (!colon) {
+                                remark(m->im, REMARK_LEFT, depend->at, NULL,
+                                       "%s %.100s: a dependency must have the form WATCH:SERVICE", words[i],
+                                       w);
                                 continue;
+                        }
                         *colon = '\0';
                         const char *watch = strcmp(w, "SELF") == 0 ? self : names_find(&m->watches, w);
                         item_add(m->im, service, "depends",
@@ -114,19 +128,20 @@ static const struct reason reasons[] = {
         {"serverport", NULL},
         {"allow_empty_group", NULL},
         {"comp_alerts", NULL},
-        {"trapport", "'port' of a 'check trap'"},
-        {"hostgroup", "no watch looks at it"},
-        {"numalerts", "a failure is told until somebody acknowledges it: haven ack"},
-        {"startupalert", "haven events says when a node has started"},
-        {"disablealert", "nobody is told of 'haven disable'"},
-        {"exclude_hosts", "let these hosts have a watch of their own"},
-        {"exclude_period", "'period' of an alert says when it is told"},
+        {"trapport", "set 'port' in a 'check trap' instead"},
+        {"hostgroup", "no watch uses it, or a later hostgroup has the same name"},
+        {"numalerts", "with 'every', haven repeats an alert until it is acknowledged with 'haven ack'"},
+        {"startupalert", "'haven events' shows when a node has started"},
+        {"disablealert", "'haven disable' sends no alert"},
+        {"exclude_hosts", "put these hosts into a separate watch instead"},
+        {"exclude_period", "use 'period' in an alert to choose when it is sent"},
         {"failure_interval",
-         "'quick' of a check is alike: how often is looked while the newest look disagrees with the state"},
-        {"redistribute", "haven checks --json says it to programs"},
-        {"upalertafter", "who was told of a failure is told of its end"},
-        {"dep_behavior", "what fails behind something else is looked at, and not told"},
-        {"view", "haven checks lists all"},
+         "the closest equivalent is 'quick' in a check, the interval that applies while a state change is being confirmed"},
+        {"redistribute", "programs can read the results with 'haven checks --json'"},
+        {"upalertafter", "haven sends a recovery alert to every recipient of the failure alert"},
+        {"dep_behavior",
+         "haven continues to check a service whose dependency is down, but sends no alert for it"},
+        {"view", "'haven checks' always lists all services"},
         {"alias", NULL},
         {NULL, NULL},
 };
@@ -139,12 +154,12 @@ void import_mon(struct import *im, int count, char *const *word)
         if (!m.conf)
                 return;
         if (count > 1)
-                refuse(im, (struct place){word[1], 0}, "mon has one file");
+                refuse(im, (struct place){word[1], 0}, "too many files: specify a single mon.cf");
         m.monitors = directive_use(m.conf, "mondir");
         m.programs = directive_use(m.conf, "alertdir");
         item_section(im, NULL, "cluster", "mon");
         const char *host = im->machine.host[0] ? im->machine.host : "localhost";
-        import_node(im, import_name(im, "node", host), NULL, m.conf->at);
+        import_node(im, import_node_name(im, host, m.conf->at), NULL, m.conf->at);
         for (struct directive *d = m.conf->first; d; d = d->next)
                 if (strcmp(directive_word(d, 0), "hostgroup") == 0)
                         names_put(&m.hosts, directive_word(d, 1), d);
@@ -155,11 +170,10 @@ void import_mon(struct import *im, int count, char *const *word)
         struct directive *first = directive_use(m.conf, "watch");
         if (!first)
                 remark(im, REMARK_WRITE, m.conf->at, item_section(im, NULL, "watch", "NAME"),
-                       "a watch: the file has none");
+                       "add a watch: the file defines none");
         for (struct directive *d = first; d; d = directive_next(d, "watch"))
                 draft_watch(&m, d);
         directive_report(im, m.conf, reasons);
         remark(im, REMARK_OTHER, m.conf->at, NULL,
-               "the watches and alerts can stand in the haven.conf of a cluster as well: whichever node "
-               "leads then runs them");
+               "you can also copy the watches and alerts into the haven.conf of a cluster; the cluster leader then runs them");
 }

@@ -45,7 +45,10 @@ static struct item *find_alert(struct mon *m, const struct directive *d, const s
 
         if (from == 2)
                 remark(m->im, REMARK_LEFT, d->at, NULL,
-                       "alert exit=...: haven tells whatever the exit status was");
+                       "alert exit=...: haven sends the alert regardless of the monitor's exit status");
+        if (events & 1 && !t->every)
+                remark(m->im, REMARK_OTHER, d->at, NULL,
+                       "without alertevery, mon alerts after every failed run, whereas haven alerts once; set 'every' in the alert to repeat it");
         grow_text(&key, "%u;%s;%s;%s", events, t->period ? t->period : "", t->after ? t->after : "",
                   t->every ? t->every : "");
         for (size_t w = from; w < d->count; w++)
@@ -54,7 +57,9 @@ static struct item *find_alert(struct mon *m, const struct directive *d, const s
         if (alert)
                 return alert;
         if (m->alert_count == ALERTS_MAX) {
-                remark(m->im, REMARK_LEFT, d->at, NULL, "alert: haven has %d at most", ALERTS_MAX);
+                remark(m->im, REMARK_UNSAFE, d->at, NULL,
+                       "alert %.100s is not imported: haven supports at most %d different alerts", program,
+                       ALERTS_MAX);
                 return NULL;
         }
         m->alert_count++;

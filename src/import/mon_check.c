@@ -120,7 +120,7 @@ static void draft_command(struct mon *m, struct item *service, const struct dire
                          arena_format(&im->arena, "%s%s%s", directive_word(v, 0), *rest ? " " : "", rest));
         }
         remark(im, REMARK_OTHER, d->at, check,
-               "monitor: those of mon run as they are, as user haven, or nobody, without privileges");
+               "mon's monitor programs are used unchanged, but run as the unprivileged user haven (or nobody)");
 }
 
 bool mon_is_local(const struct directive *watch)

@@ -36,7 +36,8 @@ static char *run_m4(struct import *im, const char *path)
                 dup2(out[1], STDOUT_FILENO);
                 close(out[0]);
                 close(out[1]);
-                execlp("m4", "m4", "-s", "-Usyscmd", "-Uesyscmd", "--", path, (char *)NULL);
+                execlp("m4", "m4", "-s", "-Usyscmd", "-Uesyscmd", "-Ubuiltin", "-Udebugfile", "-Umkstemp",
+                       "-Umaketemp", "--", path, (char *)NULL);
                 _exit(127);
         }
         close(out[1]);
@@ -46,9 +47,9 @@ static char *run_m4(struct import *im, const char *path)
         while (pid > 0 && waitpid(pid, &status, 0) == -1 && errno == EINTR)
                 ;
         if (pid == -1 || (WIFEXITED(status) && WEXITSTATUS(status) == 127))
-                refuse(im, at, "it has macros, and m4 is not installed here: install the package m4");
+                refuse(im, at, "the file uses m4 macros, but m4 could not be run; install the package m4");
         else if (status != 0)
-                refuse(im, at, "m4 finds mistakes in it, or does not come to an end");
+                refuse(im, at, "m4 failed on this file, or exceeded its time or memory limit");
         return im->failed ? NULL : text;
 }
 

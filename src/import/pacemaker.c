@@ -1,68 +1,53 @@
 #include "import/pacemaker.h"
 
+#include "import/pacemaker_audit.h"
 #include "import/pacemaker_inside.h"
 
 #include "base/text.h"
 
-#include <math.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #define COROSYNC_CONF "/etc/corosync/corosync.conf"
 
-const char *element_get(const struct directive *e, const char *name)
-{
-        for (size_t w = 1; e && w + 1 < e->count; w += 2)
-                if (strcmp(e->word[w], name) == 0)
-                        return e->word[w + 1];
-        return "";
-}
+#define NESTING_MAX 8
 
-struct directive *element_next(const struct directive *root, struct directive *e)
-{
-        if (e->first && strcmp(directive_word(e, 0), "status") != 0)
-                return e->first;
-        while (e != root && !e->next)
-                e = e->in;
-        return e == root ? NULL : e->next;
-}
-
-const char *element_value(struct directive *resource, const char *in, const char *name)
-{
-        for (struct directive *set = directive_use(resource, in); set; set = directive_next(set, in))
-                for (struct directive *pair = set->first; pair; pair = pair->next)
-                        if (strcmp(element_get(pair, "name"), name) == 0)
-                                return element_get(pair, "value");
-        return NULL;
-}
-
-int pcm_find_node(const struct pcm *p, const char *name)
+int pcm_find_node(const struct pcm *p, const char *uname)
 {
         for (int n = 0; n < p->node_count; n++)
-                if (strcasecmp(p->node[n], name) == 0)
+                if (strcasecmp(p->uname[n], uname) == 0)
                         return n;
         return -1;
 }
 
-double pcm_score(const char *text)
+void pcm_explain(struct pcm *p, const struct directive *e, const char *format, ...)
 {
-        bool less = text[0] == '-';
-        const char *word = text + (less || text[0] == '+');
+        va_list args;
 
-        if (strncasecmp(word, "inf", 3) == 0)
-                return less ? -INFINITY : INFINITY;
-        return strcasecmp(word, "mandatory") == 0 ? INFINITY : atof(text);
+        va_start(args, format);
+        char *text = arena_format_va(&p->im->arena, format, args);
+        va_end(args);
+        names_put(&p->explanations, arena_format(&p->im->arena, "%p", (const void *)e), text);
 }
 
-static bool is(const struct directive *e, const char *name)
+const char *pcm_explanation(const struct pcm *p, const struct directive *e)
 {
-        return strcmp(directive_word(e, 0), name) == 0;
+        return names_find(&p->explanations, arena_format(&p->im->arena, "%p", (const void *)e));
 }
 
-static bool is_set(const struct directive *e)
+void pcm_group_set(struct pcm *p, struct item *group, const char *word, const char *value, bool list)
 {
-        return is(e, "group") || is(e, "clone") || is(e, "master") || is(e, "bundle");
+        struct item added = {.section = true}, *in = item_find(group, word) ? group : &added, *last = NULL;
+
+        if (list)
+                item_add(p->im, in, word, value);
+        else
+                item_set(p->im, in, word, "%s", value);
+        for (struct item *i = group->first; i && !i->section; i = i->next)
+                last = i;
+        item_insert(group, last, &added);
 }
 
 static void add_node(struct pcm *p, const char *name, const struct corosync_node *known, struct place at)
@@ -71,16 +56,18 @@ static void add_node(struct pcm *p, const char *name, const struct corosync_node
         int first = 0;
 
         if (p->node_count == NODES_MAX) {
-                remark(im, REMARK_LEFT, at, NULL, "node %.60s: haven has %d nodes at most", name, NODES_MAX);
+                remark(im, REMARK_UNSAFE, at, NULL,
+                       "node %.60s is not imported: haven supports at most %d nodes", name, NODES_MAX);
                 return;
         }
         while (known && first < LINKS_MAX - 1 && !known->address[first])
                 first++;
         struct item *node =
-                import_node(im, import_name(im, "node", name), known ? known->address[first] : NULL, at);
+                import_node(im, import_node_name(im, name, at), known ? known->address[first] : NULL, at);
         for (int i = first + 1; known && i < LINKS_MAX; i++)
                 if (known->address[i])
                         item_add(im, node, "address", known->address[i]);
+        p->uname[p->node_count] = name;
         p->node[p->node_count] = node->title;
         p->node_item[p->node_count++] = node;
 }
@@ -99,7 +86,7 @@ static void collect_nodes(struct pcm *p)
 {
         for (struct directive *e = p->root; e; e = element_next(p->root, e)) {
                 const char *name = element_get(e, "uname");
-                if (!is(e, "node") || !*name)
+                if (!element_is(e, "node") || !*name)
                         continue;
                 e->used = true;
                 add_node(p, name, find_corosync(p, e), e->at);
@@ -111,41 +98,56 @@ static void collect_nodes(struct pcm *p)
                 return;
         add_node(p, "NAME", NULL, p->at);
         remark(p->im, REMARK_WRITE, p->at, p->node_item[0],
-               "the nodes: the file names none. corosync.conf does: 'haven import pacemaker %.60s corosync.conf'",
+               "add the nodes: the file defines none; to read them from corosync.conf, run 'haven import pacemaker %.200s corosync.conf'",
                p->at.file);
 }
 
 /* A unit is known by its own name, and by those of all that is in it. */
-static void name_members(struct pcm *p, struct pcm_unit *u, struct directive *e)
+static void add_member(struct pcm *p, struct pcm_unit *u, struct directive *e,
+                       const struct pcm_member *parent, int depth)
 {
-        const char *id = element_get(e, "id");
+        struct pcm_member *m = arena_new(&p->im->arena, sizeof(*m));
 
-        if (names_find(&p->units, id))
-                return; /* also ends where sets refer to each other in a ring */
-        names_put(&p->units, id, u);
+        *m = (struct pcm_member){.e = e, .parent = parent};
+        names_put(&p->units, element_get(e, "id"), u);
+        if (element_is(e, "primitive")) {
+                *u->member_end = m;
+                u->member_end = &m->next;
+                return;
+        }
         for (struct directive *c = e->first; c; c = c->next) {
-                struct directive *member =
-                        is(c, "resource_ref") ? names_find(&p->resources, element_get(c, "id")) : c;
-                if (member && (is(member, "primitive") || is_set(member)))
-                        name_members(p, u, member);
+                const char *id = element_get(c, "id");
+                bool refers = element_is(c, "resource_ref");
+                struct directive *member = refers ? names_find(&p->resources, id) : c;
+                if (!refers && !element_is(c, "primitive") && !element_is_set(c))
+                        continue;
+                if (member && !names_find(&p->units, id) && depth < NESTING_MAX)
+                        add_member(p, u, member, m, depth + 1);
+                else
+                        remark(p->im, REMARK_UNSAFE, c->at, NULL,
+                               "member %.100s of %.100s is not imported: %s", id, element_get(e, "id"),
+                               !member               ? "no resource has that name"
+                               : depth < NESTING_MAX ? "it is listed more than once"
+                                                     : "it is nested too deeply");
         }
 }
 
 static void add_unit(struct pcm *p, struct directive *e, struct pcm_unit ***end)
 {
-        struct pcm_unit *u;
-
         if (names_find(&p->units, element_get(e, "id")))
                 return;
-        u = arena_new(&p->im->arena, sizeof(*u));
+        struct pcm_unit *u = arena_new(&p->im->arena, sizeof(*u));
+        const char *copies = element_value(e, "meta_attributes", "clone-max");
         u->id = element_get(e, "id");
         u->e = e;
-        const char *promotable = element_value(e, "meta_attributes", "promotable");
-        u->promoted = is(e, "master") || (promotable && strcasecmp(promotable, "true") == 0);
-        u->everywhere = is(e, "clone") && !u->promoted;
+        u->member_end = &u->member;
+        u->promoted =
+                element_is(e, "master") ||
+                (element_is(e, "clone") && pcm_is_true(element_value(e, "meta_attributes", "promotable")));
+        u->everywhere = element_is(e, "clone") && !u->promoted && !(copies && atoi(copies) == 1);
         **end = u;
         *end = &u->next;
-        name_members(p, u, e);
+        add_member(p, u, e, NULL, 0);
 }
 
 static void collect_units(struct pcm *p)
@@ -153,205 +155,44 @@ static void collect_units(struct pcm *p)
         struct pcm_unit **end = &p->unit;
 
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                if (is(e, "primitive") || is_set(e))
+                if (element_is(e, "primitive") || element_is_set(e))
                         names_put(&p->resources, element_get(e, "id"), e);
         /* what holds others first: crm writes the members before, and beside it */
         static const char *const order[] = {"clone", "master", "bundle", "group", "primitive"};
         for (size_t i = 0; i < COUNT(order); i++)
                 for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                        if (is(e, order[i]))
+                        if (element_is(e, order[i]))
                                 add_unit(p, e, &end);
 }
 
-static bool is_false(const char *value)
+/* A ping resource decides where other resources may run, as a check of each node does in haven. */
+static void draft_ping(struct pcm *p, struct directive *e)
 {
-        static const char *const words[] = {"false", "off", "no", "n", "0"};
-
-        for (size_t i = 0; i < COUNT(words); i++)
-                if (strcasecmp(value, words[i]) == 0)
-                        return true;
-        return false;
-}
-
-void pcm_tell_idle(struct pcm *p, struct directive *e, const char *group)
-{
-        const char *role = element_value(e, "meta_attributes", "target-role"),
-                   *managed = element_value(e, "meta_attributes", "is-managed"), *id = element_get(e, "id");
-
-        if (role && strcasecmp(role, "stopped") == 0)
-                remark(p->im, REMARK_LEFT, e->at, NULL,
-                       "%s is stopped there: type 'haven stop %s' after the first start", id, group);
-        if (managed && is_false(managed))
-                remark(p->im, REMARK_LEFT, e->at, NULL,
-                       "%s is not managed there: haven starts and stops all of group %s; 'haven maintenance on' leaves everything alone",
-                       id, group);
-}
-
-/* Pacemaker's word is kept where haven has one, and all else is told. */
-static void take_property(struct pcm *p, const struct directive *pair)
-{
-        static const char *const needless[] = {"dc-version",
-                                               "cluster-infrastructure",
-                                               "cluster-name",
-                                               "have-watchdog",
-                                               "last-lrm-refresh",
-                                               "expected-quorum-votes",
-                                               "stonith-action",
-                                               "stonith-timeout",
-                                               "start-failure-is-fatal",
-                                               "default-action-timeout",
-                                               "cluster-recheck-interval",
-                                               "pe-error-series-max",
-                                               "pe-input-series-max",
-                                               "pe-warn-series-max",
-                                               "cluster-delay",
-                                               "batch-limit",
-                                               "dc-deadtime"};
-        const char *name = element_get(pair, "name"), *value = element_get(pair, "value");
-
-        if (strcmp(name, "stonith-enabled") == 0) {
-                p->no_stonith = is_false(value);
-                return;
-        }
-        if (strcmp(name, "symmetric-cluster") == 0) {
-                p->opt_in = is_false(value);
-                return;
-        }
-        if (strcmp(name, "no-quorum-policy") == 0) {
-                if (strcmp(value, "freeze") == 0 || strcmp(value, "demote") == 0)
-                        remark(p->im, REMARK_LEFT, pair->at, NULL,
-                               "no-quorum-policy = %s: where no majority is left, all that runs under haven stops",
-                               value);
-                return;
-        }
-        if (strcmp(name, "resource-stickiness") == 0 || strcmp(name, "default-resource-stickiness") == 0) {
-                p->stickiness = pcm_score(value);
-                return;
-        }
-        for (size_t i = 0; i < COUNT(needless); i++)
-                if (strcmp(needless[i], name) == 0)
-                        return;
-        remark(p->im, REMARK_LEFT, pair->at, NULL, "%.60s = %.60s: %s", name, value,
-               strcmp(name, "maintenance-mode") == 0 ? "'haven maintenance on' does this"
-               : strcmp(name, "migration-threshold") == 0 || strcmp(name, "failure-timeout") == 0
-                       ? "'restart' and 'forgive' of a group say how often it is mended in place, and when a "
-                         "failure is forgotten"
-                       : "haven has nothing like it");
-}
-
-static void take_properties(struct pcm *p)
-{
-        for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                if (is(e, "cluster_property_set") || is(e, "rsc_defaults")) {
-                        for (struct directive *pair = e->first; pair; pair = element_next(e, pair))
-                                if (is(pair, "nvpair"))
-                                        take_property(p, pair);
-                        directive_use_all(e);
-                }
-}
-
-static bool is_stonith(const struct directive *e)
-{
-        return is(e, "primitive") && strcmp(element_get(e, "class"), "stonith") == 0;
-}
-
-/* A look at other machines, which decides where resources may run: that is a check of each node. */
-static bool draft_ping(struct pcm *p, struct directive *e)
-{
-        const char *type = element_get(e, "type"),
-                   *hosts = element_value(e, "instance_attributes", "host_list");
+        const char *hosts = element_parameter(e, "host_list"), *id = element_get(e, "id");
+        char *copy = arena_format(&p->im->arena, "%s", hosts ? hosts : ""), *save = NULL;
         int count = 0;
 
-        if (!is(e, "primitive") || (strcmp(type, "ping") != 0 && strcmp(type, "pingd") != 0))
-                return false;
-        char *copy = hosts ? arena_text(&p->im->arena, hosts, strlen(hosts)) : NULL, *save = NULL;
-        for (char *host = copy ? strtok_r(copy, " ,", &save) : NULL; host && count < CHECKS_MAX;
-             host = strtok_r(NULL, " ,", &save), count++)
-                for (int n = 0; n < p->node_count; n++) {
+        for (char *host = strtok_r(copy, " ,", &save); host; host = strtok_r(NULL, " ,", &save), count++) {
+                if (count >= CHECKS_MAX)
+                        remark(p->im, REMARK_LEFT, e->at, NULL,
+                               "host %.100s of resource %s: a node can have at most %d checks", host, id,
+                               CHECKS_MAX);
+                for (int n = 0; n < p->node_count && count < CHECKS_MAX; n++) {
                         struct item *check = item_section(p->im, p->node_item[n], "check", "icmp");
+                        check->origin = e;
                         item_set(p->im, check, "name", "%s", import_name(p->im, p->node[n], host));
                         item_set(p->im, check, "address", "%s", host);
                 }
-        directive_use_all(e);
-        remark(p->im, REMARK_OTHER, e->at, NULL,
-               "%s: a check of each node: who does not reach them gives its groups away",
-               element_get(e, "id"));
-        return true;
-}
-
-/* All primitives of a unit in their order. */
-static void draft_members(struct pcm *p, struct pcm_unit *u, struct directive *e, int depth, bool *data)
-{
-        e->used = true;
-        if (is(e, "primitive")) {
-                pcm_resource(p, u->item, e, data);
-                return;
         }
-        for (struct directive *c = e->first; c && depth < 8; c = c->next) {
-                struct directive *member =
-                        is(c, "resource_ref") ? names_find(&p->resources, element_get(c, "id")) : c;
-                if (is(c, "resource_ref"))
-                        c->used = true;
-                if (member && (is(member, "primitive") || is_set(member)))
-                        draft_members(p, u, member, depth + 1, data);
-                else if (is(c, "resource_ref"))
-                        remark(p->im, REMARK_LEFT, c->at, NULL, "there is no resource %.100s",
-                               element_get(c, "id"));
-        }
+        if (count)
+                remark(p->im, REMARK_OTHER, e->at, NULL,
+                       "resource %s became a 'check icmp' of each node for each host; all groups leave a node that cannot reach one of the hosts",
+                       id);
+        else
+                pcm_explain(p, e, "it has no host_list");
 }
 
-/* The node with the highest score first; of equals, as they stand in the file. */
-static void draft_nodes(struct pcm *p, const struct pcm_unit *u)
-{
-        bool taken[NODES_MAX] = {0};
-
-        for (int i = 0; i < p->node_count; i++) {
-                int best = -1;
-                for (int n = 0; n < p->node_count; n++)
-                        if (!taken[n] && !(isinf(u->score[n]) && u->score[n] < 0) &&
-                            (!p->opt_in || (u->placed[n] && u->score[n] >= 0)) &&
-                            (best < 0 || u->score[n] > u->score[best]))
-                                best = n;
-                if (best < 0)
-                        break;
-                taken[best] = true;
-                item_add(p->im, u->item, "nodes", p->node[best]);
-        }
-}
-
-static void draft_meta(struct pcm *p, struct pcm_unit *u)
-{
-        const char *sticky = element_value(u->e, "meta_attributes", "resource-stickiness"),
-                   *threshold = element_value(u->e, "meta_attributes", "migration-threshold"),
-                   *forget = element_value(u->e, "meta_attributes", "failure-timeout");
-        double stays = sticky ? pcm_score(sticky) : p->stickiness, best = 0;
-
-        for (int n = 0; n < p->node_count; n++)
-                best = u->score[n] > best ? u->score[n] : best;
-        if (!u->everywhere && stays > 0 && stays >= best)
-                item_set(p->im, u->item, "failback", "manual");
-        if (threshold && atoi(threshold) > 0)
-                item_set(p->im, u->item, "restart", "%d in 1h",
-                         atoi(threshold) > 101 ? 100 : atoi(threshold) - 1);
-        if (forget && atoi(forget) > 0)
-                item_set(p->im, u->item, "forgive", "%s%s", forget,
-                         forget[strspn(forget, "0123456789")] ? "" : "s");
-        pcm_tell_idle(p, u->e, u->item->title);
-}
-
-static void tell_most(struct pcm *p, const struct pcm_unit *u, const struct item *about)
-{
-        static const char *const most[] = {"master-max", "promoted-max"};
-
-        for (size_t i = 0; i < COUNT(most); i++) {
-                const char *said = element_value(u->e, "meta_attributes", most[i]);
-                if (said && atoi(said) > 1)
-                        remark(p->im, REMARK_LEFT, u->e->at, about, "%s = %.20s of %s: one copy is promoted",
-                               most[i], said, u->id);
-        }
-}
-
-static void draft_promoted(struct pcm *p, struct pcm_unit *u)
+static void draft_promoted(struct pcm *p, const struct pcm_unit *u)
 {
         struct item *agent = u->item->last;
 
@@ -359,122 +200,114 @@ static void draft_promoted(struct pcm *p, struct pcm_unit *u)
                 return;
         item_set(p->im, agent, "promotable", "yes");
         remark(p->im, REMARK_OTHER, u->e->at, agent,
-               "%s: promoted where its group runs, with a copy on each other node. For PostgreSQL and MariaDB "
-               "'postgresql' and 'mariadb' of haven promise more",
+               "resource %s is promoted on the active node of its group, with an unpromoted instance on each other node. For "
+               "PostgreSQL and MariaDB, haven's own 'postgresql' and 'mariadb' resources give stronger guarantees",
                u->id);
-        tell_most(p, u, agent);
 }
 
-static void draft_unit(struct pcm *p, struct pcm_unit *u)
+static bool has_only_addresses(const struct item *group)
 {
-        bool data = false;
+        for (const struct item *i = group->first; i; i = i->next)
+                if (i->section && strcmp(i->word, "address") != 0)
+                        return false;
+        return true;
+}
+
+/* Pacemaker fences a failed node before it recovers any resource. haven does that for all groups only with 'arbiter fence', and
+ * otherwise for those with exclusive data. A majority is sufficient to protect an address. */
+static void draft_protection(struct pcm *p, const struct pcm_unit *u, bool data)
+{
+        bool majority = p->node_count % 2;
+
+        if (u->everywhere || p->node_count < 2)
+                return;
+        if (p->fences) {
+                if (p->node_count > 2 && !(majority && has_only_addresses(u->item)))
+                        pcm_group_set(p, u->item, "exclusive", "data", false);
+                return;
+        }
+        if (!data)
+                return;
+        if (!majority) {
+                pcm_group_set(p, u->item, "accept-split", "yes", false);
+                remark(p->im, REMARK_OTHER, u->e->at, u->item,
+                       "group %s has 'accept-split = yes': without fencing, a network partition can cause both sides to write "
+                       "its data (split brain); add fence devices or a witness to prevent that",
+                       u->item->title);
+        }
+        remark(p->im, REMARK_OTHER, u->e->at, u->item,
+               "group %s holds data and there is no fence device: if its node stops responding, failover %s for 'haven confirm-off'",
+               u->item->title, majority ? "waits" : "may have to wait");
+}
+
+static void draft_group(struct pcm *p, struct pcm_unit *u)
+{
+        bool data = u->disk || u->promoted;
 
         u->item = item_section(p->im, NULL, "group", import_name(p->im, "group", u->id));
         u->item->comment = u->e->comment;
-        draft_nodes(p, u);
+        pcm_draft_nodes(p, u);
         if (u->everywhere)
                 item_set(p->im, u->item, "everywhere", "yes");
-        draft_meta(p, u);
-        struct item *settings = u->item->last;
-        if (u->drbd) {
-                pcm_drbd(p, u->item, u->drbd);
-                data = true;
-        }
-        if (u->drbd && u->promoted) {
-                tell_most(p, u, u->item->last);
-                directive_use_all(u->e);
-        } else {
-                draft_members(p, u, u->e, 0, &data);
-        }
-        if (u->promoted && !u->drbd) {
+        else if (element_is(u->e, "clone") && !u->promoted)
+                remark(p->im, REMARK_OTHER, u->e->at, u->item,
+                       "clone %s has clone-max = 1, so it became a group that runs on one node", u->id);
+        pcm_draft_options(p, u);
+        if (u->disk)
+                pcm_draft_disk(p, u);
+        for (const struct pcm_member *m = u->disk && u->promoted ? NULL : u->member; m; m = m->next)
+                if (!element_is_stonith(m->e) && !element_is_ping(m->e))
+                        pcm_resource(p, u, m->e, &data);
+        if (u->promoted && !u->disk)
                 draft_promoted(p, u);
-                data = true;
-        }
-        if (!data || u->everywhere || p->fences || p->node_count % 2)
-                return;
-        struct item more = {.section = true};
-        item_set(p->im, &more, "accept-split", "yes");
-        item_insert(u->item, settings, &more);
-        remark(p->im, REMARK_OTHER, u->e->at, u->item,
-               "accept-split: without a fence device a network split can have the data of %s written on both "
-               "nodes. 'fence', or a third "
-               "vote, rules that out",
-               u->item->title);
+        draft_protection(p, u, data);
 }
 
-/* What stands in it, and in that, as long as it is one; `ret_depth`: how far down. */
-static struct directive *find_inner(const struct pcm *p, const struct pcm_unit *u, int *ret_depth)
+/* Why the unit cannot become a group; NULL: it can. */
+static const char *obstacle(const struct pcm_unit *u)
 {
-        struct directive *inner = u->e;
-        int depth = 0;
-
-        for (; !is(inner, "primitive") && inner->first && depth < 8; depth++) {
-                struct directive *c = inner->first;
-                while (c->next && !is(c, "primitive") && !is_set(c) && !is(c, "resource_ref"))
-                        c = c->next;
-                struct directive *member =
-                        is(c, "resource_ref") ? names_find(&p->resources, element_get(c, "id")) : c;
-                if (!member || !(is(member, "primitive") || is_set(member)))
-                        break;
-                inner = member;
-        }
-        *ret_depth = depth;
-        return inner;
-}
-
-static void find_disks(struct pcm *p)
-{
-        int depth;
-
-        for (struct pcm_unit *u = p->unit; u; u = u->next) {
-                struct directive *inner = u->promoted ? find_inner(p, u, &depth) : NULL;
-                if (inner && depth == 1 && pcm_is_drbd(inner))
-                        u->drbd = inner;
-        }
+        if (element_is(u->e, "bundle"))
+                return "bundles are not supported; run the container as a 'process' or 'service' of a group";
+        if (u->promoted && u->member &&
+            (u->member->next || strcmp(element_get(u->member->e, "class"), "ocf") != 0))
+                return "haven can promote only a single OCF resource";
+        return NULL;
 }
 
 static void draft_units(struct pcm *p)
 {
         for (struct pcm_unit *u = p->unit; u; u = u->next) {
-                int depth;
-                struct directive *inner = find_inner(p, u, &depth);
-                if (u->user)
-                        continue;
-                if (is_stonith(inner)) {
-                        directive_use_all(u->e);
-                        pcm_fence(p, inner);
-                } else if (draft_ping(p, inner)) {
-                        directive_use_all(u->e);
-                } else if (is(u->e, "bundle") ||
-                           (u->promoted && (depth != 1 || strcmp(element_get(inner, "class"), "ocf") != 0))) {
-                        directive_use_all(u->e);
-                        directive_use_all(inner);
-                        remark(p->im, REMARK_LEFT, u->e->at, NULL, "%s: %s", u->id,
-                               is(u->e, "bundle") ? "a 'process' or 'service' of a group runs a container"
-                                                  : "haven promotes a single OCF agent, no group of them");
-                } else {
-                        draft_unit(p, u);
+                const char *why = obstacle(u);
+                bool is_group = false;
+                if (why)
+                        pcm_explain(p, u->e, "%s", why);
+                for (const struct pcm_member *m = u->member; m; m = m->next) {
+                        if (element_is_stonith(m->e))
+                                continue;
+                        if (element_is_ping(m->e))
+                                draft_ping(p, m->e);
+                        else if (why)
+                                pcm_explain(p, m->e, "it is part of %s, and %s", u->id, why);
+                        else
+                                is_group = true;
                 }
+                if (is_group && !u->user)
+                        draft_group(p, u);
         }
         for (struct pcm_unit *u = p->unit; u; u = u->next)
-                if (u->user) {
+                if (u->user)
                         u->item = u->user->item;
-                        tell_most(p, u, u->item);
-                        directive_use_all(u->e);
-                }
 }
 
 static const struct reason reasons[] = {
-        {"fencing-topology", "'level' of a 'fence' says in which order devices are used"},
-        {"fencing_topology", "'level' of a 'fence' says in which order devices are used"},
-        {"op_defaults", "'start-timeout' and 'stop-timeout' stand in each resource"},
-        {"template", "resources that are made from a template: write them out"},
-        {"rsc_template", "resources that are made from a template: write them out"},
-        {"rsc_ticket", "haven knows no tickets"},
+        {"op_defaults", "set 'start-timeout' and 'stop-timeout' in each resource instead"},
+        {"template", "resource templates are not supported; define each resource in full"},
+        {"rsc_template", "resource templates are not supported; define each resource in full"},
         {"tags", NULL},
         {"tag", NULL},
-        {"acls", "who may write to /run/haven/haven.sock may order"},
-        {"alerts", "an 'alert exec' runs a program"},
+        {"acls", "every user who can write to /run/haven/haven.sock can control the cluster"},
+        {"alerts", "use 'alert exec' to run a program on events"},
+        {"alert", "use 'alert exec' to run a program on events"},
         {"user", NULL},
         {"commit", NULL},
         {"verify", NULL},
@@ -482,11 +315,7 @@ static const struct reason reasons[] = {
         {"exit", NULL},
         {"end", NULL},
         {"role", NULL},
-        {"status", NULL},
-        {"utilization", "'load' of a group and 'capacity' of a node are alike"},
-        {"operations", NULL},
-        {"op", NULL},
-        {"meta_attributes", NULL},
+        {"utilization", "use 'load' in a group and 'capacity' in a node instead"},
         {NULL, NULL},
 };
 
@@ -502,7 +331,7 @@ static const char *take_words(struct pcm *p, int count, char *const *word)
                         drbd[p->drbd_files++] = word[i];
                 else if (corosync)
                         refuse(p->im, (struct place){word[i], 0},
-                               "the files are the same on all nodes: name one cib.xml, and one corosync.conf");
+                               "too many files: specify one cib.xml and one corosync.conf, because all nodes have the same ones");
                 else
                         corosync = word[i];
         }
@@ -510,53 +339,34 @@ static const char *take_words(struct pcm *p, int count, char *const *word)
         return corosync ? corosync : access(COROSYNC_CONF, R_OK) == 0 ? COROSYNC_CONF : NULL;
 }
 
-/* Settings of resources and nodes that nobody has taken. */
-static void report_pairs(struct pcm *p)
+/* Excludes from the list of unknown keywords the containers, and the elements that the audit and pcm_report_options() cover. */
+static void use_known_elements(struct pcm *p)
 {
-        static const char *const needless[] = {"interleave",
-                                               "ordered",
-                                               "notify",
-                                               "globally-unique",
-                                               "clone-max",
-                                               "clone-node-max",
-                                               "target-role",
-                                               "is-managed",
-                                               "priority",
-                                               "allow-migrate",
-                                               "resource-stickiness",
-                                               "migration-threshold",
-                                               "failure-timeout"};
+        static const char *const containers[] = {"cib",   "configuration", "crm_config",
+                                                 "nodes", "resources",     "constraints"};
+        static const char *const covered[] = {"status",
+                                              "primitive",
+                                              "group",
+                                              "clone",
+                                              "master",
+                                              "bundle",
+                                              "rsc_location",
+                                              "rsc_order",
+                                              "rsc_colocation",
+                                              "rsc_ticket",
+                                              "fencing-topology",
+                                              "cluster_property_set",
+                                              "rsc_defaults",
+                                              "instance_attributes",
+                                              "unreadable"};
 
         for (struct directive *e = p->root; e; e = element_next(p->root, e)) {
-                const char *name = element_get(e, "name");
-                bool known = e->used || !is(e, "nvpair");
-                if (is(e, "meta_attributes") || is(e, "instance_attributes"))
-                        e->used = true;
-                for (size_t i = 0; i < COUNT(needless) && !known; i++)
-                        known = strcmp(needless[i], name) == 0;
-                if (!known)
-                        remark(p->im, REMARK_LEFT, e->at, NULL, "%.60s = %.60s: %s", name,
-                               element_get(e, "value"),
-                               strcmp(name, "standby") == 0 ? "'haven standby NODE' does this"
-                                                            : "haven has nothing like it");
-                if (is(e, "nvpair"))
-                        e->used = true;
+                for (size_t i = 0; i < COUNT(containers); i++)
+                        e->used |= element_is(e, containers[i]);
+                for (size_t i = 0; i < COUNT(covered); i++)
+                        if (element_is(e, covered[i]))
+                                directive_use_all(e);
         }
-}
-
-/* Elements that only hold others say nothing themselves. */
-static void use_frames(struct pcm *p)
-{
-        static const char *const frames[] = {"cib",       "configuration", "crm_config", "nodes",
-                                             "resources", "constraints",   "status",     "rsc_defaults"};
-
-        for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                for (size_t i = 0; i < COUNT(frames); i++)
-                        if (is(e, frames[i])) {
-                                e->used = true;
-                                if (is(e, "status"))
-                                        directive_use_all(e);
-                        }
 }
 
 void import_pacemaker(struct import *im, int count, char *const *word)
@@ -566,12 +376,14 @@ void import_pacemaker(struct import *im, int count, char *const *word)
                         .at = {path, 0},
                         .resources.arena = &im->arena,
                         .units.arena = &im->arena,
+                        .explanations.arena = &im->arena,
+                        .options = &(struct names){.arena = &im->arena},
                         .said.arena = &im->arena};
         char *text = import_read(im, path);
 
         const char *corosync = take_words(&p, count, word);
         if (corosync)
-                p.corosync = pcm_read_corosync(im, corosync);
+                p.corosync = pcm_read_corosync(im, corosync, &p.quorum_device);
         if (im->failed)
                 return;
         p.root = directive_new(im, NULL, p.at, 0, NULL);
@@ -584,19 +396,20 @@ void import_pacemaker(struct import *im, int count, char *const *word)
         item_section(im, NULL, "cluster", "ha");
         collect_nodes(&p);
         collect_units(&p);
-        take_properties(&p);
-        for (struct directive *e = p.root; e; e = element_next(p.root, e))
-                p.fences |= is_stonith(e) && !p.no_stonith && pcm_fence_agent(e);
-        find_disks(&p);
-        pcm_constraints_early(&p);
+        p.opt_in = pcm_is_false(pcm_property(&p, "symmetric-cluster"));
+        pcm_link_units(&p);
+        pcm_assign_disks(&p);
+        pcm_locations(&p);
+        pcm_fences(&p);
         draft_units(&p);
         pcm_constraints(&p);
         if (!p.unit)
                 remark(im, REMARK_WRITE, p.at, item_section(im, NULL, "group", "NAME"),
-                       "a group: the file has no resources");
-        use_frames(&p);
-        report_pairs(&p);
+                       "add a group: the file defines no resources");
+        pcm_report_options(&p);
+        use_known_elements(&p);
         directive_report(im, p.root, reasons);
+        pcm_audit(&p);
         remark(im, REMARK_OTHER, (struct place){path, 0}, NULL,
-               "of corosync.conf only the addresses are read: a node that is silent for half a second is dead");
+               "the timeouts of corosync.conf are not imported; haven declares a node offline after half a second without heartbeats (see 'dead')");
 }

@@ -1,215 +1,199 @@
+/* Order constraints become 'after', and colocation constraints 'with' and 'apart'. */
 #include "import/pacemaker_inside.h"
-
-#include "base/text.h"
 
 #include <math.h>
 #include <string.h>
 
-static bool is(const struct directive *e, const char *name)
+/* One resource of a constraint, with its action (order) or role (colocation). */
+struct side {
+        struct pcm_unit *unit; /* NULL: no resource has that name */
+        const char *qualifier;
+};
+
+/* Order: a starts before b. Colocation: a is placed relative to b. `scored` is the element that has the score. */
+typedef void relation(struct pcm *p, const struct directive *e, const struct directive *scored, struct side a,
+                      struct side b);
+
+static struct side side_of(const struct pcm *p, const struct directive *ref, bool order)
 {
-        return strcmp(directive_word(e, 0), name) == 0;
+        return (struct side){names_find(&p->units, element_get(ref, "id")),
+                             element_get(ref->in, order ? "action" : "role")};
 }
 
-/* The node that a rule of one expression names: "#uname eq alpha". */
-static const char *ruled_node(const struct directive *e)
+static double score_of(const struct directive *scored)
 {
-        const struct directive *rule = e->first, *x = rule ? rule->first : NULL;
-
-        if (!x || x->next || !is(x, "expression") || strcmp(element_get(x, "attribute"), "#uname") != 0 ||
-            strcmp(element_get(x, "operation"), "eq") != 0)
-                return "";
-        return element_get(x, "value");
+        return *element_get(scored, "score") ? pcm_score(element_get(scored, "score")) : INFINITY;
 }
 
-static void take_location(struct pcm *p, struct directive *e)
+/* Each member of a sequential set depends on the one before it, or on all before it if they must be apart. */
+static void pairs_within(struct pcm *p, const struct directive *e, const struct directive *set,
+                         relation *on_pair)
 {
-        struct pcm_unit *u = names_find(&p->units, element_get(e, "rsc"));
-        const char *node = element_get(e, "node"), *score = element_get(e, "score"),
-                   *id = element_get(e, "id");
+        const struct directive *scored = *element_get(set, "score") ? set : e;
+        bool order = element_is(e, "rsc_order"), all = !order && score_of(scored) < 0;
 
-        directive_use_all(e);
-        if (!*node) {
-                node = ruled_node(e);
-                score = e->first ? element_get(e->first, "score") : score;
+        for (const struct directive *a = set->first; a; a = a->next) {
+                int count = 0;
+                for (const struct directive *b = a->next; b && count++ < (all ? GROUPS_MAX : 1); b = b->next)
+                        on_pair(p, e, scored, side_of(p, order ? a : b, order),
+                                side_of(p, order ? b : a, order));
         }
-        int n = pcm_find_node(p, node);
-        if (strncmp(id, "cli-", 4) == 0)
-                remark(p->im, REMARK_LEFT, e->at, NULL,
-                       "%.100s: it was left there by an order to move: 'haven move' leaves nothing", id);
-        else if (!u || n < 0)
-                remark(p->im, REMARK_LEFT, e->at, NULL,
-                       "location %.100s: it names no node, or no resource; 'nodes' of a group is a list, and "
-                       "checks of a node keep groups "
-                       "away from it",
-                       id);
-        else {
-                u->score[n] += pcm_score(score);
-                u->placed[n] = true;
-        }
-        if (u && n >= 0 && isnan(u->score[n]))
-                u->score[n] = -INFINITY; /* never is stronger than always */
 }
 
-/* Both resources of a constraint, or each of a set with the one before it. */
-typedef void relation(struct pcm *p, const struct directive *e, struct pcm_unit *first,
-                      struct pcm_unit *then);
-
-static void pair(struct pcm *p, const struct directive *e, const char *first, const char *then, bool stops,
-                 relation *on_pair)
+/* Between two sets, only the last and the first member of sequential ones are needed; the others follow from those. */
+static void pairs_between(struct pcm *p, const struct directive *e, const struct directive *set,
+                          relation *on_pair)
 {
-        struct pcm_unit *a = names_find(&p->units, first), *b = names_find(&p->units, then);
+        const struct directive *next = set->next;
+        bool order = element_is(e, "rsc_order"), all = !order && score_of(e) < 0;
+        bool all_a = all || pcm_is_false(element_get(set, "sequential")),
+             all_b = all || pcm_is_false(element_get(next, "sequential"));
+        int count = 0;
 
-        on_pair(p, e, stops ? b : a, stops ? a : b); /* who stops first has started last */
+        for (const struct directive *a = all_a || !order ? set->first : set->last; a;
+             a = all_a ? a->next : NULL)
+                for (const struct directive *b = all_b || order ? next->first : next->last;
+                     b && count++ < GROUPS_MAX * GROUPS_MAX; b = all_b ? b->next : NULL)
+                        on_pair(p, e, e, side_of(p, a, order), side_of(p, b, order));
 }
 
-static void pairs(struct pcm *p, struct directive *e, const char *first, const char *then, relation *on_pair)
+static void pairs(struct pcm *p, const struct directive *e, relation *on_pair)
 {
-        const char *before = NULL;
-        int refs = 0;
+        bool order = element_is(e, "rsc_order");
+        const char *first = element_get(e, order ? "first" : "rsc");
 
-        directive_use_all(e);
-        if (*element_get(e, first)) {
-                pair(p, e, element_get(e, first), element_get(e, then),
-                     strcmp(element_get(e, "first-action"), "stop") == 0, on_pair);
+        if (*first) {
+                struct side a = {names_find(&p->units, first),
+                                 element_get(e, order ? "first-action" : "rsc-role")};
+                struct side b = {names_find(&p->units, element_get(e, order ? "then" : "with-rsc")),
+                                 element_get(e, order ? "then-action" : "with-rsc-role")};
+                if (order && !*b.qualifier)
+                        b.qualifier = a.qualifier;
+                on_pair(p, e, e, a, b);
                 return;
         }
-        for (struct directive *c = e->first; c; c = element_next(e, c)) {
-                if (!is(c, "resource_ref"))
-                        continue;
-                if (before)
-                        pair(p, e, before, element_get(c, "id"),
-                             strcmp(element_get(c, "action"), "stop") == 0 ||
-                                     strcmp(element_get(c->in, "action"), "stop") == 0,
-                             on_pair);
-                before = element_get(c, "id");
-                refs++;
+        for (const struct directive *set = e->first; set; set = set->next) {
+                if (!pcm_is_false(element_get(set, "sequential")))
+                        pairs_within(p, e, set, on_pair);
+                if (set->next)
+                        pairs_between(p, e, set, on_pair);
         }
-        if (refs > 2)
-                remark(p->im, REMARK_OTHER, e->at, NULL,
-                       "%.100s: each of its resources goes by the one before it", element_get(e, "id"));
 }
 
-/* A setting of a group stands before its resources. */
+/* Why the order cannot be written as 'after'; NULL: it can. */
+static const char *order_obstacle(const struct directive *e, struct side a, struct side b)
+{
+        if (pcm_action_stops(a.qualifier) != pcm_action_stops(b.qualifier))
+                return "haven cannot order the start of one group relative to the stop of another";
+        if (pcm_action_stops(a.qualifier) && pcm_is_false(element_get(e, "symmetrical")))
+                return "haven always stops groups in the reverse order of their start";
+        return NULL;
+}
+
+static const char *colocation_obstacle(const struct directive *e, double score, struct side a, struct side b)
+{
+        if (!isinf(score))
+                return "'with' and 'apart' are always mandatory, and this constraint has a finite score";
+        if (pcm_role_is_unpromoted(a.qualifier) || pcm_role_is_unpromoted(b.qualifier))
+                return "haven cannot place a group relative to an unpromoted instance";
+        if (a.unit->everywhere || (score < 0 && b.unit->everywhere))
+                return "a group that runs on every node cannot be placed relative to another group";
+        if (score < 0 && *element_get(e, "node-attribute"))
+                return "haven has no node attributes";
+        return NULL;
+}
+
+static void add_link(struct pcm *p, struct pcm_link **list, struct pcm_unit *to)
+{
+        struct pcm_link *l = arena_new(&p->im->arena, sizeof(*l));
+
+        *l = (struct pcm_link){to, *list};
+        *list = l;
+}
+
+static void link_order(struct pcm *p, const struct directive *e, const struct directive *scored,
+                       struct side a, struct side b)
+{
+        bool stops = pcm_action_stops(a.qualifier);
+
+        if (a.unit && b.unit && a.unit != b.unit && !order_obstacle(e, a, b))
+                add_link(p, stops ? &b.unit->later : &a.unit->later, stops ? a.unit : b.unit);
+}
+
+static void link_colocation(struct pcm *p, const struct directive *e, const struct directive *scored,
+                            struct side a, struct side b)
+{
+        if (!a.unit || !b.unit || a.unit == b.unit || score_of(scored) != INFINITY ||
+            pcm_role_is_unpromoted(a.qualifier) || pcm_role_is_unpromoted(b.qualifier))
+                return;
+        add_link(p, &a.unit->with, b.unit);
+        add_link(p, &b.unit->followers, a.unit);
+}
+
 static void add_name(struct pcm *p, struct item *group, const char *word, const char *title)
 {
-        struct item here = {.section = true}, *nodes = item_find(group, "nodes");
-
         const char *said = arena_format(&p->im->arena, "%s %s %s", group->title, word, title);
-        if (names_find(&p->said, said))
-                return;
+
+        if (!names_find(&p->said, said))
+                pcm_group_set(p, group, word, title, true);
         names_put(&p->said, said, group);
-        if (item_find(group, word) || !nodes) {
-                item_add(p->im, group, word, title);
-                return;
-        }
-        item_add(p->im, &here, word, title);
-        item_insert(group, nodes, &here);
 }
 
-static bool is_lost(struct pcm *p, const struct directive *e, const struct pcm_unit *a,
-                    const struct pcm_unit *b)
+static bool are_two_groups(struct side a, struct side b)
 {
-        if (a && b && a->item && b->item)
-                return false;
-        remark(p->im, REMARK_LEFT, e->at, NULL,
-               "%.100s: a resource that it names is not carried over as a group", element_get(e, "id"));
-        return true;
+        return a.unit && b.unit && a.unit->item && b.unit->item && a.unit->item != b.unit->item;
 }
 
-/* An order of its own for the way down. */
-static bool is_of_stops(const struct directive *e)
+static void take_order(struct pcm *p, const struct directive *e, const struct directive *scored,
+                       struct side a, struct side b)
 {
-        static const char *const words[] = {"stop", "demote"};
-        const struct directive *last = e->last;
+        const char *why = order_obstacle(e, a, b), *kind = element_get(e, "kind");
 
-        while (last && !is(last, "resource_ref"))
-                last = last->last;
-        for (size_t i = 0; i < COUNT(words); i++)
-                if (strcmp(element_get(e, "first-action"), words[i]) == 0 ||
-                    strcmp(element_get(e, "then-action"), words[i]) == 0 ||
-                    strcmp(element_get(last, "action"), words[i]) == 0)
-                        return true;
-        return false;
+        if (why)
+                pcm_explain(p, e, "%s", why);
+        if (why || !are_two_groups(a, b))
+                return;
+        bool stops = pcm_action_stops(a.qualifier);
+        struct item *first = (stops ? b : a).unit->item, *then = (stops ? a : b).unit->item;
+        add_name(p, then, "after", first->title);
+        if (*kind ? strcasecmp(kind, "Mandatory") != 0 : score_of(e) <= 0)
+                remark(p->im, REMARK_OTHER, e->at, then,
+                       "order %.100s is optional, but with 'after', group %s always waits for group %s",
+                       element_get(e, "id"), then->title, first->title);
+        else
+                remark(p->im, REMARK_OTHER, e->at, NULL,
+                       "mandatory orders became 'after', which orders starts and stops; unlike Pacemaker, haven does not restart a group when a group that it starts after is restarted");
 }
 
-static void take_order(struct pcm *p, const struct directive *e, struct pcm_unit *first,
-                       struct pcm_unit *then)
+static void take_colocation(struct pcm *p, const struct directive *e, const struct directive *scored,
+                            struct side a, struct side b)
 {
-        const char *kind = element_get(e, "kind"), *score = element_get(e, "score");
+        double score = score_of(scored);
 
-        if (is_lost(p, e, first, then) || first->item == then->item)
+        if (!are_two_groups(a, b))
                 return;
-        if (strcmp(element_get(e, "symmetrical"), "false") == 0 && is_of_stops(e)) {
-                remark(p->im, REMARK_OTHER, e->at, then->item,
-                       "%.100s: what has started last stops first, always", element_get(e, "id"));
-                return;
-        }
-        if (strcasecmp(kind, "Optional") == 0 || strcasecmp(score, "Optional") == 0 ||
-            (!*kind && *score && pcm_score(score) == 0))
-                remark(p->im, REMARK_OTHER, e->at, then->item,
-                       "%.100s: an optional order: with 'after', %s always waits for %s",
-                       element_get(e, "id"), then->item->title, first->item->title);
-        add_name(p, then->item, "after", first->item->title);
+        const char *why = colocation_obstacle(e, score, a, b);
+        if (why)
+                pcm_explain(p, e, "%s", why);
+        else
+                add_name(p, a.unit->item, score > 0 ? "with" : "apart", b.unit->item->title);
 }
 
-static void join(struct pcm *p, const struct directive *e, struct pcm_unit *rsc, struct pcm_unit *with)
-{
-        double score = *element_get(e, "score") ? pcm_score(element_get(e, "score")) : INFINITY;
-
-        if (is_lost(p, e, rsc, with) || rsc->item == with->item)
-                return;
-        if (rsc->everywhere || !isinf(score)) {
-                remark(p->im, REMARK_LEFT, e->at, NULL, "%.100s: %s", element_get(e, "id"),
-                       rsc->everywhere ? "what runs everywhere goes with nobody"
-                                       : "'with' and 'apart' always hold: there is no 'rather'");
-                return;
-        }
-        add_name(p, rsc->item, score > 0 ? "with" : "apart", with->item->title);
-}
-
-/* What goes with another may not run where that one may not. */
-static void bar(struct pcm *p, const struct directive *e, struct pcm_unit *rsc, struct pcm_unit *with)
-{
-        const char *score = element_get(e, "score");
-
-        for (int n = 0; n < p->node_count && rsc && with && (!*score || pcm_score(score) == INFINITY); n++)
-                if (with->score[n] == -INFINITY)
-                        rsc->score[n] = -INFINITY;
-}
-
-/* The disk goes into the group of the first that is where it is written. */
-static void use_disk(struct pcm *p, const struct directive *e, struct pcm_unit *rsc, struct pcm_unit *with)
-{
-        const char *score = element_get(e, "score");
-
-        (void)p;
-        if (!rsc || !with || rsc == with || !with->drbd || with->user || rsc->drbd || rsc->everywhere ||
-            rsc->promoted || (*score && pcm_score(score) != INFINITY))
-                return;
-        with->user = rsc;
-        rsc->drbd = with->drbd;
-}
-
-void pcm_constraints_early(struct pcm *p)
+static void each_constraint(struct pcm *p, relation *on_order, relation *on_colocation)
 {
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                if (is(e, "rsc_colocation"))
-                        pairs(p, e, "rsc", "with-rsc", use_disk);
-        for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                if (is(e, "rsc_location"))
-                        take_location(p, e);
-        for (int depth = 0; depth < 4; depth++) /* of those that go with those that go with another */
-                for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                        if (is(e, "rsc_colocation"))
-                                pairs(p, e, "rsc", "with-rsc", bar);
+                if (element_is(e, "rsc_order"))
+                        pairs(p, e, on_order);
+                else if (element_is(e, "rsc_colocation"))
+                        pairs(p, e, on_colocation);
 }
 
-/* In crm's words "colocation ID inf: a b" puts a where b is. */
+void pcm_link_units(struct pcm *p)
+{
+        each_constraint(p, link_order, link_colocation);
+}
+
 void pcm_constraints(struct pcm *p)
 {
-        for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                if (is(e, "rsc_order"))
-                        pairs(p, e, "first", "then", take_order);
-                else if (is(e, "rsc_colocation"))
-                        pairs(p, e, "rsc", "with-rsc", join);
+        each_constraint(p, take_order, take_colocation);
 }

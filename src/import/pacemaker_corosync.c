@@ -43,7 +43,7 @@ static void take_setting(struct import *im, struct corosync_node *node, const ch
                 take_address(im, node, link, value);
 }
 
-struct corosync_node *pcm_read_corosync(struct import *im, const char *path)
+struct corosync_node *pcm_read_corosync(struct import *im, const char *path, struct place *ret_device)
 {
         struct corosync_node *first = NULL, **end = &first, *open = NULL;
         char *text = import_read(im, path);
@@ -58,6 +58,8 @@ struct corosync_node *pcm_read_corosync(struct import *im, const char *path)
                 if ((brace = strchr(line, '{'))) {
                         *brace = '\0';
                         open = NULL;
+                        if (strcmp(cut_blanks(line), "device") == 0)
+                                *ret_device = (struct place){path, line_number};
                         if (strcmp(cut_blanks(line), "node") == 0) {
                                 open = arena_new(&im->arena, sizeof(*open));
                                 open->at = (struct place){path, line_number};

@@ -55,6 +55,13 @@ static bool is_section(const char *word)
         return false;
 }
 
+static const char *set_name(const char *section)
+{
+        return strcmp(section, "meta") == 0          ? "meta_attributes"
+               : strcmp(section, "utilization") == 0 ? "utilization"
+                                                     : "instance_attributes";
+}
+
 /* params A=B... meta A=B... op monitor interval=10s... */
 static void take_sections(struct crm *c, struct directive *in, size_t w)
 {
@@ -62,6 +69,11 @@ static void take_sections(struct crm *c, struct directive *in, size_t w)
 
         for (; w < c->count; w++) {
                 if (is_section(c->word[w])) {
+                        if (strcmp(c->word[w], "rule") ==
+                            0) { /* it restricts the section in which it stands */
+                                element(c, attributes(c, in, set_name(section)), "rule", 0, NULL);
+                                continue;
+                        }
                         section = c->word[w];
                         if (strcmp(section, "op") == 0 && w + 1 < c->count) {
                                 size_t end = w + 2, n = 2;
@@ -78,15 +90,16 @@ static void take_sections(struct crm *c, struct directive *in, size_t w)
                         }
                         continue;
                 }
+                if (c->word[w][0] == '@' || strncmp(c->word[w], "$id-ref=", 8) == 0) {
+                        const char *const reference[] = {"id-ref", c->word[w]};
+                        if (strcmp(section, "operations") != 0)
+                                element(c, attributes(c, in, set_name(section)), "nvpair", 2, reference);
+                        continue;
+                }
                 if (c->word[w][0] == '$' || !cut(c, c->word[w], pair) || strcmp(section, "operations") == 0)
                         continue;
                 const char *const nvpair[] = {"name", pair[0], "value", pair[1]};
-                element(c,
-                        attributes(c, in,
-                                   strcmp(section, "meta") == 0          ? "meta_attributes"
-                                   : strcmp(section, "utilization") == 0 ? "utilization"
-                                                                         : "instance_attributes"),
-                        "nvpair", 4, nvpair);
+                element(c, attributes(c, in, set_name(section)), "nvpair", 4, nvpair);
         }
 }
 
@@ -103,9 +116,11 @@ static void take_primitive(struct crm *c)
                 "provider",
                 first != last ? arena_text(a, first + 1, (size_t)(last - first - 1)) : first ? "" : "heartbeat",
                 "type",
-                last ? last + 1 : agent};
+                last ? last + 1 : agent,
+                "template",
+                agent[0] == '@' ? agent + 1 : ""};
 
-        take_sections(c, element(c, c->root, "primitive", 8, attribute), 3);
+        take_sections(c, element(c, c->root, "primitive", 10, attribute), 3);
 }
 
 /* group ID MEMBER... meta ...; clone and ms have one member. */
@@ -123,44 +138,170 @@ static void take_set(struct crm *c, const char *name)
         take_sections(c, e, w);
 }
 
-/* Where the score stands, a word that ends in a colon; 0: nowhere. */
-static size_t find_score(const struct crm *c)
+static void take_bundle(struct crm *c)
 {
-        for (size_t w = 2; w < c->count; w++)
-                if (c->word[w][strlen(c->word[w]) - (*c->word[w] != '\0')] == ':')
-                        return w;
-        return 0;
+        struct directive *e = element(c, c->root, "bundle", 2, (const char *const[]){"id", c->word[1]});
+
+        for (size_t w = 2; w + 1 < c->count; w++)
+                if (strcmp(c->word[w], "primitive") == 0)
+                        element(c, e, "resource_ref", 2, (const char *const[]){"id", c->word[w + 1]});
 }
 
+/* The word without its final colon; NULL: it has none. */
+static const char *label_of(struct crm *c, size_t w)
+{
+        size_t n = w < c->count ? strlen(c->word[w]) : 0;
+
+        return n && c->word[w][n - 1] == ':' ? arena_text(&c->im->arena, c->word[w], n - 1) : NULL;
+}
+
+/* The value of NAME=VALUE or $NAME=VALUE among the words from `w` to `end`, or "". */
+static const char *option_in(const struct crm *c, size_t w, size_t end, const char *name)
+{
+        size_t n = strlen(name);
+
+        for (; w < end; w++) {
+                const char *word = c->word[w] + (c->word[w][0] == '$');
+                if (strncmp(word, name, n) == 0 && word[n] == '=')
+                        return word + n + 1;
+        }
+        return "";
+}
+
+/* The position of the first `word` from `w` on, or the end of the line. */
+static size_t find_word(const struct crm *c, size_t w, const char *word)
+{
+        while (w < c->count && strcmp(c->word[w], word) != 0)
+                w++;
+        return w;
+}
+
+/* Where the score stands, a word that ends in a colon; 0: nowhere. */
+static size_t find_score(struct crm *c, size_t w, size_t end)
+{
+        while (w < end && !label_of(c, w))
+                w++;
+        return w < end ? w : 0;
+}
+
+/* [$role=ROLE] SCORE: EXPRESSION [and|or EXPRESSION]... */
+static void take_rule(struct crm *c, struct directive *location, size_t w, size_t end)
+{
+        size_t s = find_score(c, w, end);
+        bool any = find_word(c, w, "or") < end;
+        const char *const attribute[] = {"score",      s ? label_of(c, s) : "",
+                                         "role",       option_in(c, w, end, "role"),
+                                         "boolean-op", any ? "or" : "and"};
+        struct directive *rule = element(c, location, "rule", 6, attribute);
+
+        for (w = s ? s + 1 : w; w < end;) {
+                size_t next = find_word(c, w, any ? "or" : "and"), n = (next < end ? next : end) - w;
+                const char *const expression[] = {"attribute", n == 2 || n == 3 ? c->word[w + (n == 2)] : "",
+                                                  "operation", n == 2 || n == 3 ? c->word[w + (n == 3)] : "",
+                                                  "value",     n == 3 ? c->word[w + 2] : ""};
+                element(c, rule, "expression", 6, expression);
+                w += n + 1;
+        }
+}
+
+/* location ID RESOURCE [role=ROLE] SCORE: NODE, or rules in place of the score. */
 static void take_location(struct crm *c)
 {
-        size_t s = find_score(c), left = s ? c->count - s - 1 : 0;
-        const char *score = s ? arena_text(&c->im->arena, c->word[s], strlen(c->word[s]) - 1) : "",
-                   *node = left == 1 ? c->word[s + 1] : "";
+        size_t rule = find_word(c, 3, "rule"), end = rule < c->count ? rule : c->count,
+               s = find_score(c, 3, end);
+        const char *const attribute[] = {"id",    c->word[1],
+                                         "rsc",   c->count > 2 ? c->word[2] : "",
+                                         "score", s ? label_of(c, s) : "",
+                                         "node",  s && s + 1 < end ? c->word[s + 1] : "",
+                                         "role",  option_in(c, 3, end, "role")};
+        struct directive *e = element(c, c->root, "rsc_location", 10, attribute);
 
-        if (left == 3 && strcmp(c->word[s + 1], "#uname") == 0 && strcmp(c->word[s + 2], "eq") == 0)
-                node = c->word[s + 3];
-        const char *const attribute[] = {"id",    c->word[1], "rsc",  c->count > 2 ? c->word[2] : "",
-                                         "score", score,      "node", node};
-        element(c, c->root, "rsc_location", 8, attribute);
+        for (; rule < c->count; rule = end) {
+                end = find_word(c, rule + 1, "rule");
+                take_rule(c, e, rule + 1, end);
+        }
 }
 
-/* order ID SCORE: A B..., colocation ID SCORE: A B...; roles and actions behind a colon are cut off. */
-static void take_relation(struct crm *c, const char *name)
+/* Whether the members of the set that begins with word `w`, a bracket, depend on each other. */
+static bool is_sequential(const struct crm *c, size_t w)
 {
-        size_t s = find_score(c);
-        const char *const attribute[] = {
-                "id",          c->word[1],
-                "score",       s ? arena_text(&c->im->arena, c->word[s], strlen(c->word[s]) - 1) : "INFINITY",
-                "symmetrical", strcmp(c->word[c->count - 1], "symmetrical=false") == 0 ? "false" : ""};
-        struct directive *e = element(c, c->root, name, 6, attribute);
+        size_t end = w;
 
-        for (size_t w = s ? s + 1 : 2; w < c->count; w++) {
-                const char *word = arena_text(&c->im->arena, c->word[w], strcspn(c->word[w], ":"));
-                const char *colon = strchr(c->word[w], ':'), *const member[] = {"id", word, "action",
-                                                                                colon ? colon + 1 : ""};
-                if (!strpbrk(word, "=()[]") && word[0])
-                        element(c, e, "resource_ref", 4, member);
+        while (end < c->count && !strpbrk(c->word[end], ")]"))
+                end++;
+        return strncmp(option_in(c, w, end < c->count ? end + 1 : end, "sequential"), "true", 4) == 0;
+}
+
+/* order ID SCORE: A[:ACTION] B..., colocation ID SCORE: A[:ROLE] B...; `qualifier` is "action" or "role". A set ends at a bracket, and
+ * where the qualifier changes. Two resources alone are two sets, so that the first is colocated with the second. */
+static void take_relation(struct crm *c, const char *name, const char *qualifier)
+{
+        struct arena *a = &c->im->arena;
+        size_t s = find_score(c, 2, c->count < 3 ? c->count : 3), first = s ? s + 1 : 2, resources = 0;
+        const char *const attribute[] = {"id",
+                                         c->word[1],
+                                         "score",
+                                         s ? label_of(c, s) : "INFINITY",
+                                         "symmetrical",
+                                         option_in(c, first, c->count, "symmetrical"),
+                                         "node-attribute",
+                                         option_in(c, first, c->count, "node-attribute")};
+        struct directive *e = element(c, c->root, name, 8, attribute), *set = NULL;
+        bool bracket = false, sequential = true;
+        const char *action = "";
+
+        for (size_t w = first; w < c->count; w++)
+                resources += !strchr(c->word[w], '=');
+        for (size_t w = first; w < c->count; w++) {
+                const char *word = c->word[w] + strspn(c->word[w], "([");
+                if (word != c->word[w]) {
+                        bracket = true;
+                        sequential = is_sequential(c, w);
+                        set = NULL;
+                }
+                size_t n = strcspn(word, ":)]");
+                const char *value =
+                        word[n] == ':' ? arena_text(a, word + n + 1, strcspn(word + n + 1, ")]")) : "";
+                if (n && !strchr(word, '=')) {
+                        if (resources == 2 && !*value && strcmp(qualifier, "action") == 0)
+                                value = action; /* then-action defaults to first-action */
+                        if (!set || (resources == 2 && !bracket) || strcmp(value, action) != 0)
+                                set = element(c, e, "resource_set", 4,
+                                              (const char *const[]){qualifier, value, "sequential",
+                                                                    sequential ? "true" : "false"});
+                        action = value;
+                        element(c, set, "resource_ref", 2,
+                                (const char *const[]){"id", arena_text(a, word, n)});
+                }
+                if (strpbrk(word, ")]")) {
+                        bracket = false;
+                        sequential = true;
+                        set = NULL;
+                }
+        }
+}
+
+/* fencing_topology [NODE:|pattern:REGEX|attr:NAME=VALUE] DEVICE[,DEVICE]... ...; each word of devices is a level. */
+static void take_topology(struct crm *c)
+{
+        struct directive *e = element(c, c->root, "fencing-topology", 0, NULL);
+        const char *kind = "target-pattern", *target = ".";
+        int index = 0;
+
+        for (size_t w = 1; w < c->count; w++) {
+                const char *word = c->word[w], *label = label_of(c, w);
+                if (label || strchr(word, ':')) {
+                        word = label ? label : word;
+                        kind = !strchr(word, ':')                  ? "target"
+                               : strncmp(word, "pattern:", 8) == 0 ? "target-pattern"
+                                                                   : "target-attribute";
+                        target = strchr(word, ':') ? strchr(word, ':') + 1 : word;
+                        index = 0;
+                        continue;
+                }
+                const char *const level[] = {
+                        kind, target, "index", arena_format(&c->im->arena, "%d", ++index), "devices", word};
+                element(c, e, "fencing-level", 6, level);
         }
 }
 
@@ -215,9 +356,17 @@ static void take_line(struct crm *c)
         else if (strcmp(word, "location") == 0)
                 take_location(c);
         else if (strcmp(word, "order") == 0)
-                take_relation(c, "rsc_order");
+                take_relation(c, "rsc_order", "action");
         else if (strcmp(word, "colocation") == 0 || strcmp(word, "collocation") == 0)
-                take_relation(c, "rsc_colocation");
+                take_relation(c, "rsc_colocation", "role");
+        else if (strcmp(word, "bundle") == 0)
+                take_bundle(c);
+        else if (strcmp(word, "fencing_topology") == 0 || strcmp(word, "fencing-topology") == 0)
+                take_topology(c);
+        else if (strcmp(word, "rsc_ticket") == 0)
+                element(c, c->root, word, 2, (const char *const[]){"id", c->word[1]});
+        else if (strcmp(word, "xml") == 0 || strcmp(word, "pcs") == 0)
+                element(c, c->root, "unreadable", 2, (const char *const[]){"keyword", word});
         else
                 element(c, c->root, c->word[0], 0, NULL);
 }
@@ -231,7 +380,7 @@ static void split(struct crm *c, char *line)
                 char *to = line, quote = 0;
                 c->word[c->count++] = line;
                 for (; *line && (quote || !isspace((unsigned char)*line)); line++) {
-                        if (*line == '\\' && line[1])
+                        if (*line == '\\' && line[1] && (!quote || line[1] == quote))
                                 *to++ = *++line;
                         else if (quote ? *line == quote : *line == '"' || *line == '\'')
                                 quote = quote ? 0 : *line;

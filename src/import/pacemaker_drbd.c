@@ -13,16 +13,17 @@
 /* What a resource's file says of it; NULL: nothing. */
 struct drbd_words {
         const char *disk, *device, *port, *meta;
+        const char *alias;  /* of "device ALIAS minor N" */
+        const char *volume; /* the first one, which alone is imported */
         bool differs, more; /* another disk on another node; more than one */
 };
 
-bool pcm_is_drbd(struct directive *e)
-{
-        const char *provider = element_get(e, "provider");
-
-        return strcmp(element_get(e, "type"), "drbd") == 0 &&
-               (strcmp(provider, "linbit") == 0 || strcmp(provider, "heartbeat") == 0);
-}
+struct pcm_disk {
+        struct directive *e;
+        const char *resource;
+        const char *by_name; /* udev's link to the device */
+        struct drbd_words words;
+};
 
 /* A word, or "{", "}", ";"; NULL: the end. */
 static const char *next_word(struct import *im, const char **at)
@@ -48,8 +49,9 @@ static void take_words(struct import *im, struct drbd_words *f, size_t count, co
                 f->differs |= f->disk && strcmp(f->disk, last) != 0;
                 f->disk = f->disk ? f->disk : last;
         } else if (strcmp(word[0], "device") == 0) {
-                f->device = strcmp(word[1], "minor") == 0 ? arena_format(&im->arena, "/dev/drbd%s", last)
-                                                          : word[1];
+                bool minor = strcmp(word[count - 2], "minor") == 0;
+                f->device = minor ? arena_format(&im->arena, "/dev/drbd%s", last) : word[1];
+                f->alias = minor && count > 3 ? word[1] : NULL;
         } else if (strcmp(word[0], "meta-disk") == 0 || strcmp(word[0], "flexible-meta-disk") == 0) {
                 f->meta = word[1];
         } else if (strcmp(word[0], "address") == 0 && colon) {
@@ -61,7 +63,7 @@ static void read_words(struct import *im, const char *text, const char *resource
 {
         const char *word[WORDS], *w;
         size_t count = 0;
-        int depth = 0;
+        int depth = 0, other_volume = 0; /* the depth of a further volume that is being skipped */
         bool ours = false;
 
         while ((w = next_word(im, &text))) {
@@ -73,12 +75,15 @@ static void read_words(struct import *im, const char *text, const char *resource
                 if (*w == '{' && depth++ == 0)
                         ours = count > 1 && strcmp(word[0], "resource") == 0 &&
                                strcmp(word[1], resource) == 0;
-                else if (*w == '}')
-                        depth--;
-                if (ours && count > 1 && *w == '{')
-                        f->more |= strcmp(word[0], "volume") == 0 && strcmp(word[1], "0") != 0;
-                else if (ours && count > 1)
+                if (ours && count > 1 && *w == '{' && strcmp(word[0], "volume") == 0) {
+                        f->volume = f->volume ? f->volume : word[1];
+                        other_volume = strcmp(f->volume, word[1]) != 0 ? depth : 0;
+                        f->more |= other_volume != 0;
+                } else if (ours && count > 1 && *w != '{' && !other_volume) {
                         take_words(im, f, count, word);
+                }
+                if (*w == '}' && depth-- == other_volume)
+                        other_volume = 0;
                 count = 0;
         }
 }
@@ -107,45 +112,133 @@ static void tell(struct pcm *p, const struct item *r, struct place at, const cha
 
         if (!f->disk)
                 remark(im, REMARK_WRITE, at, item_find(r, "disk"),
-                       "the disk below %.60s: its resource file says it; name that, too, behind the others",
+                       "replace DISK with the backing disk of DRBD resource %.60s and set its 'device' and 'port', or repeat the import with its .res file as a further argument",
                        resource);
         if (f->differs)
                 remark(im, REMARK_WRITE, at, item_find(r, "disk"),
-                       "%.60s is on another disk on each node: give both one name, as by /dev/disk/by-partlabel",
+                       "DRBD resource %.60s has a different backing disk on each node; enter a path that is the same on both, such as one in /dev/disk/by-partlabel",
                        resource);
         if (f->meta && strcmp(f->meta, "internal") != 0)
-                remark(im, REMARK_LEFT, at, r, "meta-disk %.100s of %.60s: haven's are internal", f->meta,
-                       resource);
+                remark(im, REMARK_UNSAFE, at, r,
+                       "meta-disk %.100s of DRBD resource %.60s is not imported: haven supports only internal metadata",
+                       f->meta, resource);
         if (f->more)
-                remark(im, REMARK_LEFT, at, r,
-                       "%.60s has several volumes: each needs a 'drbd' and a group of its own", resource);
+                remark(im, REMARK_UNSAFE, at, r,
+                       "only the first volume of DRBD resource %.60s is imported; each further volume needs a 'drbd' section in a group of its own",
+                       resource);
         remark(im, REMARK_OTHER, at, r,
-               "%.60s: haven writes its resource file, and is asked by DRBD instead of Pacemaker: move the old file "
-               "out of /etc/drbd.d on both nodes. What is on the disk stays",
+               "DRBD resource %.60s: haven generates its own resource file, with handlers that call haven instead of Pacemaker; move the old file "
+               "out of /etc/drbd.d on both nodes. The data on the disk is kept",
                resource);
 }
 
-void pcm_drbd(struct pcm *p, struct item *group, struct directive *e)
+const char *pcm_disk_device(const struct pcm_disk *disk, const char *device)
 {
-        const char *resource = element_value(e, "instance_attributes", "drbd_resource");
-        struct drbd_words f = {0};
-
-        resource = resource ? resource : element_get(e, "id");
-        find_words(p, resource, &f);
-        struct item *r = item_section(p->im, group, "drbd", import_name(p->im, "drbd", resource));
-        item_set(p->im, r, "disk", "%s", f.disk ? f.disk : "DISK");
-        if (f.device && strcmp(f.device, "/dev/drbd0") != 0)
-                item_set(p->im, r, "device", "%s", f.device);
-        if (f.port && strcmp(f.port, "7789") != 0)
-                item_set(p->im, r, "port", "%s", f.port);
-        r->comment = e->comment;
-        tell(p, r, e->at, resource, &f);
-        directive_use_all(e);
+        if (!disk || !device)
+                return NULL;
+        const struct drbd_words *f = &disk->words;
+        const char *own = f->device ? f->device : "/dev/drbd0";
+        size_t n = strlen(disk->by_name);
+        if (strncmp(device, disk->by_name, n) == 0 &&
+            (!device[n] || (device[n] == '/' && strcmp(device + n + 1, f->volume ? f->volume : "0") == 0)))
+                return own;
+        return (f->device && strcmp(device, own) == 0) || (f->alias && strcmp(device, f->alias) == 0) ? own
+                                                                                                      : NULL;
 }
 
-const char *pcm_drbd_device(const struct item *group)
+void pcm_draft_disk(struct pcm *p, const struct pcm_unit *u)
 {
-        const struct item *r = item_find(group, "drbd"), *device = r ? item_find(r, "device") : NULL;
+        const struct pcm_disk *disk = u->disk;
+        const struct drbd_words *f = &disk->words;
+        struct item *r = item_section(p->im, u->item, "drbd", import_name(p->im, "drbd", disk->resource));
 
-        return !r ? NULL : device ? device->value->text : "/dev/drbd0";
+        item_set(p->im, r, "disk", "%s", f->disk ? f->disk : "DISK");
+        if (f->device && strcmp(f->device, "/dev/drbd0") != 0)
+                item_set(p->im, r, "device", "%s", f->device);
+        if (f->port && strcmp(f->port, "7789") != 0)
+                item_set(p->im, r, "port", "%s", f->port);
+        r->comment = disk->e->comment;
+        r->origin = disk->e;
+        tell(p, r, disk->e->at, disk->resource, f);
+}
+
+/* Whether `goal` is ordered after `from`, directly or not. A DRBD clone and the unit that has received its disk count as one. */
+static bool precedes(struct pcm *p, struct pcm_unit *from, const struct pcm_unit *goal, int depth)
+{
+        from = from->user ? from->user : from;
+        if (from == goal || depth > GROUPS_MAX)
+                return true;
+        if (from->visit == p->visit)
+                return false;
+        from->visit = p->visit;
+        const struct pcm_unit *clone =
+                from->disk ? names_find(&p->units, element_get(from->disk->e, "id")) : NULL;
+        for (const struct pcm_link *l = from->later; l; l = l->next)
+                if (precedes(p, l->to, goal, depth + 1))
+                        return true;
+        for (const struct pcm_link *l = clone && clone != from ? clone->later : NULL; l; l = l->next)
+                if (precedes(p, l->to, goal, depth + 1))
+                        return true;
+        return false;
+}
+
+/* The disk becomes the first resource of the group, so nothing may have to start between the two, or before the disk. */
+static bool can_receive(struct pcm *p, struct pcm_unit *u, struct pcm_unit *clone)
+{
+        bool is_group = false;
+
+        for (const struct pcm_member *m = u->member; m; m = m->next)
+                is_group |= !element_is_stonith(m->e) && !element_is_ping(m->e);
+        if (!is_group || u->disk || u->everywhere || u->promoted || element_is(u->e, "bundle"))
+                return false;
+        p->visit++;
+        if (precedes(p, u, clone, 0))
+                return false;
+        p->visit++;
+        for (const struct pcm_link *l = clone->later; l; l = l->next)
+                if (l->to != u && l->to != clone && precedes(p, l->to, u, 0))
+                        return false;
+        return true;
+}
+
+static bool mounts(const struct pcm_unit *u, const struct pcm_disk *disk)
+{
+        for (const struct pcm_member *m = u->member; m; m = m->next)
+                if (pcm_disk_device(disk, element_parameter(m->e, "device")))
+                        return true;
+        return false;
+}
+
+/* With `mounted`, only to a unit that names the device. */
+static void assign_disk(struct pcm *p, struct pcm_unit *clone, bool mounted)
+{
+        for (const struct pcm_link *l = clone->followers; l && !clone->user; l = l->next)
+                if ((!mounted || mounts(l->to, clone->disk)) && can_receive(p, l->to, clone)) {
+                        clone->user = l->to;
+                        l->to->disk = clone->disk;
+                }
+}
+
+static struct pcm_disk *read_disk(struct pcm *p, struct directive *e)
+{
+        struct pcm_disk *disk = arena_new(&p->im->arena, sizeof(*disk));
+        const char *resource = element_parameter(e, "drbd_resource");
+
+        disk->e = e;
+        disk->resource = resource ? resource : element_get(e, "id");
+        disk->by_name = arena_format(&p->im->arena, "/dev/drbd/by-res/%s", disk->resource);
+        find_words(p, disk->resource, &disk->words);
+        return disk;
+}
+
+/* A disk that no unit can receive becomes a group of its own. */
+void pcm_assign_disks(struct pcm *p)
+{
+        for (struct pcm_unit *u = p->unit; u; u = u->next)
+                if (u->promoted && u->member && !u->member->next && element_is_drbd(u->member->e))
+                        u->disk = read_disk(p, u->member->e);
+        for (int pass = 0; pass < 2; pass++)
+                for (struct pcm_unit *u = p->unit; u; u = u->next)
+                        if (u->promoted && u->disk)
+                                assign_disk(p, u, pass == 0);
 }

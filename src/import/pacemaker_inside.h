@@ -14,6 +14,30 @@ const char *element_get(const struct directive *e, const char *name);
 struct directive *element_next(const struct directive *root, struct directive *e);
 /* The value of a parameter (`in` "instance_attributes") or meta attribute ("meta_attributes"), or NULL. */
 const char *element_value(struct directive *resource, const char *in, const char *name);
+const char *element_parameter(struct directive *resource, const char *name);
+bool element_is(const struct directive *e, const char *name);
+/* A group, a clone or a bundle. */
+bool element_is_set(const struct directive *e);
+bool element_is_stonith(const struct directive *e);
+bool element_is_ping(const struct directive *e);
+bool element_is_drbd(const struct directive *e);
+
+/* Values in Pacemaker's syntax. */
+bool pcm_is_true(const char *value); /* both are false for NULL */
+bool pcm_is_false(const char *value);
+double pcm_score(const char *text);
+/* The duration in haven's syntax; NULL: it is zero or invalid. */
+const char *pcm_time(struct import *im, const char *text);
+bool pcm_role_is_promoted(const char *role);
+bool pcm_role_is_unpromoted(const char *role);
+/* Whether the action of an order constraint is stop or demote. */
+bool pcm_action_stops(const char *action);
+/* Old CIBs keep some meta attributes among the parameters of the agent. */
+bool pcm_is_legacy_meta(const char *name);
+/* 1 or 0; -1 if the rule depends on anything but the node name. */
+int pcm_rule_matches(const struct directive *rule, const char *uname);
+/* The same for the target of a fencing level. */
+int pcm_level_matches(const struct directive *level, const char *uname);
 
 /* Both return false when the file is not of that form, or could not be read, which is remarked. */
 bool pcm_read_xml(struct import *im, const char *path, const char *text, struct directive *root);
@@ -26,19 +50,33 @@ struct corosync_node {
         struct corosync_node *next;
 };
 
-/* The nodes of a corosync.conf; NULL: it has none, or could not be read, which is remarked. */
-struct corosync_node *pcm_read_corosync(struct import *im, const char *path);
+/* The nodes of a corosync.conf; NULL: it has none, or could not be read, which is remarked. `ret_device` is set
+ * to the place of a quorum device, if there is one. */
+struct corosync_node *pcm_read_corosync(struct import *im, const char *path, struct place *ret_device);
+
+/* A resource of a unit, with the group or clone from which it inherits meta attributes. */
+struct pcm_member {
+        struct directive *e;
+        const struct pcm_member *parent;
+        struct pcm_member *next;
+};
 
 /* What is placed as one: a primitive, a group, or clones of one of them. */
 struct pcm_unit {
         const char *id;
         struct directive *e;
-        bool everywhere, promoted; /* promoted: a copy on each node, of which one is */
+        struct pcm_member *member, **member_end; /* its primitives, in order */
+        bool everywhere, promoted;               /* promoted: a copy on each node, of which one is */
         double score[NODES_MAX];
         bool placed[NODES_MAX]; /* a location names the node, perhaps with a score of 0 */
         struct item *item;      /* the group; NULL: it is none, but a check or a fence */
-        struct directive *drbd; /* the disk that DRBD copies for it; NULL: none */
-        struct pcm_unit *user; /* of such a disk: what goes with it, and has it in its group; NULL: nothing */
+        struct pcm_disk *disk;  /* the DRBD resource that is written into its group; NULL: none */
+        struct pcm_unit *user;  /* of a DRBD clone: the unit that has received its disk; NULL: none */
+        struct pcm_link {
+                struct pcm_unit *to;
+                struct pcm_link *next;
+        } * later, *with, *followers; /* ordered after it; its mandatory colocations; those that name it */
+        unsigned visit;               /* the last search that reached it */
         struct pcm_unit *next;
 };
 
@@ -47,32 +85,63 @@ struct pcm {
         struct place at; /* the file */
         struct directive *root;
         const struct corosync_node *corosync;
+        struct place quorum_device; /* without a file: there is none */
         int node_count;
-        const char *node[NODES_MAX];
+        const char *uname[NODES_MAX], *node[NODES_MAX]; /* Pacemaker's name, and haven's */
         struct item *node_item[NODES_MAX];
-        struct names resources; /* element by id */
-        struct names said;      /* what groups say of each other already */
-        struct names units;     /* unit by the id of each resource in it */
+        struct names resources;    /* element by id */
+        struct names said;         /* what groups say of each other already */
+        struct names units;        /* unit by the id of each resource in it */
+        struct names explanations; /* see pcm_explain() */
+        struct names *options;     /* cache of cluster properties and resource defaults */
         struct pcm_unit *unit;
-        bool fences, no_stonith;
-        bool opt_in; /* a resource runs where a location says so, and nowhere else */
-        double stickiness;
+        struct pcm_level {
+                const struct directive *e;
+                bool applies[NODES_MAX];
+                struct pcm_level *next;
+        } * level; /* of the fencing topology */
+        unsigned visit;
+        bool fences;    /* at least one fence device was written */
+        bool opt_in;    /* a resource runs where a location says so, and nowhere else */
         int drbd_files; /* resource files of DRBD */
         char *const *drbd_file;
 };
 
-int pcm_find_node(const struct pcm *p, const char *name);
-double pcm_score(const char *text);
-void pcm_constraints_early(struct pcm *p); /* where units may run, before they are drafted */
-void pcm_constraints(struct pcm *p);       /* how they stand to each other */
-void pcm_resource(struct pcm *p, struct item *group, struct directive *e, bool *ret_data);
-/* What Pacemaker leaves alone, or does not run, and haven will. */
-void pcm_tell_idle(struct pcm *p, struct directive *e, const char *group);
-void pcm_fence(struct pcm *p, struct directive *e);
-bool pcm_is_drbd(struct directive *e);
-/* The disk's section. */
-void pcm_drbd(struct pcm *p, struct item *group, struct directive *e);
-/* What is used instead of the disk below; NULL: the group has none. */
-const char *pcm_drbd_device(const struct item *group);
-/* The agent of fence-agents that does what the device does; NULL: none is known. */
-const char *pcm_fence_agent(const struct directive *e);
+/* pacemaker.c */
+int pcm_find_node(const struct pcm *p, const char *uname);
+/* Records why an element was not translated. The audit decides whether that is a loss, and reports it. */
+void pcm_explain(struct pcm *p, const struct directive *e, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+/* NULL: none was recorded. */
+const char *pcm_explanation(const struct pcm *p, const struct directive *e);
+/* Adds a setting to a group, or a value to its list, before the group's resources. */
+void pcm_group_set(struct pcm *p, struct item *group, const char *word, const char *value, bool list);
+
+/* pacemaker_options.c: cluster properties and meta attributes. Lookups return NULL if the option is not set. */
+const char *pcm_property(const struct pcm *p, const char *name);
+/* The property fencing-NAME, or stonith-NAME as it used to be called. */
+const char *pcm_fencing_property(const struct pcm *p, const char *name);
+/* The value that applies to the member: its own, an inherited one, or that of rsc_defaults. */
+const char *pcm_meta(const struct pcm *p, const struct pcm_member *m, const char *name);
+void pcm_draft_options(struct pcm *p, struct pcm_unit *u);
+void pcm_report_options(struct pcm *p);
+
+/* pacemaker_location.c */
+void pcm_locations(struct pcm *p); /* the scores of all units; requires pcm_link_units() */
+void pcm_draft_nodes(struct pcm *p, const struct pcm_unit *u);
+
+/* pacemaker_constraints.c */
+void pcm_link_units(struct pcm *p);  /* before the units are drafted */
+void pcm_constraints(struct pcm *p); /* afterwards */
+
+/* pacemaker_resource.c */
+void pcm_resource(struct pcm *p, const struct pcm_unit *u, struct directive *e, bool *ret_data);
+
+/* pacemaker_fence.c: all fence devices, and the arbiter of a pair. */
+void pcm_fences(struct pcm *p);
+
+/* pacemaker_drbd.c */
+void pcm_assign_disks(struct pcm *p); /* requires pcm_link_units() */
+void pcm_draft_disk(struct pcm *p, const struct pcm_unit *u);
+/* haven's name for `device` if it is the device of the disk, otherwise NULL. */
+const char *pcm_disk_device(const struct pcm_disk *disk, const char *device);

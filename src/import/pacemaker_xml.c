@@ -64,7 +64,7 @@ static void on_begin(void *user, const char *name, const char **attributes)
         size_t count = 0;
 
         if (++x->depth > DEPTH_MAX) {
-                x->why = "elements stand too deep in each other";
+                x->why = "XML elements are nested too deeply";
                 x->expat->stop(x->parser, XML_FALSE);
                 return;
         }
@@ -91,7 +91,7 @@ static void on_doctype(void *user, const char *name, const char *system, const c
 {
         struct xml *x = user;
 
-        x->why = "it has a document type, as no cib.xml has";
+        x->why = "the file has a DOCTYPE declaration, which is not allowed in a CIB";
         x->expat->stop(x->parser, XML_FALSE);
 }
 
@@ -102,8 +102,7 @@ bool pcm_read_xml(struct import *im, const char *path, const char *text, struct 
 
         if (!load(&expat)) {
                 refuse(im, (struct place){path, 0},
-                       "to read XML, install the package libexpat1; or import what 'crm configure show' "
-                       "prints");
+                       "cannot read XML: libexpat.so.1 is not available; install the package libexpat1, or import the output of 'crm configure show'");
                 return false;
         }
         x.parser = expat.create("UTF-8");
@@ -121,7 +120,7 @@ bool pcm_read_xml(struct import *im, const char *path, const char *text, struct 
 bool pcm_read_xml(struct import *im, const char *path, const char *text, struct directive *root)
 {
         refuse(im, (struct place){path, 0},
-               "haven was built without expat: import what 'crm configure show' prints");
+               "cannot read XML: haven was built without expat; import the output of 'crm configure show' instead");
         return false;
 }
 #endif

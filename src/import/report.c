@@ -212,9 +212,10 @@ static void print_places(const struct remark *r, const char *name, FILE *to)
 static void print_remarks(const struct import *im, const char *name, FILE *to)
 {
         static const char *const heads[REMARK_KINDS] = {
-                [REMARK_WRITE] = "To be written into the new file, before it can be used:",
-                [REMARK_OTHER] = "Carried over as something else:",
-                [REMARK_LEFT] = "Not carried over:",
+                [REMARK_WRITE] = "To be completed before the new configuration can be used:",
+                [REMARK_UNSAFE] = "Less safe than the original configuration:",
+                [REMARK_OTHER] = "Imported with changes:",
+                [REMARK_LEFT] = "Not imported:",
         };
 
         for (int kind = 0; kind < REMARK_KINDS; kind++) {
@@ -273,6 +274,6 @@ enum import_result import_finish(struct import *im, const char *name, FILE *to, 
         free(text);
         print_remarks(im, name, report);
         for (const struct remark *r = im->remark; r; r = r->next)
-                judge.found |= r->kind == REMARK_WRITE;
+                judge.found |= r->kind == REMARK_WRITE || r->kind == REMARK_UNSAFE;
         return judge.found ? IMPORT_INCOMPLETE : IMPORT_GOOD;
 }

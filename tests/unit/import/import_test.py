@@ -58,7 +58,7 @@ def test_heartbeat(tmp_path):
     text, report = imported(tmp_path, "heartbeat", data("ha.d"), good=False)
     assert "heartbeat = 2s" in text and "dead = 6s" in text and "deadtime: 6s" in report, "less than three heartbeats is raised"
     line = text.split("\n").index("    address 10.9.0.121/PREFIX { }") + 1
-    assert "haven.conf:%d: the prefix" % line in report
+    assert "haven.conf:%d: replace PREFIX" % line in report
     assert ":%d: " % line in check(text, tmp_path).stderr, "haven check points there"
     checked = check(text.replace("/PREFIX", "/24").replace("arbiter ping", "arbiter witness { address = {10.9.0.250} } #"), tmp_path)
     assert checked.returncode == 0, checked.stderr
@@ -68,7 +68,7 @@ def test_heartbeat(tmp_path):
     assert "filesystem /srv/mail { device = /dev/disk/by-label/mail  type = ext3 }" in text, "a disk, by whatever name"
     assert "filesystem /srv/news { device = /dev/disk/by-uuid/5b7e-1c1e  type = ext3 }" in text
     assert 'filesystem /srv/old { device = "/dev/disk/by-label/\\\\x2fold"  type = ext3 }' in text, "as udev writes it"
-    assert "a third vote or 'fence' for files" in report
+    assert "group files mounts a shared disk" in report
     assert 'command = "/etc/ha.d/resource.d/drbddisk r0"' in text
     assert "ldirectord = {/etc/ha.d/www.cf}" in text and 'address 2001:db8::7/64' in text
     assert "    # the line to beta is slow\n    heartbeat = 2s\n    dead = 6s  # seconds\n" in text
@@ -76,7 +76,7 @@ def test_heartbeat(tmp_path):
     assert "address 10.9.0.124/24 { device = eth0  label = 1 }" in text
     # what is no disk to be written stays the agent's
     assert re.search(r"options = ro\s", text) and re.search(r"fstype = none\s+options = bind", text)
-    assert "gamma-x is no node" in report and "stonith_host" in report and "ha.d/authkeys" in report
+    assert "gamma-x is not a node" in report and "stonith_host" in report and "ha.d/authkeys" in report
     assert "arbiter ping { target = {10.9.0.254} }" in text and "check icmp" in text
 
 
@@ -99,7 +99,7 @@ def test_a_sync_group_goes_back_as_one(tmp_path):
     instances = instance % ("one", 1, 111, "") + instance % ("two", 2, 112, "nopreempt")
     conf.write_text("vrrp_sync_group both { group { one two } }\n" + instances, encoding="utf-8")
     text, report = imported(tmp_path, "keepalived", "web1=%s" % conf)
-    assert "failback" not in text and "nopreempt of two alone" in report and "nothing like it" not in report
+    assert "failback" not in text and "nopreempt of instance two only" in report and "unknown keyword" not in report
 
 
 def test_mon(tmp_path):
@@ -128,7 +128,7 @@ def test_pacemaker_as_xml(tmp_path):
     assert "address 10.9.0.130/24" in text and "service postgresql" in text and "command = /etc/init.d/nginx" in text
     assert "group web {\n    nodes = {beta-x}\n" in text and "after = {db}" in text and "with = {everywhere}" in text
     assert "everywhere = yes" in text and "node = {alpha-x, beta-x}" in text and "password-file = /etc/haven/power.password" in text
-    assert "promoted where its group runs" in report and "promotable = yes" in text and "migration-threshold = 3" in report
+    assert "promoted on the active node" in report and "promotable = yes" in text and "migration-threshold = 3" in report
 
 
 def test_pacemaker_as_crm_shows_it(tmp_path):
@@ -136,7 +136,7 @@ def test_pacemaker_as_crm_shows_it(tmp_path):
     assert "address 10.9.0.131/24 { device = eth0 }" in text and 'configfile = "/etc/nginx/my site.conf"' in text
     assert "nodes = {beta-x, alpha-x}" in text and "failback = manual" in text and "check icmp" in text
     assert "    # the web server\n    address" in text
-    assert "standby = on" in report and "location l2" in report
+    assert "standby = on of node beta-x" in report and "location l2" in report
 
 
 def test_pacemaker_as_a_script_typed_it_with_the_nodes_of_corosync(tmp_path):
@@ -147,7 +147,7 @@ def test_pacemaker_as_a_script_typed_it_with_the_nodes_of_corosync(tmp_path):
     text, report = imported(tmp_path, "pacemaker", script, data("corosync.conf"))
     assert "node alpha-x { address = {10.9.0.1, 10.9.1.1} }\nnode beta-x { address = {10.9.0.2, 10.9.1.2} }" in text
     assert "group web {\n    nodes = {alpha-x, beta-x}\n    # where clients go\n    address 10.9.0.132/24 { }" in text
-    assert "service nginx { }" in text and "To be written" not in report
+    assert "service nginx { }" in text and "To be completed" not in report
 
 
 def test_what_pacemaker_does_otherwise_is_told(tmp_path):
@@ -168,7 +168,7 @@ property symmetric-cluster=false no-quorum-policy=freeze stonith-enabled=false
     assert "nodes = {beta-x, gamma-x}\n" in text, "a resource runs where a location says so alone, with a score of 0 as well"
     assert text.count("label = web") == 1 and "label = shop" in text, "IPv6 has none"
     assert "check-level = 10" in text
-    for told in ("on-fail = fence", "site is not managed there", "no-quorum-policy = freeze"):
+    for told in ("on-fail = fence", "is-managed = false of resource site", "no-quorum-policy = freeze"):
         assert told in report, report
 
 
@@ -200,7 +200,7 @@ property stonith-enabled=false
     assert "filesystem /srv/shop { device = /dev/drbd1  type = xfs  start-timeout = 90s }" in text
     assert "out of /etc/drbd.d on both nodes" in report
     text, report = imported(tmp_path, "pacemaker", crm, good=False)
-    assert "disk = DISK" in text and "the disk below r0" in report and report.startswith("To be written")
+    assert "disk = DISK" in text and "the backing disk of DRBD resource r0" in report and report.startswith("To be completed")
 
 
 def test_what_editors_do_to_a_file_changes_nothing(tmp_path):
@@ -232,20 +232,20 @@ def test_a_file_that_another_includes_is_read_or_missed(tmp_path):
     path = tmp_path / "k.conf"
     path.write_text("include conf.d/*.conf\n", encoding="utf-8")
     done = haven("import", "keepalived", "a=%s" % path)
-    assert "k.conf: a group: no vrrp_instance" in done.stderr
-    assert done.stderr.index("Not carried over") < done.stderr.index("k.conf:1: include"), "an empty directory is as it was"
+    assert "k.conf: add a group: the file has no vrrp_instance" in done.stderr
+    assert done.stderr.index("Not imported") < done.stderr.index("k.conf:1: include"), "an empty directory is as it was"
     (tmp_path / "conf.d" / "a.conf").write_text("vrrp_instance V {\n virtual_ipaddress { 10.0.0.1/24 }\n}\n", encoding="utf-8")
     assert "address 10.0.0.1/24" in haven("import", "keepalived", "a=%s" % path).stdout
     path.write_text("include conf.d/a.conf\ninclude b.conf\n", encoding="utf-8")
     done = haven("import", "keepalived", "a=%s" % path)
-    assert done.returncode == 1 and done.stderr.startswith("To be written")
-    assert "  %s:2: include %s: there is no such file here" % (path, tmp_path / "b.conf") in done.stderr
+    assert done.returncode == 1 and done.stderr.startswith("To be completed")
+    assert "  %s:2: include %s: no such file on this machine" % (path, tmp_path / "b.conf") in done.stderr
 
 
 @pytest.mark.parametrize("word", ["web1=", "=/dev/null"])
 def test_a_word_without_a_node_or_a_file_is_refused(word):
     done = haven("import", "keepalived", word)
-    assert done.returncode == 1 and done.stderr.startswith("haven: %s: a node and its file belong here" % word)
+    assert done.returncode == 1 and done.stderr.startswith("haven: %s: expected NODE=FILE" % word)
 
 
 def test_a_file_that_is_there_is_never_written_over(tmp_path):
@@ -254,7 +254,7 @@ def test_a_file_that_is_there_is_never_written_over(tmp_path):
     assert haven(*words).returncode in (0, 1) and "group shop" in new.read_text(encoding="utf-8")
     new.write_text("mine", encoding="utf-8")
     done = haven(*words)
-    assert done.returncode == 1 and "is there already" in done.stderr and new.read_text(encoding="utf-8") == "mine"
+    assert done.returncode == 1 and "already exists" in done.stderr and new.read_text(encoding="utf-8") == "mine"
 
 
 @pytest.mark.parametrize("program, text", [

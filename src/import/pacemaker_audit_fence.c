@@ -1,0 +1,193 @@
+/* The audit of fencing and quorum: the draft prevents split brain wherever the original did. */
+#include "import/pacemaker_audit.h"
+
+#include "base/text.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+static bool is_section(const struct item *i, const char *word)
+{
+        return i->word && strcmp(i->word, word) == 0;
+}
+
+/* Whether a section fences the node; with `id` one made from that device, and with `level` at that level. */
+static bool is_fenced(const struct audit *a, int node, const char *id, const char *level)
+{
+        for (const struct item *f = a->im->root.first; f; f = f->next) {
+                if (!is_section(f, "fence") || !item_has(f, "node", a->p->node[node]) ||
+                    (id && strcmp(element_get(f->origin, "id"), id) != 0))
+                        continue;
+                const struct item *own = item_find(f, "level");
+                if (!level || atoi(own ? own->value->text : "1") == atoi(level))
+                        return true;
+        }
+        return false;
+}
+
+/* Whether the resource is stopped by its own target-role, or by that of a group or clone that contains it. */
+static bool is_stopped(const struct audit *a, const struct directive *device)
+{
+        const struct pcm_unit *u = names_find(&a->p->units, element_get(device, "id"));
+
+        for (const struct pcm_member *m = u ? u->member : NULL; m; m = m->next) {
+                const char *role = m->e == device ? pcm_meta(a->p, m, "target-role") : NULL;
+                if (role)
+                        return strcasecmp(role, "stopped") == 0;
+        }
+        return false;
+}
+
+static void audit_device(const struct audit *a, const struct directive *e, bool enabled)
+{
+        const char *type = element_get(e, "type");
+
+        if (!audit_find(a, e))
+                audit_report(a, enabled && !is_stopped(a, e), "fence device", e,
+                             "it is missing from the new configuration");
+        else if (strcmp(type, "fence_scsi") == 0 || strcmp(type, "fence_mpath") == 0)
+                remark(a->im, REMARK_UNSAFE, e->at, NULL,
+                       "fence device %.200s: %s protects a disk only if each node has registered its key by unfencing, which haven does not do; "
+                       "use a 'filesystem' section with 'guard = reservation' (see haven-filesystem(5)), or a power fence device",
+                       element_get(e, "id"), type);
+}
+
+/* Whether the topology has a level for the name of the node, which takes precedence over patterns. */
+static bool has_own_level(const struct directive *level, const char *uname)
+{
+        for (const struct directive *l = level->in->first; l; l = l->next)
+                if (strcasecmp(element_get(l, "target"), uname) == 0)
+                        return true;
+        return false;
+}
+
+/* A level that lacks one of its devices would count as a success too early, for example with one of two power supplies still on. */
+static void audit_level(const struct audit *a, const struct directive *level)
+{
+        const char *index = element_get(level, "index"), *devices = element_get(level, "devices");
+
+        for (int n = 0; n < a->p->node_count; n++) {
+                int matches = pcm_level_matches(level, a->p->uname[n]);
+                char *copy = arena_format(&a->im->arena, "%s", devices), *save = NULL;
+                if (matches < 0) {
+                        remark(a->im, REMARK_UNSAFE, level->at, NULL,
+                               "fencing level %.10s (%.200s) is not imported: its target is a node attribute or an unsupported pattern; set 'level' in the 'fence' sections",
+                               index, devices);
+                        return;
+                }
+                if (!matches || (!*element_get(level, "target") && has_own_level(level, a->p->uname[n])))
+                        continue;
+                for (char *id = strtok_r(copy, ", ", &save); id; id = strtok_r(NULL, ", ", &save))
+                        if (!is_fenced(a, n, id, index))
+                                remark(a->im, REMARK_UNSAFE, level->at, NULL,
+                                       "fencing level %.10s of node %s lacks fence device %.200s in the new configuration",
+                                       index, a->p->node[n], id);
+        }
+}
+
+static void audit_on_fail(struct audit *a, const struct directive *op)
+{
+        const struct directive *resource = op->in->in;
+        const struct audit_place *place = resource ? audit_find(a, resource) : NULL;
+
+        if (!place || !place->group || strcmp(element_get(op, "on-fail"), "fence") != 0)
+                return;
+        if (strcmp(element_get(op, "name"), "stop") != 0)
+                remark(a->im, REMARK_UNSAFE, op->at, NULL,
+                       "resource %.200s: haven does not fence a node when the %.30s operation fails (on-fail = fence)",
+                       element_get(resource, "id"), element_get(op, "name"));
+        else if (!item_has(place->group->item, "on-stop-failure", "reset"))
+                remark(a->im, REMARK_LEFT, op->at, NULL,
+                       "on-fail = fence of resource %.200s: a failed stop blocks the group instead; see 'on-stop-failure'",
+                       element_get(resource, "id"));
+}
+
+/* Whether the group can start elsewhere while its old node may still run it. */
+static bool starts_unfenced(const struct audit *a, const struct item *group)
+{
+        bool only_addresses = true;
+
+        for (const struct item *i = group->first; i; i = i->next)
+                only_addresses &= !i->section || is_section(i, "address");
+        return !item_has(group, "everywhere", "yes") && !item_has(group, "exclusive", "data") &&
+               !(only_addresses && a->p->node_count % 2);
+}
+
+/* The original has fence devices in use. */
+static void audit_coverage(const struct audit *a)
+{
+        const struct pcm *p = a->p;
+        bool arbiter = item_find(&a->im->root, "arbiter"), covered = true;
+
+        for (int n = 0; n < p->node_count; n++)
+                if (!is_fenced(a, n, NULL, NULL)) {
+                        remark(a->im, REMARK_UNSAFE, p->at, NULL,
+                               "the original uses fencing, but no fence device of the new configuration can fence node %s%s",
+                               p->node[n],
+                               p->node_count == 2 && !arbiter
+                                       ? "; add 'fence' sections for both nodes, and 'arbiter fence'"
+                                       : "");
+                        covered = false;
+                }
+        for (const struct item *g = a->im->root.first; g && covered && !arbiter; g = g->next)
+                if (is_section(g, "group") && starts_unfenced(a, g))
+                        remark(a->im, REMARK_UNSAFE, p->at, NULL,
+                               "group %s can fail over before its node has been fenced; set 'exclusive = data'",
+                               g->title);
+}
+
+/* The original relies on quorum alone. */
+static void audit_quorum(const struct audit *a)
+{
+        const struct pcm *p = a->p;
+        const char *policy = pcm_property(p, "no-quorum-policy");
+
+        if (p->node_count % 2 || (policy && strcmp(policy, "ignore") == 0))
+                return;
+        if (p->quorum_device.file)
+                remark(a->im, REMARK_UNSAFE, p->quorum_device, NULL,
+                       "the quorum device is not imported, so a network partition can cause groups to run twice; add 'arbiter witness'");
+        else if (p->node_count > 2)
+                remark(a->im, REMARK_UNSAFE, p->at, NULL,
+                       "if the %d nodes split into equal halves, Pacemaker stops all resources, but haven can run groups twice; add an arbiter, such as 'arbiter witness'",
+                       p->node_count);
+}
+
+void audit_fencing(struct audit *a)
+{
+        const struct pcm *p = a->p;
+        const char *setting = pcm_fencing_property(p, "enabled"),
+                   *watchdog = pcm_fencing_property(p, "watchdog-timeout");
+        bool enabled = !pcm_is_false(setting), devices = false;
+
+        for (struct directive *e = p->root; e; e = element_next(p->root, e))
+                if (element_is_stonith(e)) {
+                        audit_device(a, e, enabled);
+                        devices = true;
+                } else if (element_is(e, "fencing-level") && enabled) {
+                        audit_level(a, e);
+                } else if (element_is(e, "fencing-level")) {
+                        remark(a->im, REMARK_LEFT, e->at, NULL,
+                               "fencing topology: fencing is disabled in the original");
+                } else if (element_is(e, "op") && enabled) {
+                        audit_on_fail(a, e);
+                }
+        if (watchdog && (watchdog[0] == '-' || pcm_time(a->im, watchdog)))
+                remark(a->im, enabled ? REMARK_UNSAFE : REMARK_LEFT, p->at, NULL,
+                       "watchdog fencing (stonith-watchdog-timeout = %.30s) is not imported, because sbd does not work without Pacemaker; add a "
+                       "'watchdog' section, and set 'exclusive = data' in the groups",
+                       watchdog);
+        if (p->node_count < 2)
+                return;
+        if (enabled && (devices || setting)) {
+                audit_coverage(a);
+                if (p->quorum_device.file)
+                        remark(a->im, REMARK_LEFT, p->quorum_device, NULL,
+                               "quorum device: haven's equivalent is 'arbiter witness'");
+                return;
+        }
+        if (enabled)
+                remark(a->im, REMARK_OTHER, p->at, NULL,
+                       "the file has no fence device and does not disable fencing, so Pacemaker would start no resources; haven runs them without fencing");
+        audit_quorum(a);
+}

@@ -1,0 +1,201 @@
+/* The elements of a CIB, and the syntax of their values. */
+#include "import/pacemaker_inside.h"
+
+#include "base/text.h"
+
+#include <ctype.h>
+#include <math.h>
+#include <regex.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define SCORE_INFINITY 1000000
+#define PATTERN_MAX    200
+
+const char *element_get(const struct directive *e, const char *name)
+{
+        for (size_t w = 1; e && w + 1 < e->count; w += 2)
+                if (strcmp(e->word[w], name) == 0)
+                        return e->word[w + 1];
+        return "";
+}
+
+struct directive *element_next(const struct directive *root, struct directive *e)
+{
+        if (e->first && strcmp(directive_word(e, 0), "status") != 0)
+                return e->first;
+        while (e != root && !e->next)
+                e = e->in;
+        return e == root ? NULL : e->next;
+}
+
+const char *element_value(struct directive *resource, const char *in, const char *name)
+{
+        for (struct directive *set = directive_use(resource, in); set; set = directive_next(set, in))
+                for (struct directive *pair = set->first; pair; pair = pair->next)
+                        if (strcmp(element_get(pair, "name"), name) == 0)
+                                return element_get(pair, "value");
+        return NULL;
+}
+
+const char *element_parameter(struct directive *resource, const char *name)
+{
+        return element_value(resource, "instance_attributes", name);
+}
+
+bool element_is(const struct directive *e, const char *name)
+{
+        return strcmp(directive_word(e, 0), name) == 0;
+}
+
+bool element_is_set(const struct directive *e)
+{
+        return element_is(e, "group") || element_is(e, "clone") || element_is(e, "master") ||
+               element_is(e, "bundle");
+}
+
+static bool has(const struct directive *e, const char *attribute, const char *value)
+{
+        return strcmp(element_get(e, attribute), value) == 0;
+}
+
+bool element_is_stonith(const struct directive *e)
+{
+        return element_is(e, "primitive") && has(e, "class", "stonith");
+}
+
+bool element_is_ping(const struct directive *e)
+{
+        return has(e, "class", "ocf") && (has(e, "type", "ping") || has(e, "type", "pingd"));
+}
+
+bool element_is_drbd(const struct directive *e)
+{
+        return has(e, "type", "drbd") && (has(e, "provider", "linbit") || has(e, "provider", "heartbeat"));
+}
+
+/* `words` ends with NULL. */
+static bool is_one_of(const char *value, const char *const *words)
+{
+        while (value && *words && strcasecmp(value, *words) != 0)
+                words++;
+        return value && *words;
+}
+
+bool pcm_is_true(const char *value)
+{
+        return is_one_of(value, (const char *const[]){"true", "on", "yes", "y", "1", NULL});
+}
+
+bool pcm_is_false(const char *value)
+{
+        return is_one_of(value, (const char *const[]){"false", "off", "no", "n", "0", NULL});
+}
+
+bool pcm_role_is_promoted(const char *role)
+{
+        return is_one_of(role, (const char *const[]){"Master", "Promoted", NULL});
+}
+
+bool pcm_role_is_unpromoted(const char *role)
+{
+        return is_one_of(role, (const char *const[]){"Slave", "Unpromoted", NULL});
+}
+
+bool pcm_action_stops(const char *action)
+{
+        return is_one_of(action, (const char *const[]){"stop", "demote", NULL});
+}
+
+bool pcm_is_legacy_meta(const char *name)
+{
+        return is_one_of(name, (const char *const[]){"target-role", "target_role", "is-managed", "is_managed",
+                                                     "allow-migrate", "allow_migrate", "resource_stickiness",
+                                                     "resource-stickiness", NULL});
+}
+
+double pcm_score(const char *text)
+{
+        bool less = text[0] == '-';
+        const char *word = text + (less || text[0] == '+');
+
+        if (strncasecmp(word, "inf", 3) == 0 || strcasecmp(word, "mandatory") == 0 ||
+            atoll(word) >= SCORE_INFINITY)
+                return less ? -INFINITY : INFINITY;
+        return atoi(text);
+}
+
+/* ISO 8601, without years and months: P1DT2H3M4S. */
+static const char *iso_time(struct import *im, const char *text)
+{
+        long long seconds = 0;
+        bool clock = false;
+
+        while (*text) {
+                char *unit;
+                clock |= *text == 'T';
+                long long n = strtoll(text + (*text == 'T'), &unit, 10);
+                int factor = *unit == 'W'            ? 604800
+                             : *unit == 'D'          ? 86400
+                             : *unit == 'H'          ? 3600
+                             : *unit == 'M' && clock ? 60
+                                                     : *unit == 'S';
+                if (!factor || n < 0 || n > INT32_MAX || seconds > INT32_MAX)
+                        return NULL;
+                seconds += n * factor;
+                text = unit + 1;
+        }
+        return seconds ? arena_format(&im->arena, "%llds", seconds) : NULL;
+}
+
+/* A number alone is seconds. */
+const char *pcm_time(struct import *im, const char *text)
+{
+        if (!text)
+                return NULL;
+        if (text[0] == 'P')
+                return iso_time(im, text + 1);
+        size_t n = strspn(text, "0123456789");
+        const char *unit = text + n + strspn(text + n, " ");
+        if (strspn(text, "0") == n)
+                return NULL;
+        unit = strncasecmp(unit, "ms", 2) == 0        ? "ms"
+               : strncasecmp(unit, "us", 2) == 0      ? "us"
+               : tolower((unsigned char)*unit) == 'm' ? "m"
+               : tolower((unsigned char)*unit) == 'h' ? "h"
+                                                      : "s";
+        return arena_format(&im->arena, "%.*s%s", (int)n, text, unit);
+}
+
+int pcm_rule_matches(const struct directive *rule, const char *uname)
+{
+        bool any = has(rule, "boolean-op", "or"), result = !any;
+
+        if (!rule->first || *element_get(rule, "score-attribute"))
+                return -1;
+        for (const struct directive *x = rule->first; x; x = x->next) {
+                if (!element_is(x, "expression") || !has(x, "attribute", "#uname") ||
+                    !(has(x, "operation", "eq") || has(x, "operation", "ne")) ||
+                    !(has(x, "value-source", "") || has(x, "value-source", "literal")))
+                        return -1;
+                bool matches = (strcasecmp(element_get(x, "value"), uname) == 0) == has(x, "operation", "eq");
+                result = any ? result || matches : result && matches;
+        }
+        return result;
+}
+
+int pcm_level_matches(const struct directive *level, const char *uname)
+{
+        const char *target = element_get(level, "target"), *pattern = element_get(level, "target-pattern");
+        regex_t regex;
+
+        if (*target)
+                return strcasecmp(target, uname) == 0;
+        /* Nested repetition counts and back-references can take regcomp() and regexec() arbitrarily long. */
+        if (!*pattern || strlen(pattern) > PATTERN_MAX || strchr(pattern, '{') || strstr(pattern, "\\1") ||
+            regcomp(&regex, pattern, REG_EXTENDED | REG_NOSUB) != 0)
+                return -1;
+        bool matches = regexec(&regex, uname, 0, NULL, 0) == 0;
+        regfree(&regex);
+        return matches;
+}

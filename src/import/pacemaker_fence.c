@@ -1,0 +1,400 @@
+/* STONITH resources and the fencing topology become 'fence' sections. */
+#include "import/pacemaker_inside.h"
+
+#include "base/text.h"
+#include "config/secret.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define LEVEL_MAX 9
+
+struct device {
+        struct directive *e;
+        const char *id, *agent;
+        bool plugin; /* external/ipmi of cluster-glue, which fence_ipmilan replaces */
+        const char
+                *plug[NODES_MAX];   /* the name of each node on the device; NULL: it cannot fence that node */
+        unsigned levels[NODES_MAX]; /* bit N: it is used at level N for that node */
+};
+
+/* `list` is separated by commas. */
+static bool is_listed(const char *word, const char *list)
+{
+        return text_has_word(list, word);
+}
+
+/* These agents cut a node off from storage or from the network, or wait for its crash dump. Their "on" action undoes the fencing. */
+static bool never_switches_on(const char *agent)
+{
+        return is_listed(
+                agent,
+                "fence_scsi,fence_mpath,fence_brocade,fence_cisco_mds,fence_sanbox2,fence_ifmib,fence_mcdata,fence_vixel,fence_compute,fence_kdump");
+}
+
+/* The agent of fence-agents that does what the device does; NULL: there is none, and the reason has been recorded. */
+static const char *find_agent(struct pcm *p, const struct directive *e)
+{
+        const char *type = element_get(e, "type");
+
+        if (strstr(type, "sbd") || strcmp(type, "fence_watchdog") == 0)
+                pcm_explain(
+                        p, e,
+                        "sbd does not work without Pacemaker; write a 'watchdog' section, and a 'fence' section with 'agent = disk'");
+        else if (strcmp(type, "fence_rcd_serial") == 0)
+                pcm_explain(p, e, "fence_rcd_serial can only reset a node, and haven needs the action 'off'");
+        else if (strncmp(type, "fence_", 6) == 0 && strcmp(type, "fence_legacy") != 0)
+                return type;
+        else if (strcmp(type, "external/ipmi") == 0)
+                return "fence_ipmilan";
+        else
+                pcm_explain(
+                        p, e,
+                        "it is a cluster-glue plug-in; write a 'fence' section with an agent of the package fence-agents");
+        return NULL;
+}
+
+/* --- which nodes it fences --- */
+
+/* A list of NODE, or a map of NODE:PLUG. */
+static void take_hosts(struct pcm *p, struct device *d, const char *text, bool map)
+{
+        char *copy = arena_format(&p->im->arena, "%s", text ? text : ""), *save = NULL;
+        const char *separators = map ? "; \t" : ",; \t";
+
+        for (char *w = strtok_r(copy, separators, &save); w; w = strtok_r(NULL, separators, &save)) {
+                char *plug = map ? strpbrk(w, ":=") : NULL;
+                if (plug)
+                        *plug++ = '\0';
+                int n = pcm_find_node(p, w);
+                if (n >= 0 && (!map || (plug && *plug)))
+                        d->plug[n] = map ? plug : p->uname[n];
+                else
+                        remark(p->im, REMARK_LEFT, d->e->at, NULL, "host %.100s of fence device %s: %s", w,
+                               d->id,
+                               n < 0 ? "it is not a node of the cluster"
+                                     : "its entry in pcmk_host_map has no plug");
+        }
+}
+
+/* The levels at which the topology uses the device for the node. `ret_defined`: the node has a topology. */
+static unsigned topology_levels(struct pcm *p, const struct device *d, int node, bool *ret_defined)
+{
+        unsigned levels = 0;
+
+        *ret_defined = false;
+        for (const struct pcm_level *l = p->level; l; l = l->next) {
+                int index = atoi(element_get(l->e, "index"));
+                if (!l->applies[node])
+                        continue;
+                *ret_defined = true;
+                if (index >= 1 && index <= LEVEL_MAX && is_listed(d->id, element_get(l->e, "devices")))
+                        levels |= 1U << index;
+        }
+        return levels;
+}
+
+/* A level for a node name takes precedence over those for a pattern. */
+static void collect_levels(struct pcm *p)
+{
+        bool named[NODES_MAX] = {0};
+
+        for (struct directive *e = p->root; e; e = element_next(p->root, e)) {
+                if (!element_is(e, "fencing-level"))
+                        continue;
+                struct pcm_level *l = arena_new(&p->im->arena, sizeof(*l));
+                *l = (struct pcm_level){.e = e, .next = p->level};
+                p->level = l;
+                for (int n = 0; n < p->node_count; n++) {
+                        l->applies[n] = pcm_level_matches(e, p->uname[n]) > 0;
+                        named[n] |= l->applies[n] && *element_get(e, "target");
+                }
+        }
+        for (struct pcm_level *l = p->level; l; l = l->next)
+                for (int n = 0; n < p->node_count; n++)
+                        l->applies[n] &= !named[n] || *element_get(l->e, "target");
+}
+
+/* Without a list, Pacemaker asks the device, which the import cannot do. Returns whether the nodes are known. */
+static bool find_targets(struct pcm *p, struct device *d, const struct pcm_unit *u)
+{
+        const char *list = element_parameter(d->e, "pcmk_host_list"),
+                   *map = element_parameter(d->e, "pcmk_host_map"),
+                   *check = element_parameter(d->e, "pcmk_host_check");
+        bool all = check && strcmp(check, "none") == 0, found = false, defined;
+
+        list = list ? list : element_parameter(d->e, "hostlist");
+        list = list ? list : element_parameter(d->e, "hostname");
+        for (int n = 0; n < p->node_count; n++)
+                if (all || (!list && !map && topology_levels(p, d, n, &defined))) {
+                        d->plug[n] = p->uname[n];
+                        found = true;
+                }
+        take_hosts(p, d, list, false);
+        take_hosts(p, d, map, true);
+        if (list || map || found)
+                return true;
+        for (int n = 0; n < p->node_count; n++)
+                if (u->score[n] < 0) {
+                        d->plug[n] = p->uname[n];
+                        remark(p->im, REMARK_OTHER, d->e->at, NULL,
+                               "fence device %s has no host list; it is assumed to fence node %s, because a location constraint keeps it away from that node",
+                               d->id, p->node[n]);
+                        return true;
+                }
+        return false;
+}
+
+/* Without a topology, Pacemaker tries one device after the other, whereas all devices of one haven level must succeed. */
+static void assign_levels(struct pcm *p, struct device *d, int last_level[static NODES_MAX])
+{
+        for (int n = 0; n < p->node_count; n++) {
+                bool defined;
+                unsigned levels = topology_levels(p, d, n, &defined);
+                if (d->plug[n] && defined)
+                        d->levels[n] = levels;
+                else if (d->plug[n] && last_level[n] < LEVEL_MAX)
+                        d->levels[n] = 1U << ++last_level[n];
+                if (d->plug[n] && !d->levels[n])
+                        remark(p->im, REMARK_LEFT, d->e->at, NULL, "fence device %s for node %s: %s", d->id,
+                               p->node[n],
+                               defined ? "the fencing topology of that node does not use it"
+                                       : "the node already has nine fence devices");
+        }
+}
+
+/* --- its parameters --- */
+
+/* Pacemaker passes the node as the agent's plug, unless the plug is fixed or pcmk_host_argument says otherwise. */
+static void draft_plug(struct pcm *p, struct item *f, const struct device *d, int node)
+{
+        const char *argument = element_parameter(d->e, "pcmk_host_argument");
+        bool usual = !argument || is_listed(argument, "port,plug");
+        const char *fixed = element_parameter(d->e, usual ? "port" : argument);
+
+        fixed = fixed || !usual ? fixed : element_parameter(d->e, "plug");
+        if (d->plugin || (fixed && strcasecmp(fixed, "dynamic") != 0) ||
+            is_listed(d->agent, "fence_kdump,fence_heuristics_ping"))
+                return;
+        if (usual)
+                item_add(p->im, f, "plug",
+                         arena_format(&p->im->arena, "%s=%s", p->node[node], d->plug[node]));
+        else if (strcasecmp(argument, "none") != 0)
+                item_add(p->im, f, "option", arena_format(&p->im->arena, "%s=%s", argument, d->plug[node]));
+}
+
+static bool ends_with(const char *text, const char *end)
+{
+        return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
+}
+
+static bool is_secret(const char *name, const char *value)
+{
+        const char *authority = strstr(value, "://");
+
+        if (authority && strchr(authority, '@'))
+                return true;
+        if (ends_with(name, "file") || ends_with(name, "script") || ends_with(name, "path"))
+                return false;
+        return secret_is_named(name) || strcasestr(name, "key") || strcasestr(name, "credential") ||
+               ends_with(name, "_kg") || ends_with(name, "-kg");
+}
+
+static void draft_option(struct pcm *p, struct item *f, const struct device *d, struct place at,
+                         const char *name, const char *value)
+{
+        struct import *im = p->im;
+
+        if (is_listed(name, "passwd,password")) {
+                struct item *i = item_set(im, f, "password-file", "/etc/haven/%s.password", f->title);
+                remark(im, REMARK_WRITE, at, i,
+                       "the password of fence device %s was not copied; write it to %s, readable only by root",
+                       d->id, i->value->text);
+                return;
+        }
+        if (is_secret(name, value) && !im->to_file) {
+                remark(im, REMARK_WRITE, at, f,
+                       "parameter %.60s of fence device %s is a secret and is not printed; repeat the import with -o, which creates a file "
+                       "that only its owner can read",
+                       name, d->id);
+                return;
+        }
+        if (is_secret(name, value))
+                remark(im, REMARK_OTHER, at, f,
+                       "parameter %.60s of fence device %s is a secret and was copied; keep the new file readable only by root (mode 600)",
+                       name, d->id);
+        /* An agent may give a secret any name, so only well-known parameters leave the file readable for everyone. */
+        im->secret |=
+                is_secret(name, value) ||
+                !is_listed(
+                        name,
+                        "ip,ipaddr,ipport,username,login,lanplus,privlvl,port,plug,delay,method,ssl,ssl_insecure,"
+                        "secure,ssh,power_wait,power_timeout,login_timeout,shell_timeout,identity_file,key_file,devices,region,verbose");
+        item_add(im, f, "option", arena_format(&im->arena, "%s=%s", name, value));
+}
+
+/* A parameter of the plug-in external/ipmi in the words of fence_ipmilan. */
+static void draft_plugin_option(struct pcm *p, struct item *f, const struct device *d, struct place at,
+                                const char *name, const char *value)
+{
+        static const char *const names[][2] = {
+                {"ipaddr", "ip"}, {"userid", "username"}, {"priv", "privlvl"}, {"ipmitool", "ipmitool_path"}};
+
+        for (size_t i = 0; i < COUNT(names); i++)
+                if (strcmp(name, names[i][0]) == 0)
+                        name = names[i][1];
+        if (strcmp(name, "interface") == 0 && strcmp(value, "lanplus") == 0)
+                draft_option(p, f, d, at, "lanplus", "1");
+        else if (!is_listed(name, "interface,passwd_method"))
+                draft_option(p, f, d, at, name, value);
+}
+
+static void draft_parameter(struct pcm *p, struct item *f, const struct device *d,
+                            const struct directive *pair)
+{
+        const char *name = element_get(pair, "name"), *value = element_get(pair, "value");
+        bool action = is_listed(name, "action,option,pcmk_reboot_action");
+
+        if (!*name || pcm_is_legacy_meta(name) || strcasecmp(value, "dynamic") == 0 ||
+            (action && is_listed(value, "off,reboot")) ||
+            is_listed(
+                    name,
+                    "hostlist,hostname,pcmk_host_list,pcmk_host_map,pcmk_host_check,pcmk_host_argument,pcmk_off_timeout,pcmk_reboot_timeout"))
+                return;
+        if (strncmp(name, "pcmk_", 5) == 0 || action)
+                remark(p->im, REMARK_LEFT, pair->at, NULL, "parameter %.60s of fence device %s: %s", name,
+                       d->id,
+                       strstr(name, "delay")
+                               ? "haven staggers fencing by itself; see 'delay' in a 'fence' section"
+                       : action || ends_with(name, "_action")
+                               ? "haven always calls the agent with 'off' and 'status', and for a reboot with 'on'"
+                               : "haven has no equivalent");
+        else if (d->plugin)
+                draft_plugin_option(p, f, d, pair->at, name, value);
+        else
+                draft_option(p, f, d, pair->at, name, value);
+}
+
+static void draft_action(struct pcm *p, struct item *f, const struct device *d, const struct pcm_member *m)
+{
+        const char *const actions[] = {pcm_fencing_property(p, "action"),
+                                       element_parameter(d->e, "pcmk_reboot_action"),
+                                       element_parameter(d->e, "action"), element_parameter(d->e, "option")};
+        const char *provides = pcm_meta(p, m, "provides"),
+                   *timeout = element_parameter(d->e, "pcmk_off_timeout");
+        bool unfences = provides && strcmp(provides, "unfencing") == 0,
+             off = unfences || never_switches_on(d->agent);
+
+        if (off && strcmp(d->agent, "fence_kdump") != 0)
+                remark(p->im, REMARK_LEFT, d->e->at, f,
+                       "%s of fence device %s: haven does not unfence nodes. The device has 'action = off', so a fenced node keeps running "
+                       "but stays cut off; reboot the node, and then restore its access by hand",
+                       unfences ? "provides=unfencing" : "automatic unfencing", d->id);
+        for (size_t i = 0; i < COUNT(actions); i++)
+                off |= actions[i] && is_listed(actions[i], "off,poweroff");
+        if (off)
+                item_set(p->im, f, "action", "off");
+        if (is_listed(d->agent,
+                      "fence_kdump,fence_heuristics_ping,fence_ovh")) /* these have no status action */
+                item_set(p->im, f, "confirm", "no");
+        timeout = timeout ? timeout : element_parameter(d->e, "pcmk_reboot_timeout");
+        timeout = pcm_time(p->im, timeout ? timeout : pcm_fencing_property(p, "timeout"));
+        if (timeout)
+                item_set(p->im, f, "timeout", "%s", timeout);
+}
+
+/* One section, for the nodes whose bits are set; none if they are unknown. */
+static void draft_section(struct pcm *p, const struct device *d, const struct pcm_member *m, int level,
+                          unsigned nodes)
+{
+        struct import *im = p->im;
+        struct item *f = item_section(im, NULL, "fence", import_name(im, "fence", d->id));
+
+        f->comment = d->e->comment;
+        f->origin = d->e;
+        item_set(im, f, "agent", "%s", d->agent);
+        for (int n = 0; n < p->node_count; n++)
+                if (nodes & 1U << n) {
+                        item_add(im, f, "node", p->node[n]);
+                        draft_plug(p, f, d, n);
+                }
+        if (!nodes)
+                remark(im, REMARK_WRITE, d->e->at, item_add(im, f, "node", "the nodes that it fences"),
+                       "fence device %s has no host list; enter the nodes that it fences, and a 'plug' for each",
+                       d->id);
+        if (level > 1)
+                item_set(im, f, "level", "%d", level);
+        draft_action(p, f, d, m);
+        for (struct directive *set = directive_use(d->e, "instance_attributes"); set;
+             set = directive_next(set, "instance_attributes"))
+                for (const struct directive *pair = set->first; pair; pair = pair->next)
+                        draft_parameter(p, f, d, pair);
+        p->fences = true;
+}
+
+/* A section has one level and one set of options, so a device may need several. */
+static void draft_sections(struct pcm *p, const struct device *d, const struct pcm_member *m)
+{
+        const char *argument = element_parameter(d->e, "pcmk_host_argument");
+        bool each = argument && !is_listed(argument, "port,plug,none");
+
+        for (int level = 1; level <= LEVEL_MAX; level++) {
+                unsigned nodes = 0;
+                for (int n = 0; n < p->node_count; n++)
+                        if (d->levels[n] & 1U << level && each)
+                                draft_section(p, d, m, level, 1U << n);
+                        else if (d->levels[n] & 1U << level)
+                                nodes |= 1U << n;
+                if (nodes)
+                        draft_section(p, d, m, level, nodes);
+        }
+}
+
+static void draft_device(struct pcm *p, const struct pcm_unit *u, const struct pcm_member *m,
+                         int last_level[static NODES_MAX])
+{
+        const char *role = pcm_meta(p, m, "target-role");
+        struct device d = {.e = m->e, .id = element_get(m->e, "id")};
+        bool usable = false;
+
+        for (int n = 0; n < p->node_count; n++)
+                usable |= u->score[n] != -INFINITY;
+        if (pcm_is_false(pcm_fencing_property(p, "enabled"))) {
+                pcm_explain(p, d.e, "fencing is disabled in the original (stonith-enabled = false)");
+        } else if (role && strcasecmp(role, "stopped") == 0) {
+                pcm_explain(p, d.e, "it is disabled in the original (target-role = Stopped)");
+        } else if (!usable) {
+                pcm_explain(p, d.e, "location constraints prevent every node from using it");
+        } else if ((d.agent = find_agent(p, d.e))) {
+                d.plugin = strcmp(d.agent, element_get(d.e, "type")) != 0;
+                pcm_explain(p, d.e, "it is not used for any node of the cluster");
+                if (!find_targets(p, &d, u))
+                        draft_section(p, &d, m, 1, 0);
+                assign_levels(p, &d, last_level);
+                draft_sections(p, &d, m);
+        }
+}
+
+void pcm_fences(struct pcm *p)
+{
+        int last_level[NODES_MAX] = {0};
+
+        collect_levels(p);
+        for (const struct pcm_unit *u = p->unit; u; u = u->next)
+                for (const struct pcm_member *m = u->member; m; m = m->next)
+                        if (element_is_stonith(m->e))
+                                draft_device(p, u, m, last_level);
+        if (!p->fences)
+                return;
+        if (p->node_count == 2)
+                remark(p->im, REMARK_OTHER, p->at, item_section(p->im, NULL, "arbiter", "fence"),
+                       "fencing of a two-node cluster became 'arbiter fence': when a node stops responding, all groups stop until it has been fenced");
+        else if (p->node_count > 2)
+                remark(p->im, REMARK_OTHER, p->at, NULL,
+                       "haven fences a failed node only if it may hold a group with 'exclusive = data', so the imported groups have that setting%s",
+                       p->node_count % 2 ? ", except those that contain only virtual IPs"
+                                         : "; with an even number of nodes, also add a witness");
+        remark(p->im, REMARK_OTHER, p->at, NULL,
+               "Pacemaker fences a node on which a resource fails to stop; haven blocks the group instead, unless it has 'on-stop-failure = reset'");
+}

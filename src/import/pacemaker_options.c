@@ -1,0 +1,237 @@
+/* Cluster properties, node attributes and meta attributes: each is translated, has no meaning for haven, or is reported. */
+#include "import/pacemaker_inside.h"
+
+#include "config/secret.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define RESTARTS_MAX 100
+
+static const char *find_in(const struct directive *set, const char *name)
+{
+        for (struct directive *pair = set ? set->first : NULL; pair; pair = element_next(set, pair))
+                if (element_is(pair, "nvpair") && strcmp(element_get(pair, "name"), name) == 0)
+                        return element_get(pair, "value");
+        return NULL;
+}
+
+/* In a CIB the first set counts; in a script of crm commands, the last command. */
+static const char *find_global(const struct pcm *p, const char *set, const char *name)
+{
+        const char *key = arena_format(&p->im->arena, "%s %s", set, name), *value = NULL;
+        const char **known = names_find(p->options, key);
+
+        if (known)
+                return *known;
+        for (struct directive *e = p->root; e; e = element_next(p->root, e))
+                if (element_is(e, set) && find_in(e, name) && (!value || e->in == p->root))
+                        value = find_in(e, name);
+        known = arena_new(&p->im->arena, sizeof(*known));
+        *known = value;
+        names_put(p->options, key, (void *)known);
+        return value;
+}
+
+const char *pcm_property(const struct pcm *p, const char *name)
+{
+        return find_global(p, "cluster_property_set", name);
+}
+
+const char *pcm_fencing_property(const struct pcm *p, const char *name)
+{
+        const char *value = pcm_property(p, arena_format(&p->im->arena, "fencing-%s", name));
+
+        return value ? value : pcm_property(p, arena_format(&p->im->arena, "stonith-%s", name));
+}
+
+const char *pcm_meta(const struct pcm *p, const struct pcm_member *m, const char *name)
+{
+        for (; m; m = m->parent) {
+                const char *value = element_value(m->e, "meta_attributes", name);
+                if (!value && pcm_is_legacy_meta(name))
+                        value = element_parameter(m->e, name);
+                if (value)
+                        return value;
+        }
+        return find_global(p, "rsc_defaults", name);
+}
+
+/* The stickiness of a group is the sum over its members. */
+static void draft_failback(struct pcm *p, struct pcm_unit *u)
+{
+        const char *fallback = pcm_property(p, "default-resource-stickiness");
+        double stickiness = 0, best = 0;
+
+        fallback = fallback ? fallback : pcm_property(p, "resource-stickiness");
+        for (const struct pcm_member *m = u->member; m; m = m->next) {
+                const char *value = pcm_meta(p, m, "resource-stickiness");
+                stickiness += pcm_score(value ? value : fallback ? fallback : "0");
+        }
+        for (int n = 0; n < p->node_count; n++)
+                best = u->score[n] > best ? u->score[n] : best;
+        if (!u->everywhere && stickiness > 0 && stickiness >= best)
+                item_set(p->im, u->item, "failback", "manual");
+}
+
+/* The member with the lowest threshold moves the whole group. */
+void pcm_draft_options(struct pcm *p, struct pcm_unit *u)
+{
+        const char *forgive = NULL;
+        double threshold = 0;
+
+        draft_failback(p, u);
+        for (const struct pcm_member *m = u->member; m; m = m->next) {
+                const char *value = pcm_meta(p, m, "migration-threshold");
+                double own = value ? pcm_score(value) : 0;
+                if (own > 0 && (threshold == 0 || own < threshold))
+                        threshold = own;
+                forgive = forgive ? forgive : pcm_time(p->im, pcm_meta(p, m, "failure-timeout"));
+        }
+        if (threshold > 0)
+                item_set(p->im, u->item, "restart", "%d in 1h",
+                         threshold > RESTARTS_MAX ? RESTARTS_MAX : (int)threshold - 1);
+        if (forgive)
+                item_set(p->im, u->item, "forgive", "%s", forgive);
+}
+
+static bool is_listed(const char *name, const char *list)
+{
+        size_t n = strlen(name);
+
+        for (const char *word = list; *word; word += strcspn(word, " "), word += *word == ' ')
+                if (strncmp(word, name, n) == 0 && (word[n] == ' ' || !word[n]))
+                        return true;
+        return false;
+}
+
+/* The functions below return what the report says about an option, or NULL if it is translated or makes no difference. */
+
+static const char *property_advice(const struct pcm *p, const char *name, const char *value)
+{
+        if (is_listed(
+                    name,
+                    "stonith-enabled fencing-enabled stonith-action fencing-action stonith-timeout fencing-timeout "
+                    "stonith-watchdog-timeout fencing-watchdog-timeout symmetric-cluster resource-stickiness default-resource-stickiness "
+                    "dc-version cluster-infrastructure cluster-name last-lrm-refresh expected-quorum-votes start-failure-is-fatal "
+                    "default-action-timeout cluster-recheck-interval pe-error-series-max pe-input-series-max pe-warn-series-max "
+                    "cluster-delay batch-limit dc-deadtime"))
+                return NULL;
+        if (strcmp(name, "no-quorum-policy") == 0)
+                return strcmp(value, "stop") == 0 || (strcmp(value, "ignore") == 0 && p->node_count <= 2)
+                               ? NULL
+                               : "haven stops the groups on nodes that have lost quorum";
+        if (strcmp(name, "have-watchdog") == 0)
+                return pcm_is_true(value) ? "sbd does not work without Pacemaker; add a 'watchdog' section"
+                                          : NULL;
+        if (strcmp(name, "maintenance-mode") == 0)
+                return pcm_is_true(value) ? "run 'haven maintenance on' instead" : NULL;
+        if (is_listed(name, "migration-threshold failure-timeout"))
+                return "this is not a cluster property; set 'restart' and 'forgive' in each group instead";
+        return "haven has no equivalent";
+}
+
+static const char *clone_advice(const struct pcm *p, const struct pcm_unit *u, const char *name,
+                                const char *value)
+{
+        const struct item *nodes = u && u->item ? item_find(u->item, "nodes") : NULL;
+        int count = 0;
+
+        if (is_listed(name, "master-max promoted-max master-node-max promoted-node-max"))
+                return atoi(value) == 1 ? NULL : "haven promotes exactly one instance";
+        if (strcmp(name, "clone-node-max") == 0)
+                return atoi(value) == 1 ? NULL : "haven runs one instance on each node";
+        if (strcmp(name, "globally-unique") == 0)
+                return pcm_is_true(value) ? "all instances of a resource are identical in haven" : NULL;
+        for (const struct item_value *v = nodes ? nodes->value : NULL; v; v = v->next)
+                count++;
+        if (atoi(value) >= (nodes ? count : p->node_count) ||
+            (u && !u->everywhere && !u->promoted && atoi(value) == 1))
+                return NULL;
+        return "haven runs an instance on every node of the group; remove nodes from its 'nodes' list to run fewer";
+}
+
+static const char *meta_advice(const struct pcm *p, const struct directive *resource, const char *name,
+                               const char *value)
+{
+        const struct pcm_unit *u = names_find(&p->units, element_get(resource, "id"));
+        const char *group = u && u->item ? u->item->title : "GROUP";
+        bool device = element_is_stonith(resource) ||
+                      (u && !u->item && u->member && element_is_stonith(u->member->e));
+
+        if (is_listed(
+                    name,
+                    "resource-stickiness migration-threshold failure-timeout promotable interleave ordered notify priority"))
+                return NULL;
+        if (device && is_listed(name, "target-role provides clone-max"))
+                return NULL;
+        if (is_listed(
+                    name,
+                    "clone-max clone-node-max master-max promoted-max master-node-max promoted-node-max globally-unique"))
+                return clone_advice(p, u, name, value);
+        if (is_listed(name, "target-role target_role")) {
+                if (strcasecmp(value, "stopped") == 0)
+                        return arena_format(
+                                &p->im->arena,
+                                "haven starts every group; run 'haven stop %s' after the first start", group);
+                return pcm_role_is_unpromoted(value) ? "haven always promotes one instance" : NULL;
+        }
+        if (is_listed(name, "is-managed is_managed maintenance"))
+                return (name[0] == 'm' ? pcm_is_true(value) : pcm_is_false(value))
+                               ? "haven manages every resource; 'haven maintenance on' suspends that for the whole cluster"
+                               : NULL;
+        if (is_listed(name, "allow-migrate allow_migrate"))
+                return pcm_is_true(value)
+                               ? "haven has no live migration; it stops the resource and starts it on the other node"
+                               : NULL;
+        if (strcmp(name, "requires") == 0)
+                return strcmp(value, "unfencing") == 0
+                               ? "haven does not unfence nodes"
+                               : "use 'exclusive' to choose whether a group waits for fencing";
+        return "haven has no equivalent";
+}
+
+static void report_pair(struct pcm *p, const struct directive *pair)
+{
+        const char *name = element_get(pair, "name"), *value = element_get(pair, "value"), *advice = NULL,
+                   *of = "";
+        const struct directive *set = pair->in, *owner = set;
+
+        while (owner->in && !element_is(owner, "cluster_property_set") &&
+               !element_is(owner, "rsc_defaults") && !element_is(owner, "node") && !element_is(owner, "op") &&
+               !element_is(owner, "primitive") && !element_is_set(owner))
+                owner = owner->in;
+        if (!owner->in || !*name || element_is(owner, "op"))
+                return;
+        if (element_is(owner, "cluster_property_set")) {
+                advice = property_advice(p, name, value);
+        } else if (element_is(owner, "rsc_defaults")) {
+                advice = meta_advice(p, owner, name, value);
+        } else if (element_is(owner, "node")) {
+                of = arena_format(&p->im->arena, " of node %.100s", element_get(owner, "uname"));
+                if (element_is(set, "instance_attributes"))
+                        advice = strcmp(name, "standby") != 0 ? "haven has no node attributes"
+                                 : pcm_is_false(value)        ? NULL
+                                                              : "run 'haven standby NODE' instead";
+        } else {
+                of = arena_format(&p->im->arena, " of resource %.100s", element_get(owner, "id"));
+                if (element_is(set, "utilization"))
+                        advice = "use 'load' in a group and 'capacity' in a node instead";
+                else if (element_is(set, "meta_attributes") || pcm_is_legacy_meta(name))
+                        advice = meta_advice(p, owner, name, value);
+                else if (element_is_set(owner)) /* the value may be a secret */
+                        remark(p->im, REMARK_LEFT, pair->at, NULL,
+                               "parameter %.60s%s: its members do not inherit it; set it in each resource",
+                               name, of);
+        }
+        if (advice)
+                remark(p->im, REMARK_LEFT, pair->at, NULL, "%.60s = %.60s%s: %s", name,
+                       secret_is_named(name) ? SECRET_SIGN : value, of, advice);
+}
+
+void pcm_report_options(struct pcm *p)
+{
+        for (struct directive *e = p->root; e; e = element_next(p->root, e))
+                if (element_is(e, "nvpair"))
+                        report_pair(p, e);
+}
