@@ -145,6 +145,7 @@ settings, health checks and commands are the same as with IPVS, with these excep
 - *haven check* rejects firewall marks, services on all ports, *one-packet*, *persistence-engine*, *connections*, direct routing and
   tunnels. With *backend = auto*, these are rejected when the director starts, and only if it selects nftables. In that case the schedulers
   *lc*, *wlc*, *sed* and *nq* distribute connections by weight.
+- A virtual service can have at most 1023 real servers, or 508 with *sh* and *mh*. A fallback server counts toward this limit.
 - A server with weight 0, whether drained or quiesced, keeps its connections. The connections of a removed server are terminated, and the
   client notices this when it sends its next packet. A persistent client of such a server is assigned to another server.
 - *sync-interface* is rejected, because connections are not synchronized. The node that takes over learns of each connection from its next

@@ -89,8 +89,8 @@ a node one at a time. For these procedures, see *reload* in *haven*(8).
 	The profile of a new cluster defaults to *auto*, provided that its file sets none of *profile*, *heartbeat*, *dead* and *warn*. Such a
 	cluster nevertheless uses 100ms and 500ms as long as the file of any node sets these values, or any node runs a release that lacks this
 	automatic default. The fixed *default* profile is used if the file omits *profile* but sets one of the other three, if it set any of the
-	four when the cluster was created, or if such a release created the cluster. Default: default. For a new cluster without timing settings,
-	the default is *auto*.
+	four when the cluster was created, or if such a release created the cluster. Default: auto for a new cluster without timing
+	settings, otherwise default.
 
 *heartbeat* = _TIME_
 	Interval at which each node sends a heartbeat to all other nodes. A *profile* can change the default or tune the value. Range: 10ms to 10s.

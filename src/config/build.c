@@ -2,215 +2,14 @@
 
 #include "base/text.h"
 #include "config/build_inside.h"
-#include "config/characters.h"
 #include "config/ocf.h"
-#include "config/secret.h"
 #include "config/strict.h"
 #include "config/words.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define WHY   256
-#define SHOWN 200 /* of a value: what is wrong with it must fit behind it */
-
-static void set_value(struct tree *t, const struct word *w, const struct target *to, const struct entry *e,
-                      const struct value *v)
-{
-        char why[WHY], trap[TRAP_TEXT], shown[SHOWN];
-
-        if (w->type->set(w, to, v->text, why, sizeof(why)) == 0)
-                return;
-        /* "'after 60s' is not known: write "after 60s"" helps nobody */
-        bool misleads = text_misleads(v->text, trap) && !strstr(why, trap);
-        char *open = secret_open(w, v->text); /* it may go into a log */
-        bool whole = text_copy(shown, sizeof(shown), open);
-        free(open);
-        tree_mistake(t, (struct config_place){e->place.file, v->line}, "%s: '%s%s' %s%s%s", w->name, shown,
-                     whole ? "" : "...", why, misleads ? "; in it " : "", misleads ? trap : "");
-}
-
-static void set_entry(struct tree *t, const struct word *w, const struct target *to, const struct entry *e)
-{
-        if (!w->list && e->value_count != 1) {
-                if (e->value_count == 0)
-                        tree_mistake(t, e->place, "%s is empty: it takes %s", w->name, w->type->name);
-                else
-                        tree_mistake(t, e->place, "%s takes one value, not %zu", w->name, e->value_count);
-                return;
-        }
-        if (w->list && e->value_count == 0)
-                tree_mistake(t, e->place, "%s is empty: write one value or several, as in {a, b}", w->name);
-        if (w->type == &type_nodes && t->cut_short)
-                return; /* which nodes there are is not known */
-        for (size_t i = 0; i < e->value_count && !tree_is_full(t); i++)
-                set_value(t, w, to, e, &e->value[i]);
-}
-
-static void set_default(const struct word *w, const struct target *to)
-{
-        char why[WHY];
-
-        if (!w->fallback || !w->fallback[0] || w->fallback[0] == '<')
-                return;
-        int error = w->type->set(w, to, w->fallback, why, sizeof(why));
-        assert(!error); /* the table is wrong */
-}
-
-static const struct word *find_word(const char *section, const char *kind, const char *name)
-{
-        const struct word *w;
-
-        for (size_t i = 0; (w = word_next(section, kind, &i));)
-                if (strcmp(w->name, name) == 0)
-                        return w;
-        return NULL;
-}
-
-void complain_twice(struct tree *t, const struct entry *e, const char *name, struct config_place first,
-                    const char *advice)
-{
-        char place[PLACE_TEXT];
-
-        tree_mistake(t, e->place, "%s '%s' is there already, on %s: %s", e->word, name,
-                     tree_place(t, e->place.file, first, place), advice);
-}
-
-/* "section title": how people call it. */
-static const char *called(const struct entry *e, char *text, size_t size)
-{
-        snprintf(text, size, "%s%s%s", e->word, e->title ? " " : "", e->title ? e->title : "");
-        return text;
-}
-
-static int resource_kind_of(const char *word)
-{
-        for (int k = RESOURCE_ADDRESS; k < RESOURCE_KINDS; k++)
-                if (strcmp(resource_kind_name((enum resource_kind)k), word) == 0)
-                        return k;
-        return -1;
-}
-
-/* The section that knows such a word, or NULL. */
-static const char *home_of(const char *section, const struct entry *e)
-{
-        const char *home = NULL;
-        const struct word *w;
-        size_t n = strlen(section);
-
-        if (e->section && strcmp(section, "watch") == 0 && strcmp(e->word, "check") == 0)
-                return "service";
-        if (e->section)
-                return resource_kind_of(e->word) >= 0 || strcmp(e->word, "check") == 0 ? "group" : NULL;
-        for (size_t i = 0; (w = word_at(i)); i++)
-                if (strcmp(w->name, e->word) == 0 && (!home || strncmp(w->section, section, n) == 0)) {
-                        home = w->section;
-                        if (strncmp(home, section, n) == 0)
-                                break; /* another kind of the same */
-                }
-        return home;
-}
-
-static bool is_among(const char *word, const char *const *known, size_t count)
-{
-        for (size_t i = 0; i < count; i++)
-                if (strcmp(known[i], word) == 0)
-                        return true;
-        return false;
-}
-
-/* The word is unknown in this section, or it stands there in the shape of something else. */
-static void complain_unknown(struct tree *t, const struct entry *section, const char *name, const char *kind,
-                             const struct entry *e)
-{
-        const char *known[2 * WORDS_MAX];
-        size_t settings = 0;
-        const struct word *w;
-        char what[128], advice[96] = "";
-
-        while (settings < WORDS_MAX && (w = word_next(name, kind, &settings)))
-                known[settings - 1] = w->name;
-        size_t count = settings + sections_of(name, &known[settings]);
-        if (is_among(e->word, known, count)) {
-                if (e->section)
-                        tree_mistake(t, e->place, "%s is a setting and needs an '=': write %s = VALUE",
-                                     e->word, e->word);
-                else
-                        tree_mistake(t, e->place, "%s is a section: write %s%s { ... }", e->word, e->word,
-                                     section_has_title(e->word) ? " NAME" : "");
-                return;
-        }
-        const char *home = home_of(name, e), *meant = nearest(e->word, known, count);
-        if (meant)
-                snprintf(advice, sizeof(advice), ": did you mean %s?", meant);
-        else if (home && strcmp(home, section->word) != 0)
-                snprintf(advice, sizeof(advice), ": it belongs in %s { }", home);
-        if (section->word[0] == '\0')
-                tree_mistake(t, e->place, "there is no section '%s'%s", e->word, advice);
-        else
-                tree_mistake(t, e->place, "%s has no setting '%s'%s", called(section, what, sizeof(what)),
-                             e->word, advice);
-}
-
-void set_words(struct tree *t, const struct entry *section, const char *name, const char *kind,
-               const struct target *to)
-{
-        const char *inside[WORDS_MAX];
-        size_t sections = sections_of(name, inside);
-        const struct word *w;
-        char what[128];
-
-        for (size_t i = 0; (w = word_next(name, kind, &i));) {
-                const struct entry *e = entry_find(section, w->name);
-                if (e && e->section)
-                        e = NULL; /* complained of below */
-                if (!e || !w->list)
-                        set_default(w, to);
-                if (e)
-                        set_entry(t, w, to, e);
-                else if (w->required && !t->cut_short)
-                        tree_mistake(t, section->place, "%s needs %s: %s",
-                                     called(section, what, sizeof(what)), w->name, w->help);
-        }
-        for (size_t i = 0; i < section->child_count && !tree_is_full(t); i++) {
-                const struct entry *e = section->child[i];
-                if (e->section && is_among(e->word, inside, sections))
-                        continue;
-                bool is_parameter =
-                        !e->section && section_takes_parameters(name) && parameter_is_name(e->word);
-                if (!is_parameter && (e->section || !find_word(name, kind, e->word)))
-                        complain_unknown(t, section, name, kind, e);
-                else if (entry_find(section, e->word) != e)
-                        tree_mistake(t, e->place, "%s is set twice: line %d has it already", e->word,
-                                     entry_find(section, e->word)->place.line);
-                else if (is_parameter && !find_word(name, kind, e->word))
-                        parameter_take(t, e, to->object);
-        }
-}
-
-/* Also a bad name is kept: what refers to it need not be complained of. */
-void take_name(struct tree *t, const struct entry *e, char *name, size_t size)
-{
-        const char *title = e->title ? e->title : "";
-        bool whole = text_copy(name, size, title);
-
-        if (!e->title) {
-                tree_mistake(t, e->place, "%s needs a name: write %s NAME { ... }", e->word, e->word);
-                t->cut_short = true; /* who refers to it need not be complained of */
-        } else if (!text_is_name(title))
-                tree_mistake(t, e->place,
-                             "'%s' is no name for a %s: letters, digits, '.', '_' and '-', a letter or digit "
-                             "first",
-                             title, e->word);
-        else if (!whole)
-                tree_mistake(t, e->place, "'%s' is too long for a name: %zu characters at most", title,
-                             size - 1);
-}
-
-/* --- the sections --- */
 
 static void set_profile(const struct entry *cluster, struct config *c)
 {
@@ -235,8 +34,9 @@ static void build_cluster(struct tree *t, struct config *c)
 
         if (!cluster) {
                 if (!t->cut_short)
-                        tree_mistake(t, (struct config_place){0},
-                                     "there is no cluster section: cluster NAME { key = /etc/haven/key }");
+                        tree_mistake(
+                                t, (struct config_place){0},
+                                "the cluster section is missing; add cluster NAME { key = /etc/haven/key }");
         } else {
                 take_name(t, cluster, c->cluster, sizeof(c->cluster));
                 set_words(t, cluster, "cluster", NULL, &to);
@@ -292,7 +92,7 @@ static void build_node(struct tree *t, const struct entry *e, struct config *c)
 
         if (e->title && config_find_node(c, e->title) >= 0) {
                 complain_twice(t, e, e->title, c->node[config_find_node(c, e->title)].place,
-                               "a node has one section");
+                               "merge the two sections or rename one node");
                 return;
         }
         n->place = e->place;
@@ -300,7 +100,10 @@ static void build_node(struct tree *t, const struct entry *e, struct config *c)
         set_words(t, e, "node", NULL, &to);
         if (!entry_find(e, "address") && !entry_find(e, "multicast") && !entry_find(e, "broadcast") &&
             !entry_find(e, "serial") && !t->cut_short)
-                tree_mistake(t, e->place, "node %s needs address: one address for each link", n->name);
+                tree_mistake(t, e->place,
+                             "node %s has no address; add address = {...} with one IP address for each "
+                             "heartbeat link",
+                             n->name);
         for (size_t i = 0; i < n->address_count; i++)
                 ip_format(&n->address[i], n->address_text[i]);
         build_checks(t, e, &n->check, &n->check_count, c);
@@ -321,14 +124,14 @@ static void build_arbiter(struct tree *t, const struct entry *e, struct config *
 
         if (c->arbiter.place.line) {
                 complain_twice(t, e, arbiter_kind_name(c->arbiter.kind), c->arbiter.place,
-                               "one decides, or none does");
+                               "a cluster can have only one arbiter");
                 return;
         }
         c->arbiter.place = e->place;
         int kind = arbiter_kind_of(e->title ? e->title : "");
         if (kind < 0) {
                 tree_mistake(t, e->place,
-                             "'%s' is no arbiter: write arbiter none, ping, disk, fence, witness or etcd",
+                             "unknown arbiter type '%s'; use none, ping, disk, fence, witness or etcd",
                              e->title ? e->title : "");
                 return;
         }
@@ -345,8 +148,8 @@ static void take_address(struct tree *t, const struct entry *e, struct config_re
                 snprintf(r->name, sizeof(r->name), "%s/%u", ip_format(&r->ip, text), r->prefix);
         else
                 tree_mistake(t, e->place,
-                             "'%s' is no address with its prefix: write it as address 10.0.0.111/24 or "
-                             "2001:db8::111/64",
+                             "'%s' is not an IP address with a prefix length; write, for example, address "
+                             "10.0.0.111/24 or 2001:db8::111/64",
                              e->title ? e->title : "");
 }
 
@@ -357,8 +160,8 @@ static void take_virtual(struct tree *t, const struct entry *e, struct config_re
 
         if (!e->title || ip_parse(e->title, &r->ip) < 0) {
                 tree_mistake(t, e->place,
-                             "'%s' is no address: write it as realserver 10.0.0.111 or 2001:db8::111, "
-                             "without a prefix",
+                             "realserver '%s' is not a valid IP address; write it without a prefix length, "
+                             "for example 10.0.0.111 or 2001:db8::111",
                              e->title ? e->title : "");
                 return;
         }
@@ -372,14 +175,15 @@ static void take_unit(struct tree *t, const struct entry *e, struct config_resou
         const char *title = e->title ? e->title : "";
 
         if (!title[0] || strpbrk(title, "/ \t") || strlen(title) > sizeof(r->unit) - 10) {
-                tree_mistake(t, e->place, "'%s' is no systemd unit: write its name, such as service nginx",
+                tree_mistake(t, e->place,
+                             "'%s' is not a valid systemd unit name; write, for example, service nginx",
                              title);
                 return;
         }
         if (strict() && (title[strlen(title) - 1] == '@' || strstr(title, "@.")))
                 tree_mistake(t, e->place,
-                             "service %s is a template, of which nothing runs: write its instance, too, such "
-                             "as %.*s@main",
+                             "service %s is a systemd template, which cannot be started; specify an "
+                             "instance, such as %.*s@main",
                              title, (int)strcspn(title, "@"), title);
         text_copy(r->unit, sizeof(r->unit), title);
         for (size_t i = 0; i < COUNT(types); i++) {
@@ -398,11 +202,12 @@ static void take_point(struct tree *t, const struct entry *e, struct config_reso
 
         if (title[0] != '/' || strstr(title, "/../") || strstr(title, "/./") ||
             strlen(title) >= sizeof(r->name)) {
-                tree_mistake(t, e->place, "'%s' is no directory%s, %zu characters at most", title,
-                             r->kind == RESOURCE_MIRROR
-                                     ? ": write mirror /srv/www { }"
-                                     : " to mount at: write filesystem /srv/data { device = ... }",
-                             sizeof(r->name) - 1);
+                tree_mistake(t, e->place,
+                             "%s '%s' is not a valid directory; use an absolute path of at most %zu "
+                             "characters, without '.' or '..', as in %s",
+                             e->word, title, sizeof(r->name) - 1,
+                             r->kind == RESOURCE_MIRROR ? "mirror /srv/www { }"
+                                                        : "filesystem /srv/data { device = ... }");
                 return;
         }
         for (const char *c = title; *c; c++)
@@ -421,7 +226,7 @@ static void build_resource(struct tree *t, const struct entry *e, enum resource_
 
         for (size_t i = 0; i < g->resource_count; i++)
                 if (e->title && g->resource[i].kind == kind && strcmp(g->resource[i].name, e->title) == 0) {
-                        complain_twice(t, e, e->title, g->resource[i].place, "leave one of them out");
+                        complain_twice(t, e, e->title, g->resource[i].place, "remove one of them");
                         return;
                 }
         r->kind = kind;
@@ -452,7 +257,8 @@ static void complain_of_kind(struct tree *t, const struct entry *e)
         size_t used = 0;
 
         if (e->title && strcmp(e->title, "mariadb") == 0) {
-                tree_mistake(t, e->place, "'mariadb' is no check: write check mysql, they speak alike");
+                tree_mistake(t, e->place,
+                             "unknown check type 'mariadb'; use check mysql, which also works with MariaDB");
                 return;
         }
         for (int k = 0; k < CHECK_KINDS && used < sizeof(known); k++)
@@ -461,7 +267,7 @@ static void complain_of_kind(struct tree *t, const struct entry *e)
                                          : k == CHECK_KINDS - 1 ? " or "
                                                                 : ", ",
                                          check_kind_name((enum check_kind)k));
-        tree_mistake(t, e->place, "'%s' is no check: write check %s", e->title ? e->title : "", known);
+        tree_mistake(t, e->place, "unknown check type '%s'; use %s", e->title ? e->title : "", known);
 }
 
 bool build_check(struct tree *t, const struct entry *e, struct config_check *k, struct config *c)
@@ -485,8 +291,10 @@ bool build_check(struct tree *t, const struct entry *e, struct config_check *k, 
         if (!k->name[0])
                 text_copy(k->name, sizeof(k->name), e->title);
         if (check_encode(k, bytes, &rhythm) == -E2BIG)
-                tree_mistake(t, e->place, "check %s: all of it together is too long: %d characters at most",
-                             k->name, CHECK_BYTES_MAX - 500);
+                tree_mistake(
+                        t, e->place,
+                        "check %s: its settings are too long; together they may have at most %d characters",
+                        k->name, CHECK_BYTES_MAX - 500);
         return true;
 }
 
@@ -503,7 +311,8 @@ static void build_checks(struct tree *t, const struct entry *e, struct config_ch
                 if (!child->section || strcmp(child->word, "check") != 0)
                         continue;
                 if (count == CHECKS_MAX) {
-                        tree_mistake(t, child->place, "more than %d checks in one %s", CHECKS_MAX, e->word);
+                        tree_mistake(t, child->place, "too many checks; the maximum is %d per %s", CHECKS_MAX,
+                                     e->word);
                         break;
                 }
                 if (!build_check(t, child, k, c))
@@ -512,7 +321,7 @@ static void build_checks(struct tree *t, const struct entry *e, struct config_ch
                         same++;
                 if (same < k) {
                         complain_twice(t, child, k->name, same->place,
-                                       "give one of them a name of its own, as in name = front");
+                                       "give one of them a different name, for example name = front");
                         check_done(k);
                         memset(k, 0, sizeof(*k));
                         continue;
@@ -546,7 +355,7 @@ static void build_group(struct tree *t, const struct entry *e, struct config *c)
 
         if (e->title && config_find_group(c, e->title) >= 0) {
                 complain_twice(t, e, e->title, c->group[config_find_group(c, e->title)].place,
-                               "a group has one section");
+                               "merge the two sections or rename one group");
                 return;
         }
         c->group_count++;
@@ -560,7 +369,9 @@ static void build_group(struct tree *t, const struct entry *e, struct config *c)
                 const struct entry *child = e->child[i];
                 int kind = child->section ? resource_kind_of(child->word) : -1;
                 if (kind >= 0 && g->resource_count == RESOURCES_MAX) {
-                        tree_mistake(t, child->place, "more than %d resources in one group", RESOURCES_MAX);
+                        tree_mistake(t, child->place,
+                                     "group %s has too many resources; the maximum is %d per group", g->name,
+                                     RESOURCES_MAX);
                         break;
                 }
                 if (kind >= 0)
@@ -576,12 +387,14 @@ static void build_watchdog(struct tree *t, const struct entry *e, struct config 
         struct target to = {.object = &c->watchdog, .config = c};
 
         if (c->watchdog.present) {
-                tree_mistake(t, e->place, "a watchdog is there already, on line %d: every node has the same",
+                tree_mistake(t, e->place,
+                             "a watchdog section is already defined on line %d; remove one, because one "
+                             "section applies to all nodes",
                              c->watchdog.place.line);
                 return;
         }
         if (e->title)
-                tree_mistake(t, e->place, "a watchdog has no name: write watchdog { ... }");
+                tree_mistake(t, e->place, "the watchdog section cannot have a name; write watchdog { ... }");
         c->watchdog.present = true;
         c->watchdog.place = e->place;
         set_words(t, e, "watchdog", NULL, &to);
@@ -593,12 +406,12 @@ static void build_web(struct tree *t, const struct entry *e, struct config *c)
 
         if (c->web.present) {
                 tree_mistake(t, e->place,
-                             "there is a web section already, on line %d: it may have several addresses",
+                             "a web section is already defined on line %d; list all addresses in one section",
                              c->web.place.line);
                 return;
         }
         if (e->title)
-                tree_mistake(t, e->place, "web has no name: write web { ... }");
+                tree_mistake(t, e->place, "the web section cannot have a name; write web { ... }");
         c->web.present = true;
         c->web.place = e->place;
         set_words(t, e, "web", NULL, &to);
@@ -613,7 +426,8 @@ static void build_fence(struct tree *t, const struct entry *e, struct config *c)
 
         for (size_t i = 0; i < c->fence_count; i++)
                 if (e->title && strcmp(c->fence[i].name, e->title) == 0) {
-                        complain_twice(t, e, e->title, c->fence[i].place, "a device has one section");
+                        complain_twice(t, e, e->title, c->fence[i].place,
+                                       "merge the two sections or rename one device");
                         return;
                 }
         f->place = e->place;
@@ -632,8 +446,7 @@ static void each(struct tree *t, struct config *c, const char *word, size_t most
                 if (!e->section || strcmp(e->word, word) != 0)
                         continue;
                 if (++count > most) {
-                        tree_mistake(t, e->place, "more than %zu %s%s: there may be no more", most, word,
-                                     strcmp(word, "watch") == 0 ? "es" : "s");
+                        tree_mistake(t, e->place, "too many %s sections; the maximum is %zu", word, most);
                         t->cut_short = true;
                         return;
                 }
@@ -656,7 +469,7 @@ static void complain_of_strangers(struct tree *t)
                 else if (strcmp(e->word, "cluster") == 0 && entry_find(t->root, "cluster") != e)
                         complain_twice(t, e, entry_find(t->root, "cluster")->title,
                                        entry_find(t->root, "cluster")->place,
-                                       "one file is about one cluster");
+                                       "a configuration can define only one cluster");
         }
 }
 

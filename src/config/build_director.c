@@ -29,14 +29,15 @@ static void pool_server(struct tree *t, const struct entry *e, struct config_poo
         r->place = e->place;
         if (!e->title || ip_parse_endpoint(e->title, &r->ip, &r->port) < 0) {
                 tree_mistake(t, e->place,
-                             "'%s' is no server: write it as real 10.0.0.11:80 or real \"[fd00::2]:80\"",
+                             "real '%s' is not a valid server address; write, for example, real 10.0.0.11:80 "
+                             "or real \"[fd00::2]:80\"",
                              e->title ? e->title : "");
                 return;
         }
         name_endpoint(&r->ip, r->port, r->name, sizeof(r->name));
         for (size_t i = 0; i < p->server_count; i++)
                 if (strcmp(p->server[i].name, r->name) == 0) {
-                        complain_twice(t, e, r->name, p->server[i].place, "leave one of them out");
+                        complain_twice(t, e, r->name, p->server[i].place, "remove one of them");
                         return;
                 }
         said = *r;
@@ -107,14 +108,13 @@ static void pool_check(struct tree *t, const struct entry *e, struct config_pool
         k->text = check_text(e, k->check[0], c);
         if (p->server_count > 1 && !check_names_host(e))
                 tree_mistake(t, e->place,
-                             "check %s looks at the same thing for every server: write %%h where its address "
-                             "belongs, "
-                             "and %%p for its port",
+                             "check %s would test the same target for every real server; use %%h for the "
+                             "server's address and %%p for its port",
                              k->check[0]->name);
         for (size_t i = 0; i + 1 < p->check_count; i++)
                 if (p->check[i].check[0] && strcmp(p->check[i].check[0]->name, k->check[0]->name) == 0)
                         complain_twice(t, e, k->check[0]->name, p->check[i].place,
-                                       "give one of them a name of its own, as in name = front");
+                                       "give one of them a different name, for example name = front");
 }
 
 static void director_pool(struct tree *t, const struct entry *e, struct config_director *d, struct config *c)
@@ -124,7 +124,8 @@ static void director_pool(struct tree *t, const struct entry *e, struct config_d
 
         for (size_t i = 0; i < d->pool_count; i++)
                 if (e->title && strcmp(d->pool[i].name, e->title) == 0) {
-                        complain_twice(t, e, e->title, d->pool[i].place, "a pool has one section");
+                        complain_twice(t, e, e->title, d->pool[i].place,
+                                       "merge the two sections or rename one pool");
                         return;
                 }
         d->pool_count++;
@@ -138,12 +139,16 @@ static void director_pool(struct tree *t, const struct entry *e, struct config_d
                 if (!child->section || strcmp(child->word, "real") != 0)
                         continue;
                 if (p->server_count == SERVERS_MAX) {
-                        tree_mistake(t, child->place, "more than %d servers in one pool", SERVERS_MAX);
+                        tree_mistake(t, child->place,
+                                     "pool %s has too many real servers; the maximum is %d per pool", p->name,
+                                     SERVERS_MAX);
                         break;
                 }
                 if (t->server_count == REALS_MAX) {
                         if (!t->cut_short)
-                                tree_mistake(t, child->place, "more than %d servers in all pools", REALS_MAX);
+                                tree_mistake(t, child->place,
+                                             "too many real servers; the maximum is %d in all pools together",
+                                             REALS_MAX);
                         t->cut_short = true;
                         return;
                 }
@@ -151,13 +156,17 @@ static void director_pool(struct tree *t, const struct entry *e, struct config_d
                 pool_server(t, child, p, c);
         }
         if (p->server_count == 0 && !t->cut_short)
-                tree_mistake(t, e->place, "pool %s needs a server: real 10.0.0.11:80 { }", p->name);
+                tree_mistake(t, e->place,
+                             "pool %s has no real server; add one, for example real 10.0.0.11:80 { }",
+                             p->name);
         for (size_t i = 0; i < e->child_count && !tree_is_full(t); i++) {
                 const struct entry *child = e->child[i];
                 if (!child->section || strcmp(child->word, "check") != 0)
                         continue;
                 if (p->check_count == CHECKS_MAX) {
-                        tree_mistake(t, child->place, "more than %d checks in one pool", CHECKS_MAX);
+                        tree_mistake(t, child->place,
+                                     "pool %s has too many checks; the maximum is %d per pool", p->name,
+                                     CHECKS_MAX);
                         break;
                 }
                 pool_check(t, child, p, c);
@@ -192,9 +201,8 @@ static void director_virtual(struct tree *t, const struct entry *e, struct confi
                 name_endpoint(&v->ip, v->port, v->name, sizeof(v->name));
         } else {
                 tree_mistake(t, e->place,
-                             "'%s' is no virtual service: write virtual 10.0.0.111:80, virtual "
-                             "\"[fd00::111]:80\", or "
-                             "virtual mark:1 for what the firewall marks",
+                             "'%s' is not a valid virtual service; write virtual 10.0.0.111:80, virtual "
+                             "\"[fd00::111]:80\", or virtual mark:1 for a firewall mark",
                              title);
                 return;
         }
@@ -234,11 +242,13 @@ void build_director(struct tree *t, const struct entry *e, struct config_resourc
                 bool pool = child->section && strcmp(child->word, "pool") == 0;
                 bool virtual = child->section && strcmp(child->word, "virtual") == 0;
                 if (pool && d->pool_count == POOLS_MAX) {
-                        tree_mistake(t, child->place, "more than %d pools in one director", POOLS_MAX);
+                        tree_mistake(t, child->place, "too many pools; the maximum is %d per director",
+                                     POOLS_MAX);
                         break;
                 }
                 if (virtual && d->virtual_count == VIRTUALS_MAX) {
-                        tree_mistake(t, child->place, "more than %d virtual services in one director",
+                        tree_mistake(t, child->place,
+                                     "too many virtual services; the maximum is %d per director",
                                      VIRTUALS_MAX);
                         break;
                 }
@@ -249,11 +259,12 @@ void build_director(struct tree *t, const struct entry *e, struct config_resourc
         }
         for (char **path = d->ldirectord; path && *path; path++)
                 if ((*path)[0] != '/')
-                        tree_mistake(t, e->place, "ldirectord: '%s' is no absolute path: begin with '/'",
-                                     *path);
+                        tree_mistake(t, e->place,
+                                     "ldirectord: '%s' is not an absolute path; start it with '/'", *path);
         if (d->virtual_count == 0 && !d->ldirectord && !t->cut_short)
                 tree_mistake(t, e->place,
-                             "director %s needs a virtual service: virtual 10.0.0.111:80 { pool = NAME }",
+                             "director %s has no virtual service; add one, for example virtual 10.0.0.111:80 "
+                             "{ pool = NAME }",
                              r->name);
         qsort(d->virtual, d->virtual_count, sizeof(*d->virtual), compare_virtuals);
 }

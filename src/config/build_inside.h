@@ -3,6 +3,7 @@
 
 #include "config/words.h"
 
+/* build_settings.c */
 /* Sets the words of one section into `to`; sections inside it are the caller's. */
 void set_words(struct tree *t, const struct entry *section, const char *name, const char *kind,
                const struct target *to);
@@ -10,6 +11,13 @@ void set_words(struct tree *t, const struct entry *section, const char *name, co
 void take_name(struct tree *t, const struct entry *e, char *name, size_t size);
 void complain_twice(struct tree *t, const struct entry *e, const char *name, struct config_place first,
                     const char *advice);
+/* Reports an entry that `section` does not accept. */
+void complain_unknown(struct tree *t, const struct entry *section, const char *name, const char *kind,
+                      const struct entry *e);
+/* The enum resource_kind for a section keyword, or -1. */
+int resource_kind_of(const char *word);
+
+/* build.c */
 /* False: it is of no known kind. */
 bool build_check(struct tree *t, const struct entry *e, struct config_check *k, struct config *c);
 

@@ -181,14 +181,14 @@ static void watch_check(struct tree *t, const struct entry *e, const struct conf
         k->text = check_text(e, k->check[0], c);
         if (w->host_count > 1 && !check_names_host(e))
                 tree_mistake(t, e->place,
-                             "check %s looks at the same thing for every host: write %s where the host "
-                             "belongs",
+                             "check %s would test the same target for every host; use %s as a placeholder "
+                             "for the host",
                              k->name, HOST_SIGN);
         for (size_t i = 0; i + 1 < s->check_count; i++)
                 if (strcmp(s->check[i].name, k->name) == 0)
                         tree_mistake(t, e->place,
-                                     "check '%s' is there already: give one of them a name of its own, as in "
-                                     "name = front",
+                                     "check '%s' is already defined in this service; give one of them a "
+                                     "different name, for example name = front",
                                      k->name);
 }
 
@@ -206,7 +206,8 @@ static void watch_service(struct tree *t, const struct entry *e, struct config_w
 
         for (size_t i = 0; i < w->service_count; i++)
                 if (e->title && strcmp(w->service[i].name, e->title) == 0) {
-                        complain_twice(t, e, e->title, w->service[i].place, "a service has one section");
+                        complain_twice(t, e, e->title, w->service[i].place,
+                                       "merge the two sections or rename one service");
                         return;
                 }
         w->service_count++;
@@ -219,14 +220,18 @@ static void watch_service(struct tree *t, const struct entry *e, struct config_w
                 if (!child->section || strcmp(child->word, "check") != 0)
                         continue;
                 if (s->check_count == CHECKS_MAX) {
-                        tree_mistake(t, child->place, "more than %d checks in one service", CHECKS_MAX);
+                        tree_mistake(t, child->place,
+                                     "service %s has too many checks; the maximum is %d per service", s->name,
+                                     CHECKS_MAX);
                         break;
                 }
                 watch_check(t, child, w, s, c);
         }
         if (s->check_count == 0 && !t->cut_short)
-                tree_mistake(t, e->place, "service %s needs a check: check http { url = \"http://%%h/\" }",
-                             s->name);
+                tree_mistake(
+                        t, e->place,
+                        "service %s has no check; add one, for example check http { url = \"http://%%h/\" }",
+                        s->name);
         qsort(s->check, s->check_count, sizeof(*s->check), compare_checks);
 }
 
@@ -242,7 +247,7 @@ void build_watch(struct tree *t, const struct entry *e, struct config *c)
 
         if (e->title && config_find_watch(c, e->title) >= 0) {
                 complain_twice(t, e, e->title, c->watch[config_find_watch(c, e->title)].place,
-                               "a watch has one section");
+                               "merge the two sections or rename one watch");
                 return;
         }
         c->watch_count++;
@@ -257,13 +262,15 @@ void build_watch(struct tree *t, const struct entry *e, struct config *c)
                 if (!child->section || strcmp(child->word, "service") != 0)
                         continue;
                 if (w->service_count == SERVICES_MAX) {
-                        tree_mistake(t, child->place, "more than %d services in one watch", SERVICES_MAX);
+                        tree_mistake(t, child->place,
+                                     "watch %s has too many services; the maximum is %d per watch", w->name,
+                                     SERVICES_MAX);
                         break;
                 }
                 watch_service(t, child, w, c);
         }
         if (w->service_count == 0 && !t->cut_short)
-                tree_mistake(t, e->place, "watch %s needs a service: service NAME { check ... { } }",
+                tree_mistake(t, e->place, "watch %s has no service; add service NAME { check ... { } }",
                              w->name);
         qsort(w->service, w->service_count, sizeof(*w->service), compare_services);
 }
@@ -285,7 +292,7 @@ void build_alert(struct tree *t, const struct entry *e, struct config *c)
         int kind = alert_kind_of(e->title ? e->title : "");
 
         if (kind < 0) {
-                tree_mistake(t, e->place, "'%s' is no alert: write alert exec, mail, webhook, mon or journal",
+                tree_mistake(t, e->place, "unknown alert type '%s'; use exec, mail, webhook, mon or journal",
                              e->title ? e->title : "");
                 return;
         }
@@ -296,7 +303,8 @@ void build_alert(struct tree *t, const struct entry *e, struct config *c)
                 a->on = (1U << ALERT_EVENTS) - 1;
         for (size_t i = 0; a->name[0] && i < c->alert_count; i++)
                 if (strcmp(c->alert[i].name, a->name) == 0)
-                        tree_mistake(t, e->place, "alert: the name '%s' is taken already: give it another",
+                        tree_mistake(t, e->place,
+                                     "the alert name '%s' is already in use; choose a different name",
                                      a->name);
         c->alert_count++;
 }

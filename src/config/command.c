@@ -27,7 +27,9 @@ static bool refuse(struct splitter *s, const char *text)
 static bool refuse_shell(struct splitter *s, char c)
 {
         snprintf(s->why, s->why_size,
-                 "holds '%c', and no shell reads it: quote it as '%c', or write /bin/sh -c '...'", c, c);
+                 "contains '%c', but commands are not run by a shell; quote it as '%c', or use /bin/sh -c "
+                 "'...'",
+                 c, c);
         return false;
 }
 
@@ -40,12 +42,17 @@ static bool refuse_misleading(struct splitter *s)
 
         for (const char *dash = DASHES; *dash && s->length == 0; dash += strlen(dash) + 1)
                 if (strncmp(s->at, dash, strlen(dash)) == 0) {
-                        snprintf(s->why, s->why_size, "has a '%s' where an option begins: write -", dash);
+                        snprintf(s->why, s->why_size,
+                                 "has an option that starts with the typographic dash '%s'; use the ASCII "
+                                 "character -",
+                                 dash);
                         return true;
                 }
         if (!character_misleads(s->at, trap))
                 return false;
-        snprintf(s->why, s->why_size, "is misleading: %s; write what the keyboard has, or quote it in there",
+        snprintf(s->why, s->why_size,
+                 "contains a misleading character: %s; replace it with plain ASCII, or quote it within the "
+                 "command",
                  trap);
         return true;
 }
@@ -55,7 +62,7 @@ static bool split_single(struct splitter *s)
         const char *end = strchr(++s->at, '\'');
 
         if (!end)
-                return refuse(s, "has a ' that is never closed");
+                return refuse(s, "has an unterminated single quote (')");
         memcpy(s->word + s->length, s->at, (size_t)(end - s->at));
         s->length += (size_t)(end - s->at);
         s->at = end + 1;
@@ -66,7 +73,7 @@ static bool split_double(struct splitter *s)
 {
         for (s->at++; *s->at != '"'; s->at++) {
                 if (*s->at == '\0')
-                        return refuse(s, "has a \" that is never closed");
+                        return refuse(s, "has an unterminated double quote (\")");
                 if (*s->at == '$' || *s->at == '`')
                         return refuse_shell(s, *s->at);
                 if (*s->at == '\\' && s->at[1] && strchr("\"\\$`", s->at[1]))
@@ -90,7 +97,8 @@ static bool split_word(struct splitter *s)
                 } else if (strchr("$`|&;<>", *s->at)) {
                         return refuse_shell(s, *s->at);
                 } else if (*s->at == '\\' && s->at[1] == '\0') {
-                        return refuse(s, "ends in a backslash");
+                        return refuse(
+                                s, "ends with a backslash; remove it, or write two for a literal backslash");
                 } else if ((unsigned char)*s->at >= 0x80 && strict() && refuse_misleading(s)) {
                         return false;
                 } else {
@@ -121,9 +129,10 @@ char **command_split(const char *text, char *why, size_t why_size)
         }
         free(s.word);
         if (good && s.argc == 0)
-                good = refuse(&s, "is no command: write an absolute path and its arguments");
+                good = refuse(
+                        &s, "is an empty command; specify the absolute path of a program and its arguments");
         else if (good && s.argv[0][0] != '/')
-                good = refuse(&s, "does not begin with an absolute path, such as /usr/sbin/nginx");
+                good = refuse(&s, "does not start with an absolute path, such as /usr/sbin/nginx");
         if (good)
                 return s.argv;
         command_free(s.argv);

@@ -105,7 +105,7 @@ static int compare_order(const struct config_group *a, const struct config_group
                         continue;
                 if (last && old < last)
                         return tell(to, b->name, resource_kind_name(old->kind), old->name,
-                                    "has another place in the order");
+                                    "moved in the start order");
                 last = old;
         }
         return 0;
@@ -243,7 +243,7 @@ static int compare_services(const struct config *a, const struct config_watch *x
                         find_named(y->service, y->service_count, sizeof(*old), old->name);
                 snprintf(who, sizeof(who), "watch %s, service %s", x->name, old->name);
                 if (!fresh || !same_checks(old, fresh)) {
-                        fprintf(to, "%s: %s\n", who, fresh ? "its checks change" : "removed");
+                        fprintf(to, "%s: %s\n", who, fresh ? "checks changed" : "removed");
                         count++;
                 }
                 if (!fresh)
@@ -368,7 +368,7 @@ int config_difference(const struct config *old, const struct config *fresh, FILE
         if (old->no_times != fresh->no_times &&
             same_times(old, fresh)) { /* else there is a line that says more */
                 fprintf(to, "cluster: heartbeat and dead are %s\n",
-                        fresh->no_times ? "no longer named" : "named now");
+                        fresh->no_times ? "no longer set explicitly" : "now set explicitly");
                 count++;
         }
         if (strcmp(old->cluster, fresh->cluster) != 0) {
@@ -501,24 +501,25 @@ bool config_reload_possible(const struct config *old, const struct config *fresh
                 bool same;
                 const char *what;
         } fixed[] = {
-                {strcmp(old->cluster, fresh->cluster) == 0, "the cluster's name"},
+                {strcmp(old->cluster, fresh->cluster) == 0, "the cluster name"},
                 {same_multicast(old, fresh), "the multicast group or its TTL"},
                 {old->arbiter.kind == fresh->arbiter.kind, "the arbiter"},
                 {strcmp(old->arbiter.device, fresh->arbiter.device) == 0 &&
                          old->arbiter.disk_link == fresh->arbiter.disk_link &&
                          old->arbiter.disk_dead.us == fresh->arbiter.disk_dead.us,
-                 "the arbiter's disk"},
-                {old->port == fresh->port, "the port"},
+                 "the arbiter disk"},
+                {old->port == fresh->port, "the cluster port"},
                 {same_watchdog(&old->watchdog, &fresh->watchdog), "the watchdog"},
         };
-        char text[160];
+        char text[200];
         bool possible = true;
 
         for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++) {
                 if (fixed[i].same)
                         continue;
                 snprintf(text, sizeof(text),
-                         "%s cannot change while the cluster runs: stop havend on all nodes, then start it",
+                         "%s cannot be changed while the cluster is running; stop havend on all nodes, then "
+                         "start it again",
                          fixed[i].what);
                 on_mistake(user, fresh->path, 0, text);
                 possible = false;

@@ -35,14 +35,13 @@ static void judge_durations(struct tree *t, const struct config *c)
         span_format(c->heartbeat, heartbeat);
         if (c->dead.us < 3 * c->heartbeat.us)
                 tree_mistake(t, place_of(t, "cluster", "dead"),
-                             "dead: %s is less than three heartbeats of %s: one lost packet would be a "
-                             "death; at least "
-                             "%s, better %s",
+                             "dead: %s is less than three heartbeat intervals of %s, so a single lost packet "
+                             "could cause a failover; use at least %s, preferably %s",
                              dead, heartbeat, span_format(span_times(c->heartbeat, 3), least),
                              span_format(span_times(c->heartbeat, 5), better));
         else if (c->warn.us <= c->heartbeat.us || c->warn.us >= c->dead.us)
                 tree_mistake(t, place_of(t, "cluster", "warn"),
-                             "warn: %s is not between heartbeat (%s) and dead (%s)",
+                             "warn: %s must be longer than heartbeat (%s) and shorter than dead (%s)",
                              span_format(c->warn, warn), heartbeat, dead);
 }
 
@@ -56,15 +55,15 @@ static void judge_least(struct tree *t, const struct config *c)
         span_format(c->dead_least, wanted);
         if (!c->pace)
                 tree_mistake(t, place,
-                             "dead-least: only with profile = auto does the cluster choose; here it is dead");
+                             "dead-least applies only to automatic tuning; set profile = auto, or remove "
+                             "dead-least and set dead");
         else if (c->dead_least.us < span_ms(30).us)
-                tree_mistake(t, place, "dead-least: %s is not between 30ms and 1s", wanted);
+                tree_mistake(t, place, "dead-least: %s is out of range; use 30ms to 1s", wanted);
         else if (config_dead_least(c).us > c->dead_least.us)
-                tree_mistake(
-                        t, place,
-                        "dead-least: %s is shorter than this file permits: %s, for its arbiter, fencing, watchdog, "
-                        "databases or many virtual services",
-                        wanted, span_format(config_dead_least(c), possible));
+                tree_mistake(t, place,
+                             "dead-least: %s is too short; this configuration requires at least %s because "
+                             "of its arbiter, fencing, watchdog, databases or number of virtual services",
+                             wanted, span_format(config_dead_least(c), possible));
 }
 
 /* Measured, an address's lifetime of one second ends after up to 1.24 s; by the kernel's source, up to two.
@@ -79,15 +78,14 @@ static void judge_gate(struct tree *t, const struct config *c)
         if (c->ungated_wait.us == 0)
                 return;
         if (c->gate == GATE_WISH_REQUIRE)
-                tree_mistake(
-                        t, place,
-                        "ungated-wait: with gate = require no node is without a gate: nothing to wait for");
+                tree_mistake(t, place,
+                             "ungated-wait has no effect with gate = require, because every node then has "
+                             "the lease gate; remove ungated-wait");
         else if (c->ungated_wait.us < UNGATED_WAIT_LEAST.us)
-                tree_mistake(
-                        t, place,
-                        "ungated-wait: after %s an address may still be in a silent node's kernel: at least "
-                        "%s, or 0s, which accepts that",
-                        span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_LEAST, least));
+                tree_mistake(t, place,
+                             "ungated-wait: %s is too short, because an unreachable node may still hold a "
+                             "virtual IP after that time; use at least %s, or 0s to accept the risk",
+                             span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_LEAST, least));
 }
 
 /* --- addresses --- */
@@ -108,29 +106,32 @@ static void judge_belongings(struct tree *t, const struct config_resource *r)
         ip_format(&r->ip, text);
         if (r->label[0] && r->ip.family == AF_INET6)
                 tree_mistake(t, r->place,
-                             "address %s: label: IPv6 addresses have none in Linux: leave it out", text);
+                             "address %s: Linux does not support labels on IPv6 addresses; remove label",
+                             text);
         else if (r->label[0] && strlen(r->device) + 1 + strlen(r->label) >= sizeof(r->label))
                 tree_mistake(t, r->place,
-                             "address %s: label: %s:%s is longer than the 15 characters that Linux takes",
+                             "address %s: the label %s:%s exceeds the Linux limit of 15 characters; use a "
+                             "shorter label",
                              text, r->device, r->label);
         for (size_t i = 0; i < r->route_count; i++) {
                 const struct route *to = &r->route[i];
                 route_format(to, route);
                 if (to->to.family != r->ip.family)
-                        tree_mistake(t, r->place, "address %s: route \"%s\" is %s, and the address is not",
+                        tree_mistake(t, r->place,
+                                     "address %s: route \"%s\" is %s, but the address is not; use the same "
+                                     "IP version for both",
                                      text, route, to->to.family == AF_INET ? "IPv4" : "IPv6");
                 else if (ip_equal(&to->via, &r->ip))
-                        tree_mistake(
-                                t, r->place,
-                                "address %s: route \"%s\" has the address itself for a gateway: name the "
-                                "router",
-                                text, route);
+                        tree_mistake(t, r->place,
+                                     "address %s: route \"%s\" uses the address itself as its gateway; "
+                                     "specify the address of the router",
+                                     text, route);
                 else if (to->via.family && !ip_is_link_local(&to->via) && r->prefix < 8 * ip_size(&r->ip) &&
                          !ip_same_network(&to->via, &r->ip, r->prefix))
                         tree_note(t, r->place,
-                                  "address %s: route \"%s\": the gateway is not in the address's network: "
-                                  "right "
-                                  "if the interface has another address in the gateway's",
+                                  "address %s: the gateway of route \"%s\" is outside the subnet of the "
+                                  "address; the route works only if the interface has another address in the "
+                                  "gateway's subnet",
                                   text, route);
         }
 }
@@ -138,42 +139,47 @@ static void judge_belongings(struct tree *t, const struct config_resource *r)
 static void judge_floating(struct tree *t, const struct config *c, const struct config_resource *r)
 {
         const char *why = address_unusable(&r->ip);
-        char text[IP_TEXT];
+        char text[IP_TEXT], target[IP_TEXT];
 
         ip_format(&r->ip, text);
         if (r->ip.family == AF_INET6 && ip_is_link_local(&r->ip))
                 why = r->device[0]
                               ? NULL
-                              : "is link-local, which every interface has: write device = INTERFACE, too";
+                              : "is link-local and therefore requires an interface; add device = INTERFACE";
         judge_belongings(t, r);
         if (why)
                 tree_mistake(t, r->place, "address %s %s", text, why);
         else if (r->prefix == 0)
                 tree_mistake(t, r->place,
-                             "address %s/0: a network of all addresses; write its real prefix, such as /%d",
+                             "address %s/0: a prefix length of 0 covers all addresses; use the prefix length "
+                             "of the subnet, such as /%d",
                              text, r->ip.family == AF_INET ? 24 : 64);
         else if (r->ip.family == AF_INET && r->prefix < 31 && all_host_bits(r, 0))
-                tree_mistake(t, r->place, "address %s/%u is the network itself, not a machine in it", text,
+                tree_mistake(t, r->place,
+                             "address %s/%u is the network address of its subnet; use a host address", text,
                              r->prefix);
         else if (r->ip.family == AF_INET && r->prefix < 31 && all_host_bits(r, 1))
-                tree_mistake(t, r->place, "address %s/%u is the broadcast address of its network", text,
+                tree_mistake(t, r->place,
+                             "address %s/%u is the broadcast address of its subnet; use a host address", text,
                              r->prefix);
         for (size_t i = 0; i < r->verify_count; i++)
                 if (r->verify[i].family != r->ip.family)
                         tree_mistake(t, r->place,
-                                     "address %s: who verifies it speaks %s too, a neighbour in its network",
-                                     text, r->ip.family == AF_INET ? "IPv4" : "IPv6");
+                                     "address %s: verify target %s is not %s; use a host on the same subnet",
+                                     text, ip_format(&r->verify[i], target),
+                                     r->ip.family == AF_INET ? "IPv4" : "IPv6");
                 else if (ip_equal(&r->verify[i], &r->ip))
                         tree_mistake(t, r->place,
-                                     "address %s cannot verify itself: name a neighbour, such as the router",
+                                     "address %s: verify lists the address itself; use another host on the "
+                                     "subnet, such as the router",
                                      text);
         for (size_t n = 0; n < c->node_count; n++)
                 for (size_t l = 0; l < c->node[n].address_count; l++)
                         if (ip_equal(&c->node[n].address[l], &r->ip))
-                                tree_mistake(
-                                        t, r->place,
-                                        "address %s is node %s's own: a floating address belongs to no node",
-                                        text, c->node[n].name);
+                                tree_mistake(t, r->place,
+                                             "address %s is the fixed address of node %s; a virtual IP must "
+                                             "be a separate, unused address",
+                                             text, c->node[n].name);
 }
 
 static void judge_realserver(struct tree *t, const struct config_resource *r)
@@ -184,8 +190,7 @@ static void judge_realserver(struct tree *t, const struct config_resource *r)
                 tree_mistake(t, r->place, "realserver %s %s", r->name, why);
         if (r->ip.family == AF_INET6 && r->device[0])
                 tree_mistake(t, r->place,
-                             "realserver %s: device is about ARP: IPv6 answers for its interface's addresses "
-                             "only, so leave it out",
+                             "realserver %s: device controls ARP and does not apply to IPv6; remove device",
                              r->name);
 }
 
@@ -202,18 +207,18 @@ static const char *conflict(const struct config_group *g, const struct config_re
         bool both_run = r->kind != o->kind && has_cgroup(r->kind) && has_cgroup(o->kind);
 
         if (both_run && g == og && strcmp(r->name, o->name) == 0)
-                return "they would share a cgroup, and the stop of one would end the other";
+                return "they would share a cgroup, so stopping one would kill the other; rename one of them";
         if (r->kind != o->kind)
                 return NULL;
         if (r->kind == RESOURCE_ADDRESS && r->ip.family && ip_equal(&o->ip, &r->ip))
-                return "an address has one owner";
+                return "a virtual IP can have only one owner; remove one of them";
         if (r->kind == RESOURCE_REALSERVER && r->ip.family && ip_equal(&o->ip, &r->ip) &&
             judge_share_a_node(g, og))
-                return "the stop of one would take it from the other";
+                return "stopping one would remove the address from the other; remove one of them";
         if (r->kind == RESOURCE_SERVICE && strcmp(o->unit, r->unit) == 0 && judge_share_a_node(g, og))
-                return "both would start and stop it";
+                return "both would start and stop the same unit; remove one of them";
         if (r->kind == RESOURCE_OCF && strcmp(o->name, r->name) == 0 && judge_share_a_node(g, og))
-                return "agents keep what they know under this name";
+                return "OCF agents store their state under this name; rename one of them";
         return NULL;
 }
 
@@ -225,10 +230,10 @@ static void report_conflict(struct tree *t, const struct config_resource *r, con
 
         tree_place(t, r->place.file, o->place, place);
         if (r->kind == o->kind)
-                tree_mistake(t, r->place, "%s %s stands twice, also in group %s on %s: %s",
+                tree_mistake(t, r->place, "%s %s is already defined in group %s on %s: %s",
                              resource_kind_name(r->kind), r->name, og->name, place, why);
         else
-                tree_mistake(t, r->place, "%s %s has the name of the %s on %s: %s",
+                tree_mistake(t, r->place, "%s %s has the same name as the %s on %s: %s",
                              resource_kind_name(r->kind), r->name, resource_kind_name(o->kind), place, why);
 }
 
@@ -271,30 +276,33 @@ static void judge_group(struct tree *t, const struct config *c, size_t index)
 
         for (size_t o = 0; o < index; o++)
                 if (c->group[o].id == g->id)
-                        tree_mistake(
-                                t, g->place,
-                                "group names %s and %s have the same short form on the wire: rename one of "
-                                "them",
-                                c->group[o].name, g->name);
+                        tree_mistake(t, g->place,
+                                     "the group names %s and %s hash to the same internal ID; rename one of "
+                                     "the groups",
+                                     c->group[o].name, g->name);
         if (g->resource_count == 0 && !t->cut_short)
                 tree_mistake(t, g->place,
-                             "group %s has nothing in it: add an address, a service, a process or a script",
+                             "group %s has no resources; add at least one, such as an address, service, "
+                             "process or script",
                              g->name);
         if (g->exclusive == EXCLUSIVE_DATA && !config_filesystem(g) && !g->accept_split &&
             !all_can_be_fenced(c, g) && config_may_split(c))
-                tree_mistake(
-                        t, g->place,
-                        "group %s: exclusive = data%s%s, but with an even number of nodes and arbiter %s a "
-                        "network split can "
-                        "run it twice; use three nodes, a witness, a shared disk, fence devices for "
-                        "all of its nodes, or write accept-split = yes to take that risk",
-                        g->name, data ? " for ocf " : "", data ? data->name : "",
-                        arbiter_kind_name(c->arbiter.kind));
+                tree_mistake(t, g->place,
+                             "group %s has exclusive = data%s%s, but with an even number of nodes and "
+                             "arbiter %s, a network partition could start it on both sides (split brain); "
+                             "add a node, use arbiter witness, disk or etcd, add fence devices for all nodes "
+                             "of the group, or set accept-split = yes to accept the risk",
+                             g->name, data ? " for ocf " : "", data ? data->name : "",
+                             arbiter_kind_name(c->arbiter.kind));
         if (g->preference_count && g->preference_count != g->node_count)
-                tree_mistake(t, g->place, "group %s: preference has %zu numbers for %zu nodes: one for each",
+                tree_mistake(t, g->place,
+                             "group %s: the number of preference values (%zu) differs from the number of "
+                             "nodes (%zu); specify one value per node",
                              g->name, g->preference_count, g->node_count);
         if (g->exclusive == EXCLUSIVE_ADDRESS && g->accept_split && !config_copy(g))
-                tree_mistake(t, g->place, "group %s: accept-split is about exclusive = data, which it is not",
+                tree_mistake(t, g->place,
+                             "group %s: accept-split applies only to a group with exclusive = data or a "
+                             "replicated database; remove accept-split",
                              g->name);
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
@@ -306,29 +314,26 @@ static void judge_group(struct tree *t, const struct config *c, size_t index)
                 if (r->kind == RESOURCE_SCRIPT && r->style == SCRIPT_LSB && r->argv && r->argv[0] &&
                     r->argv[1])
                         tree_mistake(t, r->place,
-                                     "script %s: an LSB script takes the action alone; for leading arguments "
-                                     "write style = heartbeat",
+                                     "script %s: an LSB script is called with the action as its only "
+                                     "argument; remove the arguments or set style = heartbeat",
                                      r->name);
         }
         if (data && data->kind == RESOURCE_OCF && g->everywhere)
-                tree_note(
-                        t, data->place,
-                        "ocf %s runs on all nodes of group %s at once: right if each has its own data, or if "
-                        "what it is was made for that",
-                        data->name, g->name);
+                tree_note(t, data->place,
+                          "ocf %s runs on all nodes of group %s at once; this is safe only if each node has "
+                          "its own data or the resource supports concurrent access",
+                          data->name, g->name);
         for (size_t i = 0; i < g->resource_count; i++)
                 if (g->resource[i].promotable && g->everywhere)
-                        tree_mistake(
-                                t, g->resource[i].place,
-                                "ocf %s: promotable = yes runs it on all nodes of the group by itself, and promotes "
-                                "it on one: leave everywhere out",
-                                g->resource[i].name);
+                        tree_mistake(t, g->resource[i].place,
+                                     "ocf %s: promotable = yes already runs the resource on all nodes of the "
+                                     "group and promotes it on one; remove everywhere from the group",
+                                     g->resource[i].name);
         if (data && data->warm)
-                tree_mistake(
-                        t, data->place,
-                        "ocf %s: warm = yes lets it run on two nodes for a moment, and that would ruin its "
-                        "data: leave it out",
-                        data->name);
+                tree_mistake(t, data->place,
+                             "ocf %s: warm = yes briefly runs the resource on two nodes, which would corrupt "
+                             "its data; remove warm",
+                             data->name);
         for (size_t i = 0; i < g->check_count; i++)
                 judge_check(t, &g->check[i]);
 }
@@ -341,8 +346,8 @@ static void judge_disk_dead(struct tree *t, const struct config *c)
 
         if (a->kind == ARBITER_DISK && a->disk_dead.us && a->disk_dead.us < c->dead.us)
                 tree_mistake(t, a->place,
-                             "arbiter disk: dead: %s is less than the cluster's, %s: at least that, or leave "
-                             "it out",
+                             "arbiter disk: dead = %s is shorter than the cluster's dead = %s; use at least "
+                             "that value, or remove the setting",
                              span_format(a->disk_dead, own), span_format(c->dead, dead));
 }
 
@@ -354,18 +359,19 @@ static void judge_arbiter(struct tree *t, const struct config *c)
 
         if (a->kind != ARBITER_NONE && c->node_count % 2 && c->node_count)
                 tree_mistake(t, a->place,
-                             "arbiter %s with %zu nodes: an odd number decides by itself, and a further vote "
-                             "would make it even; "
-                             "leave the arbiter out",
+                             "arbiter %s cannot be used with %zu nodes, because an odd number of nodes needs "
+                             "no tiebreaker and an extra vote would allow a tie; remove the arbiter",
                              arbiter_kind_name(a->kind), c->node_count);
         for (size_t n = 0; a->kind == ARBITER_FENCE && n < c->node_count; n++)
                 if (!config_can_fence(c, (int)n))
                         tree_mistake(t, a->place,
-                                     "arbiter fence: nothing can power off node %s: it needs a fence section",
+                                     "arbiter fence: no fence device can power off node %s; add a fence "
+                                     "section for it",
                                      c->node[n].name);
         if (a->kind == ARBITER_FENCE && c->node_count > 2)
                 tree_mistake(t, a->place,
-                             "arbiter fence is for two nodes, not %zu: use three nodes, or another arbiter",
+                             "arbiter fence supports only two nodes, but the cluster has %zu; use an odd "
+                             "number of nodes or another arbiter",
                              c->node_count);
         for (size_t i = 0; i < a->target_count; i++) {
                 const char *why = address_unusable(&a->target[i]);
@@ -376,18 +382,16 @@ static void judge_arbiter(struct tree *t, const struct config *c)
                         for (size_t l = 0; l < c->node[n].address_count; l++)
                                 if (ip_equal(&c->node[n].address[l], &a->target[i]))
                                         tree_mistake(t, a->place,
-                                                     "arbiter: %s %s is node %s's own: it must be a third "
-                                                     "machine, such as "
-                                                     "the router",
+                                                     "arbiter: %s %s is an address of node %s; use a host "
+                                                     "outside the cluster, such as the router",
                                                      word, text, c->node[n].name);
                 for (size_t g = 0; g < c->group_count; g++)
                         for (size_t r = 0; r < c->group[g].resource_count; r++)
                                 if (c->group[g].resource[r].kind == RESOURCE_ADDRESS &&
                                     ip_equal(&c->group[g].resource[r].ip, &a->target[i]))
                                         tree_mistake(t, a->place,
-                                                     "arbiter: %s %s is a floating address of group %s: it "
-                                                     "must be a third "
-                                                     "machine",
+                                                     "arbiter: %s %s is a virtual IP of group %s; use a host "
+                                                     "outside the cluster",
                                                      word, text, c->group[g].name);
         }
 }
@@ -401,7 +405,9 @@ static void judge_plugs(struct tree *t, const struct config *c, const struct con
                 snprintf(name, sizeof(name), "%.*s", (int)n, *p);
                 int node = config_find_node(c, name);
                 if (node < 0 || !memchr(f->node, node, f->node_count))
-                        tree_mistake(t, f->place, "fence %s: plug %s: '%s' is none of the nodes it switches",
+                        tree_mistake(t, f->place,
+                                     "fence %s: plug %s refers to '%s', which is not in the node list of "
+                                     "this device; correct the name or add it to node",
                                      f->name, *p, name);
         }
 }
@@ -418,30 +424,28 @@ static void judge_pill(struct tree *t, const struct config *c, const struct conf
                         own = *o + 7;
         if (device[0] != '/')
                 tree_mistake(t, f->place,
-                             "fence %s: agent = disk: on which? option = {\"device=/dev/disk/by-id/...\"}, "
-                             "or arbiter "
-                             "disk",
+                             "fence %s: agent = disk requires a shared disk; add option = "
+                             "{\"device=/dev/disk/by-id/...\"} or an arbiter disk section",
                              f->name);
         else if (strcmp(device, own) != 0)
-                tree_mistake(t, f->place, "fence %s: pills stand on one disk: %s here, %s elsewhere", f->name,
-                             own, device);
+                tree_mistake(t, f->place,
+                             "fence %s uses the disk %s, but another fence section uses %s; all sections "
+                             "with agent = disk must use the same disk",
+                             f->name, own, device);
         if (!c->watchdog.present)
                 tree_mistake(t, f->place,
-                             "fence %s: agent = disk: that a node takes a pill is believed because its "
-                             "watchdog resets "
-                             "it: add watchdog { }",
+                             "fence %s: agent = disk relies on a watchdog to reset a node that cannot read "
+                             "its poison pill; add watchdog { }",
                              f->name);
         else if (f->timeout.us < least.us)
                 tree_mistake(t, f->place,
-                             "fence %s: timeout: %s is too short for a pill: two times the watchdog's, its "
-                             "reset and 10 "
-                             "seconds: %s",
+                             "fence %s: timeout %s is too short for agent = disk; use at least %s (twice the "
+                             "watchdog's timeout, plus its reset time, plus 10s)",
                              f->name, span_format(f->timeout, text), span_format(least, needed));
         if (f->action == FENCE_ACTION_OFF || c->arbiter.kind == ARBITER_FENCE)
                 tree_mistake(t, f->place,
-                             "fence %s: agent = disk resets a node, and it comes back: neither action = off "
-                             "nor arbiter "
-                             "fence can rest on it",
+                             "fence %s: agent = disk reboots a node and cannot keep it powered off, so it "
+                             "cannot be used with action = off or arbiter fence",
                              f->name);
 }
 
@@ -458,13 +462,14 @@ static void judge_fences(struct tree *t, const struct config *c)
                         for (size_t k = 0; f->password_file[0] && k < COUNT(passwords); k++)
                                 if (strncmp(*o, passwords[k], strlen(passwords[k])) == 0)
                                         tree_mistake(t, f->place,
-                                                     "fence %s: a password in option and in password-file: "
-                                                     "leave it in the file",
+                                                     "fence %s: the password is set in both option and "
+                                                     "password-file; remove it from option",
                                                      f->name);
                 for (char **o = f->option; o && *o; o++)
                         if (strncmp(*o, "action=", 7) == 0 || strncmp(*o, "option=", 7) == 0)
                                 tree_mistake(t, f->place,
-                                             "fence %s: option %s: haven gives the agent its action itself",
+                                             "fence %s: option %s is not allowed, because haven passes the "
+                                             "action to the agent; remove the option",
                                              f->name, *o);
         }
 }
@@ -487,11 +492,10 @@ static void note_deaf_nodes(struct tree *t, const struct config *c)
                 named += has_web_address(&c->web, &c->node[i]);
         for (size_t i = 0; i < c->node_count && named; i++)
                 if (c->node[i].address_count && !has_web_address(&c->web, &c->node[i]))
-                        tree_note(
-                                t, place_of(t, "web", "address"),
-                                "address: none of them is one of node %s, so nobody can ask its haven-web: name an "
-                                "address of each node",
-                                c->node[i].name);
+                        tree_note(t, place_of(t, "web", "address"),
+                                  "address: the list contains no address of node %s, so haven-web will be "
+                                  "unreachable on that node; list one address of each node",
+                                  c->node[i].name);
 }
 
 static void judge_web(struct tree *t, const struct config *c)
@@ -502,18 +506,20 @@ static void judge_web(struct tree *t, const struct config *c)
 
         if (!w->certificate[0] && (w->users[0] || w->key[0]))
                 tree_mistake(t, place_of(t, "web", w->users[0] ? "users" : "key"),
-                             "%s: passwords and orders travel over TLS alone: name a certificate, too",
+                             "%s requires TLS, because passwords and commands are never sent unencrypted; "
+                             "add certificate to the web section",
                              w->users[0] ? "users" : "key");
         if (w->certificate[0] && w->port == w->tls_port)
                 tree_mistake(t, place_of(t, "web", "tls-port"),
-                             "tls-port: %u is that of plain HTTP already: they cannot be the same", w->port);
+                             "tls-port: %u is already the port for plain HTTP; choose a different port",
+                             w->port);
 }
 
 void judge(struct tree *t, const struct config *c)
 {
         if (c->node_count == 0 && !t->cut_short)
                 tree_mistake(t, (struct config_place){0},
-                             "there is no node: node NAME { address = {10.0.0.1} }, one for each machine");
+                             "no nodes are defined; add node NAME { address = {10.0.0.1} } for each machine");
         judge_durations(t, c);
         judge_least(t, c);
         judge_gate(t, c);

@@ -16,16 +16,17 @@ static void judge_certificate(struct tree *t, const struct config_check *k, int 
                               const char *ca)
 {
         if (verify && tls == LOGIN_TLS_NONE)
-                tree_mistake(t, k->place,
-                             "check %s: verify, but no certificate is asked for: write tls = %s, too",
-                             k->name, k->kind == CHECK_REDIS ? "tls" : "starttls");
+                tree_mistake(t, k->place, "check %s: verify requires TLS; add tls = %s", k->name,
+                             k->kind == CHECK_REDIS ? "tls" : "starttls");
         if (ca && !verify)
-                tree_mistake(t, k->place, "check %s: ca, but nothing is verified: write verify = yes, too",
-                             k->name);
+                tree_mistake(
+                        t, k->place,
+                        "check %s: ca has no effect unless the certificate is verified; add verify = yes",
+                        k->name);
         if (k->kind == CHECK_POSTGRESQL && verify && !ca)
                 tree_mistake(t, k->place,
-                             "check %s: verify: libpq does not know whom the system trusts: write ca = "
-                             "/etc/ssl/certs/ca-certificates.crt, or your own",
+                             "check %s: verify requires ca, because libpq does not use the system's CA "
+                             "certificates; add ca = /etc/ssl/certs/ca-certificates.crt or your own CA file",
                              k->name);
 }
 
@@ -40,9 +41,8 @@ static void judge_unprotected(struct tree *t, const struct config_check *k)
                                             : NULL;
 
         if (l->tls == LOGIN_TLS_NONE && word)
-                tree_mistake(t, k->place,
-                             "check %s: %s, but the session is not protected: write tls = %s, too", k->name,
-                             word, k->kind == CHECK_REDIS ? "tls" : "starttls");
+                tree_mistake(t, k->place, "check %s: %s requires TLS; add tls = %s", k->name, word,
+                             k->kind == CHECK_REDIS ? "tls" : "starttls");
 }
 
 /* Whether the host of the url is an address in numbers; `ret_tls`: and it is https. */
@@ -75,15 +75,15 @@ static void judge_http(struct tree *t, const struct config_check *k)
         if (!h->url)
                 return;
         if (!tls && h->redirect == HTTP_REDIRECT_STAY && (h->verify || h->certificate) && strict())
-                tree_mistake(t, k->place, "check %s: %s, but the url is http: write https", k->name,
+                tree_mistake(t, k->place,
+                             "check %s: %s requires TLS, but url starts with http://; use https://", k->name,
                              h->verify ? "verify" : "certificate");
         if (tls && numeric && h->host && ip_parse(h->host, &ip) < 0)
-                tree_note(t, k->place,
-                          "check %s: https by an address: the server hears %s in the Host header alone, and "
-                          "not "
-                          "while it chooses its certificate (SNI): better the name in url, and address = the "
-                          "number",
-                          k->name, h->host);
+                tree_note(
+                        t, k->place,
+                        "check %s: url contains an IP address, so %s is sent only in the Host header and not "
+                        "in the TLS handshake (SNI); put the host name in url and the IP address in address",
+                        k->name, h->host);
 }
 
 /* A certificate for a number is rare. */
@@ -91,9 +91,8 @@ static void judge_name(struct tree *t, const struct config_check *k, bool verify
 {
         if (verify && !name && k->ip.family)
                 tree_note(t, k->place,
-                          "check %s: verify: the certificate must then name the address itself: for the name "
-                          "that "
-                          "it has write server-name, too",
+                          "check %s: with verify, the certificate must be issued for the IP address; if it "
+                          "is issued for a host name, add server-name",
                           k->name);
 }
 
@@ -149,11 +148,11 @@ static void judge_plugin(struct tree *t, const struct config_check *k)
         for (char **a = c->argv; a && *a; a++)
                 last = *a;
         if (last[0] != '-')
-                tree_note(
-                        t, k->place,
-                        "check %s: the plugin gets %s as its last argument: plugins of Nagios want -H %%h in the "
-                        "command, or hosts = {} where they look at the machine that they run on",
-                        k->name, c->hosts[0]);
+                tree_note(t, k->place,
+                          "check %s: %s is passed as the last argument, which most Nagios plugins do not "
+                          "expect; add -H %%h to the command, or set hosts = {} if the plugin checks the "
+                          "local machine",
+                          k->name, c->hosts[0]);
 }
 
 /* Against senders of spam, who do not wait: postscreen of Postfix 6 s, sendmail 5 s. */
@@ -165,11 +164,13 @@ static void judge_rhythm(struct tree *t, const struct config_check *k)
 
         if (k->timeout.us > k->interval.us)
                 tree_mistake(t, k->place,
-                             "check %s: timeout %s is longer than interval %s: looks would overlap", k->name,
-                             span_format(k->timeout, timeout), span_format(k->interval, interval));
+                             "check %s: timeout %s is longer than interval %s, so checks would overlap; "
+                             "lower timeout or raise interval",
+                             k->name, span_format(k->timeout, timeout), span_format(k->interval, interval));
         if (k->quick.us > k->interval.us)
-                tree_mistake(t, k->place, "check %s: quick %s is longer than interval %s", k->name,
-                             span_format(k->quick, timeout), span_format(k->interval, interval));
+                tree_mistake(t, k->place,
+                             "check %s: quick %s is longer than interval %s; lower quick or raise interval",
+                             k->name, span_format(k->quick, timeout), span_format(k->interval, interval));
 }
 
 /* Pools have always been taken with this, and it works: a look begins once the one before has ended. */
@@ -179,53 +180,57 @@ static void tell_of_rhythm(struct tree *t, const struct config_check *k)
 
         if (k->timeout.us > k->interval.us)
                 tree_note(t, k->place,
-                          "check %s: timeout %s is longer than interval %s: a server that hangs is looked at "
-                          "every %s only, and stays in for %s",
+                          "check %s: timeout %s is longer than interval %s, so an unresponsive server is "
+                          "checked only every %s and stays in the pool for %s",
                           k->name, span_format(k->timeout, timeout), span_format(k->interval, interval),
                           timeout, span_format(span_times(k->timeout, k->fall), out));
         if (k->quick.us > k->interval.us)
-                tree_note(t, k->place, "check %s: quick %s is longer than interval %s, and so does nothing",
-                          k->name, span_format(k->quick, timeout), span_format(k->interval, interval));
+                tree_note(t, k->place,
+                          "check %s: quick %s has no effect, because it is longer than interval %s", k->name,
+                          span_format(k->quick, timeout), span_format(k->interval, interval));
 }
 
 static void judge_words(struct tree *t, const struct config_check *k)
 {
-        char timeout[SPAN_TEXT];
+        char timeout[SPAN_TEXT], address[IP_TEXT];
 
         if (!check_kind_is_built(k->kind))
                 tree_mistake(t, k->place,
-                             "check %s: this haven was built without %s: build it where that is there",
+                             "check %s: haven was built without %s; install its development package and "
+                             "rebuild haven",
                              check_kind_name(k->kind), client_library(k->kind));
 #ifndef CURL_BEGINS_TLS_IN_LDAP
         if (k->kind == CHECK_LDAP && k->login.tls == LOGIN_TLS_STARTTLS)
-                tree_mistake(
-                        t, k->place,
-                        "check %s: starttls is broken in the libcurl that this haven is built with (7.87 to "
-                        "8.5): write tls = tls and port = 636",
-                        k->name);
+                tree_mistake(t, k->place,
+                             "check %s: STARTTLS for LDAP is broken in the libcurl that haven was built with "
+                             "(7.87 to 8.5); use tls = tls and port = 636",
+                             k->name);
 #endif
         if (k->kind == CHECK_POSTGRESQL && k->source.family)
-                tree_mistake(t, k->place, "check %s: source: libpq leaves that to the kernel", k->name);
+                tree_mistake(t, k->place,
+                             "check %s: libpq does not support setting a source address; remove source",
+                             k->name);
         if (k->kind == CHECK_COMMAND)
                 judge_plugin(t, k);
         if (k->kind == CHECK_SMTP && k->timeout.us < GREETING_LATE.us)
                 tree_note(t, k->place,
-                          "check %s: it is down where the mail server greets later than %s: some let their "
-                          "clients "
-                          "wait for 6s. For these write interval = 30s and timeout = 10s",
+                          "check %s fails if the mail server's greeting takes longer than %s, and some "
+                          "servers delay it by 6s to deter spam; for such a server, set interval = 30s and "
+                          "timeout = 10s",
                           k->name, span_format(k->timeout, timeout));
         if (k->kind == CHECK_FTP && k->login.expect && !k->login.path)
-                tree_mistake(t, k->place, "check %s: expect, but no file is fetched: write its path, too",
-                             k->name);
+                tree_mistake(t, k->place, "check %s: expect requires a file to download; add path", k->name);
         judge_certificates(t, k);
         if ((k->kind == CHECK_POSTGRESQL || k->kind == CHECK_MYSQL) && k->sql.password &&
             k->sql.password_file)
-                tree_mistake(t, k->place, "check %s: a password and a password-file: remove one of them",
+                tree_mistake(t, k->place,
+                             "check %s: both password and password-file are set; remove one of them",
                              k->name);
         if (k->ip.family && address_unusable(&k->ip) && !ip_is_loopback(&k->ip))
-                tree_mistake(t, k->place, "check %s: its address %s", k->name, address_unusable(&k->ip));
+                tree_mistake(t, k->place, "check %s: address %s %s", k->name, ip_format(&k->ip, address),
+                             address_unusable(&k->ip));
         if (k->ip.family && k->source.family && k->ip.family != k->source.family)
-                tree_mistake(t, k->place, "check %s: address and source are not of one family, IPv4 or IPv6",
+                tree_mistake(t, k->place, "check %s: address and source must both be IPv4 or both be IPv6",
                              k->name);
 }
 
@@ -233,7 +238,7 @@ static void judge_penalty(struct tree *t, const struct config_check *k)
 {
         if (k->penalty)
                 tree_mistake(t, k->place,
-                             "check %s: penalty is for the checks of a node: what fails here is down",
+                             "check %s: penalty applies only to checks in a node section; remove it",
                              k->name);
 }
 

@@ -47,8 +47,8 @@ void judge_names(struct tree *t, const struct config *c, const struct config_gro
                 if (config_find_group(c, *names) >= 0)
                         continue;
                 const char *meant = nearest(*names, known, c->group_count);
-                tree_mistake(t, judge_place(t, g, word), "group %s: %s: there is no group '%s'%s%s%s",
-                             g->name, word, *names, meant ? ": did you mean " : "", meant ? meant : "",
+                tree_mistake(t, judge_place(t, g, word), "group %s: %s: unknown group '%s'%s%s%s", g->name,
+                             word, *names, meant ? "; did you mean " : "", meant ? meant : "",
                              meant ? "?" : "");
         }
 }
@@ -63,11 +63,10 @@ static void judge_with(struct tree *t, const struct config *c, const struct clus
         for (char *const *name = group->apart; name && *name; name++) {
                 int o = config_find_group(c, *name);
                 if (o >= 0 && own->with & 1ULL << o)
-                        tree_mistake(
-                                t, judge_place(t, group, "apart"),
-                                "group %s is to be apart from %s and goes with it too, by its own settings "
-                                "or others': leave one out",
-                                group->name, *name);
+                        tree_mistake(t, judge_place(t, group, "apart"),
+                                     "group %s must run both apart from and with group %s, directly or "
+                                     "through other groups; remove one of the constraints",
+                                     group->name, *name);
         }
         for (uint8_t o = 0; own->follows && o < s->group_count; o++) {
                 bool shared = false;
@@ -77,8 +76,8 @@ static void judge_with(struct tree *t, const struct config *c, const struct clus
                         shared |= is_listed(&s->group[o], own->node[i]);
                 if (!shared)
                         tree_mistake(t, place,
-                                     "group %s goes with %s, and no node is in the lists of both: it could "
-                                     "run nowhere",
+                                     "group %s must run with group %s, but they have no node in common; add "
+                                     "a common node to their nodes settings",
                                      group->name, c->group[o].name);
         }
         for (uint64_t company = own->company; company; company &= company - 1) {
@@ -86,8 +85,8 @@ static void judge_with(struct tree *t, const struct config *c, const struct clus
                 for (uint8_t i = 0; i < own->node_count; i++)
                         if (!is_listed(o, own->node[i]))
                                 tree_mistake(t, place,
-                                             "group %s goes with %s, which does not run on %s: add the node "
-                                             "there or leave it out here",
+                                             "group %s must run with group %s, which does not run on %s; add "
+                                             "that node to the other group or remove it from this one",
                                              group->name, o->name, s->node_name[own->node[i]]);
         }
 }
@@ -101,8 +100,8 @@ static void judge_apart(struct tree *t, const struct config *c, const struct clu
                 if (own->node_count == 1 && s->group[o].node_count == 1 &&
                     own->node[0] == s->group[o].node[0])
                         tree_mistake(t, judge_place(t, &c->group[g], "apart"),
-                                     "groups %s and %s are to be apart and have the same single node: one of "
-                                     "them could never run",
+                                     "groups %s and %s must run apart, but both are limited to the same "
+                                     "node; add a node to one of them",
                                      own->name, s->group[o].name);
         }
 }
@@ -151,7 +150,7 @@ static void judge_after(struct tree *t, const struct config *c, const struct clu
                                       c->group[circle.path[i]].name);
         text[n < sizeof(text) ? n : sizeof(text) - 1] = '\0';
         tree_mistake(t, judge_place(t, &c->group[g], "after"),
-                     "group %s starts after %s%s: a circle, in which none could be the first",
+                     "circular start order: group %s starts after %s%s; remove one of the after settings",
                      c->group[g].name, n ? text : "", c->group[g].name);
 }
 
@@ -166,23 +165,25 @@ static void judge_everywhere(struct tree *t, const struct config *c, const struc
                 return;
         for (size_t i = 0; i < group->resource_count; i++)
                 if (group->resource[i].kind == RESOURCE_ADDRESS)
-                        tree_mistake(
-                                t, group->resource[i].place,
-                                "address %s: group %s runs everywhere, and an address has one owner: put "
-                                "it into a group of its own, with = {%s}",
-                                group->resource[i].name, group->name, group->name);
+                        tree_mistake(t, group->resource[i].place,
+                                     "address %s: a virtual IP can have only one owner, but group %s has "
+                                     "everywhere = yes; move the address to a separate group that sets with "
+                                     "= {%s}",
+                                     group->resource[i].name, group->name, group->name);
         if (group->exclusive == EXCLUSIVE_DATA)
                 tree_mistake(t, judge_place(t, group, "exclusive"),
-                             "group %s: exclusive = data is never there twice, and everywhere = yes is",
+                             "group %s: exclusive = data allows only one node at a time, which contradicts "
+                             "everywhere = yes; remove one of them",
                              group->name);
         if (s->group[g].follows || s->group[g].company)
                 tree_mistake(t, judge_place(t, group, "with"),
-                             "group %s runs everywhere, so it goes with nobody; the other may go with it",
+                             "group %s has everywhere = yes and cannot set 'with'; set 'with' in the other "
+                             "group instead",
                              group->name);
         if (s->group[g].apart)
                 tree_mistake(t, judge_place(t, group, "apart"),
-                             "group %s runs everywhere: nothing can be apart from it; take nodes out of its "
-                             "list instead",
+                             "group %s has everywhere = yes, so no group can run apart from it; remove the "
+                             "apart constraint and use nodes to separate the groups",
                              group->name);
 }
 

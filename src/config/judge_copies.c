@@ -21,14 +21,14 @@ static void judge_second(struct tree *t, const struct config_group *g, const str
                 if (r->kind != copy->kind && (r->kind == RESOURCE_DRBD || copy->kind == RESOURCE_DRBD))
                         tree_mistake(
                                 t, r->place,
-                                "%s %s: group %s has %s %s, too, and one of them is enough to copy the data: "
-                                "leave drbd out, or have the database on it started as a service",
+                                "%s %s: group %s also has %s %s, but a group can use only one kind of "
+                                "replication; remove drbd, or run the database as a service on top of it",
                                 resource_kind_name(r->kind), r->name, g->name, resource_kind_name(copy->kind),
                                 copy->name);
                 else
                         tree_mistake(t, r->place,
-                                     "%s %s: group %s has a database already, %s %s on %s: each goes its own "
-                                     "way, so it needs a group of its own",
+                                     "%s %s: group %s already has %s %s on %s; each replicated resource "
+                                     "fails over separately and requires its own group",
                                      resource_kind_name(r->kind), r->name, g->name,
                                      resource_kind_name(copy->kind), copy->name,
                                      tree_place(t, r->place.file, copy->place, place));
@@ -42,12 +42,13 @@ static void judge_split(struct tree *t, const struct config *c, const struct con
         bool weak = config_may_split(c);
 
         if (weak && !g->accept_split && g->node_count > 1)
-                tree_mistake(t, copy->place,
-                             "%s %s: with an even number of nodes and arbiter %s a network split lets both "
-                             "sides write, and what one of them wrote is lost; use three nodes, a witness, a "
-                             "shared disk, etcd or fence devices, or write accept-split = yes to take that "
-                             "risk",
-                             resource_kind_name(copy->kind), copy->name, arbiter_kind_name(c->arbiter.kind));
+                tree_mistake(
+                        t, copy->place,
+                        "%s %s: with an even number of nodes and arbiter %s, a network partition lets both "
+                        "sides accept writes (split brain), and the writes of one side are lost; add a node, "
+                        "use arbiter witness, disk%s, or set accept-split = yes to accept the risk",
+                        resource_kind_name(copy->kind), copy->name, arbiter_kind_name(c->arbiter.kind),
+                        c->node_count == 2 ? ", etcd or fence" : " or etcd");
 }
 
 static void judge_nodes(struct tree *t, const struct config *c, const struct config_group *g,
@@ -57,20 +58,20 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
 
         for (size_t i = 0; i < g->node_count; i++)
                 if (config_node_lacks_ip(&c->node[g->node[i]]))
-                        tree_mistake(
-                                t, copy->place,
-                                "%s %s: node %s has serial lines only, and copies are made over IP: give "
-                                "it an address",
-                                kind, copy->name, c->node[g->node[i]].name);
+                        tree_mistake(t, copy->place,
+                                     "%s %s: replication requires IP, but node %s has only serial links; add "
+                                     "an address to the node",
+                                     kind, copy->name, c->node[g->node[i]].name);
         if (g->node_count == 1 && copy->kind != RESOURCE_DRBD)
                 tree_note(t, copy->place,
-                          "%s %s has one node, so its data is there once: a second one in nodes keeps a copy",
+                          "%s %s has only one node, so its data is not replicated; add a second node to the "
+                          "group's nodes",
                           kind, copy->name);
         if (copy->kind == RESOURCE_MARIADB && g->node_count > MARIADB_SET)
                 tree_note(t, copy->place,
-                          "mariadb %s: a write is confirmed when two of the %zu nodes have it, the owner and "
-                          "one that can take over; the others follow beside, and step in when one of these "
-                          "is gone",
+                          "mariadb %s: a write is acknowledged once two of the %zu nodes have it: the "
+                          "primary and one synchronous replica; the other replicas are asynchronous and take "
+                          "its place when one of the two fails",
                           copy->name, g->node_count);
 }
 
@@ -83,15 +84,14 @@ static void judge_group(struct tree *t, const struct config *c, const struct con
         judge_split(t, c, g, copy);
         judge_nodes(t, c, g, copy);
         if (g->everywhere)
-                tree_mistake(
-                        t, copy->place,
-                        "%s %s: group %s runs everywhere, and one node alone may write: leave everywhere "
-                        "out, the others keep their copies all the same",
-                        kind, copy->name, g->name);
+                tree_mistake(t, copy->place,
+                             "%s %s: only one node can be the primary, but group %s has everywhere = yes; "
+                             "remove everywhere (replicas run on the other nodes without it)",
+                             kind, copy->name, g->name);
         if (g->exclusive == EXCLUSIVE_DATA)
                 tree_mistake(t, judge_place(t, g, "exclusive"),
-                             "group %s: exclusive = data is for data that is there once, and each node has a "
-                             "copy of %s %s: leave it out",
+                             "group %s: exclusive = data is for shared storage, but %s %s is replicated to "
+                             "each node; remove exclusive",
                              g->name, kind, copy->name);
 }
 
@@ -129,17 +129,18 @@ static void judge_pair(struct tree *t, const struct config_group *g, const struc
         if (!judge_share_a_node(g, og))
                 return;
         if (copy->data[0] && other->data[0] && same_directory(copy->data, other->data))
-                tree_mistake(t, copy->place, "%s %s: %s is the data of %s %s, too, on %s", kind, copy->name,
-                             copy->data, resource_kind_name(other->kind), other->name, place);
+                tree_mistake(t, copy->place,
+                             "%s %s: %s is already used by %s %s on %s; choose a different path", kind,
+                             copy->name, copy->data, resource_kind_name(other->kind), other->name, place);
         else if (copy->port && copy->port == other->port)
-                tree_mistake(t, copy->place, "%s %s: port %d is that of %s %s, too, on %s", kind, copy->name,
-                             copy->port, resource_kind_name(other->kind), other->name, place);
+                tree_mistake(t, copy->place,
+                             "%s %s: port %d is already used by %s %s on %s; choose a different port", kind,
+                             copy->name, copy->port, resource_kind_name(other->kind), other->name, place);
         else if (same_port_unsaid(copy, other))
-                tree_mistake(
-                        t, copy->place,
-                        "mariadb %s: it would have the port of mariadb %s, too, on %s: write port = 3307, or "
-                        "another that is free",
-                        copy->name, other->name, place);
+                tree_mistake(t, copy->place,
+                             "mariadb %s would use the same port as mariadb %s on %s; set port = 3307 or "
+                             "another free port",
+                             copy->name, other->name, place);
 }
 
 /* Whether that unit of systemd would start the server as well: by the names that distributions give them. */
@@ -179,11 +180,10 @@ static void judge_services(struct tree *t, const struct config *c, const struct 
                 const struct config_resource *r = &g->resource[i];
                 const struct config_resource *copy = r->kind == RESOURCE_SERVICE ? started_by(c, g, r) : NULL;
                 if (copy)
-                        tree_mistake(
-                                t, r->place,
-                                "service %s starts the server that %s %s runs already: leave the service "
-                                "out",
-                                r->name, resource_kind_name(copy->kind), copy->name);
+                        tree_mistake(t, r->place,
+                                     "service %s would start the server that %s %s already manages; remove "
+                                     "the service",
+                                     r->name, resource_kind_name(copy->kind), copy->name);
         }
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "config/judge.h"
+#include "config/strict.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -28,19 +29,24 @@ static void judge_server(struct tree *t, const struct config_virtual *v, const s
 
         /* the kernel takes another family through a tunnel only (ip_vs_ctl.c) */
         if (r->ip.family != family_of(v) && r->forward != FORWARD_TUNNEL)
-                tree_mistake(t, place, "real %s cannot stand behind virtual %s: one is IPv4, the other IPv6",
+                tree_mistake(t, place,
+                             "real %s and virtual %s use different IP versions; use the same version, or set "
+                             "forward = tunnel",
                              r->name, v->name);
         if (!masq && !v->mark && r->port && r->port != v->port)
                 tree_mistake(t, place,
-                             "real %s: without forward = masq packets keep the port of virtual %s, which is "
-                             "%u: write "
-                             "that port, or none",
+                             "real %s: only forward = masq can change the destination port; for virtual %s, "
+                             "use port %u or omit the port",
                              r->name, v->name, v->port);
         if (r->lower > r->upper)
-                tree_mistake(t, place, "real %s: connections-again is more than connections", r->name);
+                tree_mistake(t, place,
+                             "real %s: connections-again (%d) must not be greater than connections (%d)",
+                             r->name, r->lower, r->upper);
         if (r->forward == FORWARD_TUNNEL && (r->tunnel == TUNNEL_GUE) != (r->tunnel_port != 0))
-                tree_mistake(t, place, "real %s: tunnel-port belongs to tunnel = gue, and that needs it",
-                             r->name);
+                tree_mistake(
+                        t, place,
+                        "real %s: tunnel = gue and tunnel-port must be used together; set both or neither",
+                        r->name);
 }
 
 /* The same server in two pools would be two entries for the kernel, and it takes one. */
@@ -53,8 +59,8 @@ static void judge_twice(struct tree *t, const struct config_director *d, const s
                                 for (size_t j = 0; j < q->server_count; j++)
                                         if (strcmp(p->server[i].name, q->server[j].name) == 0)
                                                 tree_mistake(t, v->place,
-                                                             "virtual %s has real %s twice, by pool %s and "
-                                                             "pool %s",
+                                                             "virtual %s: real %s is in both pool %s and "
+                                                             "pool %s; remove it from one of them",
                                                              v->name, p->server[i].name, *one, *two);
                 }
 }
@@ -63,18 +69,24 @@ static void judge_numbers(struct tree *t, const struct config_virtual *v)
 {
         if (!v->mark && v->port == 0 && v->persistence.us == 0)
                 tree_mistake(t, v->place,
-                             "virtual %s has no port: write it as %s:80; all ports together need persistence",
+                             "virtual %s has no port; add one, as in %s:80, or set persistence to forward "
+                             "all ports",
                              v->name, v->name);
         if (v->persistence.us % 1000000 != 0)
-                tree_mistake(t, v->place, "virtual %s: persistence is in whole seconds", v->name);
-        if (v->mask_bits > (family_of(v) == AF_INET6 ? 128 : 32))
-                tree_mistake(t, v->place, "virtual %s: persistence-mask of IPv4 is 32 bits at most", v->name);
-        if (v->one_packet && (v->mark || v->transport != TRANSPORT_UDP))
-                tree_mistake(t, v->place, "virtual %s: one-packet is for protocol = udp", v->name);
-        if (v->quorum_down > v->quorum)
-                tree_mistake(t, v->place,
-                             "virtual %s: quorum-down is more than quorum: it would be up and down at once",
+                tree_mistake(t, v->place, "virtual %s: persistence must be a whole number of seconds",
                              v->name);
+        if (v->mask_bits > (family_of(v) == AF_INET6 ? 128 : 32))
+                tree_mistake(t, v->place,
+                             "virtual %s: persistence-mask %d is too large; the maximum for IPv4 is 32",
+                             v->name, v->mask_bits);
+        if (v->one_packet && (v->mark || v->transport != TRANSPORT_UDP))
+                tree_mistake(t, v->place,
+                             "virtual %s: one-packet requires protocol = udp and cannot be used with a "
+                             "firewall mark",
+                             v->name);
+        if (v->quorum_down > v->quorum)
+                tree_mistake(t, v->place, "virtual %s: quorum-down (%d) must not be greater than quorum (%d)",
+                             v->name, v->quorum_down, v->quorum);
 }
 
 /* What nftables cannot do (director/nft/text.h). With backend = auto that is said at the start, if need be.
@@ -86,11 +98,11 @@ static const char *beyond_nft(const struct config_virtual *v)
 
         for (size_t i = 0; i < COUNT(known); i++)
                 known_scheduler |= strcmp(v->scheduler, known[i]) == 0;
-        return v->mark            ? "take a firewall mark"
-               : v->port == 0     ? "take all ports at once"
-               : v->one_packet    ? "schedule each packet: leave out one-packet"
-               : v->retriever[0]  ? "look into packets: leave out persistence-engine"
-               : !known_scheduler ? "count connections: its schedulers are rr, wrr, sh and mh"
+        return v->mark            ? "firewall marks; specify an address and port"
+               : v->port == 0     ? "forwarding all ports; specify a port"
+               : v->one_packet    ? "per-packet scheduling; remove one-packet"
+               : v->retriever[0]  ? "persistence engines; remove persistence-engine"
+               : !known_scheduler ? "this scheduler; set scheduler to rr, wrr, sh or mh"
                                   : NULL;
 }
 
@@ -99,13 +111,31 @@ static void judge_nft_server(struct tree *t, const struct config_virtual *v, con
 {
         if (r->forward != FORWARD_MASQ)
                 tree_mistake(t, place,
-                             "real %s behind virtual %s: backend = nft only rewrites: forward = masq",
+                             "real %s of virtual %s: backend = nft supports only NAT; set forward = masq",
                              r->name, v->name);
         if (r->upper)
                 tree_mistake(t, place,
-                             "real %s behind virtual %s: backend = nft cannot count connections: leave out "
-                             "connections",
+                             "real %s of virtual %s: backend = nft does not support connection limits; "
+                             "remove connections",
                              r->name, v->name);
+}
+
+/* The fallback counts, because drained and quiesced servers stay in the table while it is in use. */
+static void judge_nft_size(struct tree *t, const struct config_director *d, const struct config_virtual *v)
+{
+        bool hashed = strcmp(v->scheduler, "sh") == 0 || strcmp(v->scheduler, "mh") == 0;
+        size_t most = hashed ? NFT_HASHED_SERVERS_MAX : NFT_SERVERS_MAX, count = v->has_fallback;
+
+        for (char **name = v->pool; name && *name; name++) {
+                const struct config_pool *p = find_pool(d, *name);
+                count += p ? p->server_count : 0;
+        }
+        if (strict() && count > most)
+                tree_mistake(t, v->place,
+                             "virtual %s has %zu real servers%s, but backend = nft supports at most %zu with "
+                             "scheduler = %s; remove servers or use backend = ipvs",
+                             v->name, count, v->has_fallback ? " including the fallback" : "", most,
+                             v->scheduler);
 }
 
 static void judge_nft(struct tree *t, const struct config_director *d, const struct config_virtual *v)
@@ -113,14 +143,16 @@ static void judge_nft(struct tree *t, const struct config_director *d, const str
         const char *no = beyond_nft(v);
 
         if (no)
-                tree_mistake(t, v->place, "virtual %s: backend = nft cannot %s", v->name, no);
+                tree_mistake(t, v->place, "virtual %s: backend = nft does not support %s", v->name, no);
         for (char **name = v->pool; name && *name; name++) {
                 const struct config_pool *p = find_pool(d, *name);
                 for (size_t i = 0; p && i < p->server_count; i++)
                         judge_nft_server(t, v, &p->server[i], p->server[i].place);
         }
+        judge_nft_size(t, d, v);
         if (v->has_fallback && v->fallback.forward != FORWARD_MASQ)
-                tree_mistake(t, v->place, "virtual %s: backend = nft only rewrites: fallback-forward = masq",
+                tree_mistake(t, v->place,
+                             "virtual %s: backend = nft supports only NAT; set fallback-forward = masq",
                              v->name);
 }
 
@@ -129,7 +161,7 @@ static void judge_virtual(struct tree *t, const struct config_director *d, const
         for (char **name = v->pool; name && *name; name++) {
                 const struct config_pool *p = find_pool(d, *name);
                 if (!p)
-                        tree_mistake(t, v->place, "virtual %s: there is no pool '%s' in this director",
+                        tree_mistake(t, v->place, "virtual %s: pool '%s' is not defined in this director",
                                      v->name, *name);
                 for (size_t i = 0; p && i < p->server_count; i++)
                         judge_server(t, v, &p->server[i], p->server[i].place);
@@ -160,8 +192,8 @@ static void judge_against(struct tree *t, const struct config_director *d, size_
 
         for (size_t i = 0; i < count; i++)
                 if (same_key(&d->virtual[i], v))
-                        tree_mistake(t, v->place, "virtual %s is there already, on %s", v->name,
-                                     tree_place(t, v->place.file, d->virtual[i].place, place));
+                        tree_mistake(t, v->place, "virtual %s is already defined on %s; remove one of them",
+                                     v->name, tree_place(t, v->place.file, d->virtual[i].place, place));
 }
 
 static void judge_director(struct tree *t, const struct config *c, size_t group, size_t resource)
@@ -170,11 +202,13 @@ static void judge_director(struct tree *t, const struct config *c, size_t group,
 
         if (d->backend == BACKEND_NFT && d->sync_interface[0])
                 tree_mistake(t, c->group[group].resource[resource].place,
-                             "backend = nft cannot tell the standby of connections: leave out "
-                             "sync-interface; with scheduler = mh they mostly go on");
+                             "backend = nft cannot synchronize connections to the standby node; remove "
+                             "sync-interface (with scheduler = mh, most connections survive a failover "
+                             "without it)");
         if (d->backend == BACKEND_IPVS && d->masquerade)
                 tree_mistake(t, c->group[group].resource[resource].place,
-                             "masquerade is for backend = nft: IPVS does not change who the client is");
+                             "masquerade requires backend = nft, because IPVS does not rewrite the client "
+                             "address; remove masquerade or change the backend");
         for (size_t i = 0; i < d->pool_count; i++)
                 for (size_t k = 0; k < d->pool[i].check_count; k++) /* all servers' are alike */
                         if (d->pool[i].server_count > 0 && d->pool[i].check[k].check[0])
@@ -204,13 +238,15 @@ static void judge_alone(struct tree *t, const struct config *c)
                         if (!r->director)
                                 continue;
                         if (first && (sweep || r->director->sweep))
-                                tree_mistake(t, r->place,
-                                             "sweep would remove the services of another director, on %s",
-                                             tree_place(t, r->place.file, first->place, place));
+                                tree_mistake(
+                                        t, r->place,
+                                        "sweep cannot be used with more than one director, because it would "
+                                        "remove the services of the other one (see %s); remove sweep",
+                                        tree_place(t, r->place.file, first->place, place));
                         if (sync && r->director->sync_interface[0])
                                 tree_mistake(t, r->place,
-                                             "sync-interface stands in one director only: it tells of all "
-                                             "connections");
+                                             "sync-interface can be set in only one director, because it "
+                                             "synchronizes the connections of all directors; remove it here");
                         first = r;
                         sync |= r->director->sync_interface[0] != '\0';
                         sweep |= r->director->sweep;

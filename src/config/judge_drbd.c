@@ -22,43 +22,45 @@ static void judge_words(struct tree *t, const struct config_resource *r)
         if (sscanf(r->data, "/dev/drbd%7u%c", &minor, &end) != 1 || minor >= 1U << 20)
                 tree_mistake(
                         t, r->place,
-                        "drbd %s: device: '%s' is none of DRBD's: write /dev/drbd0, /dev/drbd1 or the like",
+                        "drbd %s: device '%s' is not a DRBD device; use /dev/drbdN, for example /dev/drbd0",
                         r->name, r->data);
         if (strncmp(r->disk, "/dev/drbd", 9) == 0)
                 tree_mistake(t, r->place,
-                             "drbd %s: disk is the partition or volume below %s, such as /dev/sdb1", r->name,
-                             r->data);
+                             "drbd %s: disk must be the backing partition or volume of %s, such as "
+                             "/dev/sdb1, and not a DRBD device",
+                             r->name, r->data);
         if (strcmp(r->name, "all") == 0)
                 tree_mistake(t, r->place,
-                             "drbd all: its programs take that for every device: name it otherwise");
+                             "drbd all: the DRBD tools reserve the name 'all'; choose a different name");
 }
 
 static void judge_nodes(struct tree *t, const struct config *c, const struct config_group *g,
                         const struct config_resource *r)
 {
         if (g->node_count == 1)
-                tree_mistake(
-                        t, r->place,
-                        "drbd %s: group %s has one node, and DRBD copies to a second one: add it to nodes, or "
-                        "mount %s itself",
-                        r->name, g->name, r->disk);
+                tree_mistake(t, r->place,
+                             "drbd %s: DRBD requires two nodes, but group %s has only one; add a second "
+                             "node, or mount %s directly",
+                             r->name, g->name, r->disk);
         if (g->node_count > PAIR)
                 tree_mistake(t, r->place,
-                             "drbd %s: group %s has %zu nodes, and DRBD joins two: take %s out of nodes",
+                             "drbd %s: group %s has %zu nodes, but haven supports DRBD only between two; "
+                             "remove %s from nodes",
                              r->name, g->name, g->node_count, c->node[g->node[PAIR]].name);
         for (size_t i = 0; i < g->node_count; i++) {
                 const struct config_node *n = &c->node[g->node[i]];
                 if (r->link > 1 && (size_t)r->link > n->address_count)
-                        tree_mistake(t, r->place, "drbd %s: link = %d, and node %s has %zu address%s",
+                        tree_mistake(t, r->place,
+                                     "drbd %s: link = %d, but node %s has only %zu address%s; lower link or "
+                                     "add an address",
                                      r->name, r->link, n->name, n->address_count,
                                      n->address_count == 1 ? "" : "es");
                 else if (r->link > 1 && n->address[r->link - 1].family == AF_INET6 &&
                          ip_is_link_local(&n->address[r->link - 1]))
-                        tree_mistake(
-                                t, r->place,
-                                "drbd %s: link = %d, and that address of node %s is link-local, which is "
-                                "for heartbeats alone",
-                                r->name, r->link, n->name);
+                        tree_mistake(t, r->place,
+                                     "drbd %s: link = %d selects a link-local address of node %s, which can "
+                                     "carry only heartbeats; choose another link",
+                                     r->name, r->link, n->name);
         }
 }
 
@@ -70,25 +72,24 @@ static void judge_filesystem(struct tree *t, const struct config_group *g, const
                 return;
         if (strcmp(o->disk, r->disk) == 0 && judge_share_a_node(g, og))
                 tree_mistake(t, o->place,
-                             "filesystem %s: %s lies below drbd %s, and what is written there is not copied: "
-                             "write device = %s",
+                             "filesystem %s: %s is the backing disk of drbd %s, so writes to it would not be "
+                             "replicated; use device = %s",
                              o->name, o->disk, r->name, r->data);
         else if (g != og && strcmp(o->disk, r->data) == 0 && judge_share_a_node(g, og))
                 tree_mistake(t, o->place,
-                             "filesystem %s: %s can be written where drbd %s is: put it into group %s",
+                             "filesystem %s: %s is writable only on the primary of drbd %s; move the "
+                             "filesystem to group %s",
                              o->name, o->disk, r->name, g->name);
         else if (g == og && strcmp(o->disk, r->data) != 0)
-                tree_mistake(
-                        t, o->place,
-                        "filesystem %s: %s is no copy of drbd %s, and would need another group: write device "
-                        "= %s, or put it into one of its own",
-                        o->name, o->disk, r->name, r->data);
+                tree_mistake(t, o->place,
+                             "filesystem %s: %s is not the device of drbd %s in the same group; use device = "
+                             "%s, or move the filesystem to a separate group",
+                             o->name, o->disk, r->name, r->data);
         else if (g == og && o->guard != DISK_GUARD_CLUSTER)
-                tree_mistake(
-                        t, o->place,
-                        "filesystem %s: guard is for a disk that both nodes see, and each has its own below "
-                        "drbd %s: leave it out",
-                        o->name, r->name);
+                tree_mistake(t, o->place,
+                             "filesystem %s: guard applies only to shared disks, but drbd %s uses a separate "
+                             "disk on each node; remove guard",
+                             o->name, r->name);
 }
 
 static void judge_other(struct tree *t, const struct config_group *g, const struct config_resource *r,
@@ -101,11 +102,13 @@ static void judge_other(struct tree *t, const struct config_group *g, const stru
         tree_place(t, r->place.file, o->place, place);
         if (strcmp(r->name, o->name) == 0)
                 tree_mistake(t, r->place,
-                             "drbd %s stands in group %s, too, on %s: DRBD knows it by its name alone",
+                             "drbd %s is already defined in group %s on %s; DRBD resource names must be "
+                             "unique, so rename one of them",
                              r->name, og->name, place);
         if (r->disk[0] && strcmp(r->disk, o->disk) == 0)
-                tree_mistake(t, r->place, "drbd %s: %s is the disk of drbd %s, too, on %s", r->name, r->disk,
-                             o->name, place);
+                tree_mistake(t, r->place,
+                             "drbd %s: disk %s is already used by drbd %s on %s; choose a different disk",
+                             r->name, r->disk, o->name, place);
 }
 
 static void judge_one(struct tree *t, const struct config *c, size_t group, const struct config_resource *r)

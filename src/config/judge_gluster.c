@@ -10,30 +10,31 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
                       const struct config_resource *r)
 {
         if (!g->everywhere)
-                tree_mistake(
-                        t, r->place,
-                        "gluster %s: each node of group %s has it mounted, all the time: write everywhere = yes, "
-                        "too, and the address into another group",
-                        r->name, g->name);
+                tree_mistake(t, r->place,
+                             "gluster %s is mounted on all nodes of group %s at all times; set everywhere = "
+                             "yes, and move any address to another group",
+                             r->name, g->name);
         if (g->node_count < COPIES)
+                tree_mistake(t, r->place,
+                             "gluster %s: three nodes are required to prevent split brain, but group %s has "
+                             "%zu; add a node or use a mirror",
+                             r->name, g->name, g->node_count);
+        if (strchr(r->name, '.'))
                 tree_mistake(
                         t, r->place,
-                        "gluster %s: with %zu copies nobody knows which is right after a split: it takes three "
-                        "nodes. Two can have a mirror, which one of them writes",
-                        r->name, g->node_count);
-        if (strchr(r->name, '.'))
-                tree_mistake(t, r->place, "gluster %s: gluster takes no '.' in a volume's name", r->name);
+                        "gluster %s: a GlusterFS volume name cannot contain '.'; choose a different name",
+                        r->name);
         if (strpbrk(r->disk, " ,:") || strpbrk(r->directory, " ,:"))
-                tree_mistake(t, r->place, "gluster %s: gluster takes no blanks, commas and colons in a path",
+                tree_mistake(t, r->place,
+                             "gluster %s: the mount and brick paths cannot contain spaces, commas or colons",
                              r->name);
         for (size_t i = 0; i < g->node_count; i++) {
                 const struct ip *ip = config_node_ip(&c->node[g->node[i]]);
                 if (!ip || ip->family != AF_INET)
-                        tree_mistake(
-                                t, r->place,
-                                "gluster %s: the first address of node %s has to be one of IPv4: there it is "
-                                "reached by the others",
-                                r->name, c->node[g->node[i]].name);
+                        tree_mistake(t, r->place,
+                                     "gluster %s: the first address of node %s must be IPv4, because the "
+                                     "other GlusterFS servers connect to it",
+                                     r->name, c->node[g->node[i]].name);
         }
 }
 
@@ -41,7 +42,8 @@ static void judge_path(struct tree *t, const struct config_resource *o, const st
                        const char *word, const char *its, const char *own)
 {
         if (own[0] && strcmp(own, its) == 0)
-                tree_mistake(t, r->place, "gluster %s: %s %s is that of gluster %s, too: give each its own",
+                tree_mistake(t, r->place,
+                             "gluster %s: %s %s is already used by gluster %s; choose a different directory",
                              r->name, word, own, o->name);
 }
 
@@ -50,7 +52,7 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
                        const struct config_group *g, const struct config_resource *r)
 {
         if (og != g && strcmp(o->name, r->name) == 0)
-                tree_mistake(t, r->place, "gluster %s stands in group %s, too: give one of them another name",
+                tree_mistake(t, r->place, "gluster %s is already defined in group %s; rename one of them",
                              r->name, og->name);
         if (!judge_share_a_node(og, g))
                 return;

@@ -11,24 +11,24 @@ const char *address_unusable(const struct ip *ip)
         const uint8_t *b = ip->bytes;
 
         if (memcmp(b, zero, ip_size(ip)) == 0)
-                return "is no address of one machine";
+                return "is the unspecified address; use the address of a host";
         if (ip_is_loopback(ip))
-                return "is the machine itself (loopback): nobody else reaches it";
+                return "is a loopback address, which other hosts cannot reach";
         if (ip->family == AF_INET) {
                 if (b[0] == 0)
-                        return "lies in 0.0.0.0/8, which no machine has";
+                        return "is in the reserved range 0.0.0.0/8; use the address of a host";
                 if (b[0] >= 240)
-                        return "is a broadcast or reserved address";
+                        return "is a broadcast or reserved address; use the address of a host";
                 if (b[0] >= 224)
-                        return "is a multicast address: it belongs to no one machine";
+                        return "is a multicast address; use the address of a host";
                 return NULL;
         }
         if (memcmp(b, zero, 10) == 0 && b[10] == 0xff && b[11] == 0xff)
-                return "is an IPv4 address written as IPv6: write it as IPv4";
+                return "is an IPv4-mapped IPv6 address; write it as an IPv4 address";
         if (b[0] == 0xff)
-                return "is a multicast address: it belongs to no one machine";
+                return "is a multicast address; use the address of a host";
         if (ip_is_link_local(ip))
-                return "is link-local: it says nothing without an interface; use a global or unique-local "
+                return "is link-local and is ambiguous without an interface; use a global or unique local "
                        "address";
         return NULL;
 }
@@ -73,7 +73,7 @@ static void judge_own(struct tree *t, const struct config *c, size_t node, int w
                         struct list theirs = list_of(&c->node[m], which);
                         for (size_t k = 0; k < theirs.count; k++)
                                 if (ip_equal(&ours.ip[i], &theirs.ip[k]))
-                                        tree_mistake(t, n->place, "node %s: %s %s is node %s's already",
+                                        tree_mistake(t, n->place, "node %s: %s %s is already used by node %s",
                                                      n->name, ours.word, text, c->node[m].name);
                 }
         }
@@ -90,8 +90,8 @@ static void judge_pairing(struct tree *t, const struct config *c, size_t node, i
                 return;
         if (ours.count != theirs.count) {
                 tree_mistake(t, n->place,
-                             "node %s has %zu %s%s, node %s has %zu: the first ones make the first link, and "
-                             "so on, so each node needs as many",
+                             "node %s has %zu %s%s, but node %s has %zu; addresses are paired by position to "
+                             "form links, so all nodes must have the same number",
                              n->name, ours.count, ours.word,
                              ours.count == 1 ? ""
                              : which == 0    ? "es"
@@ -102,15 +102,15 @@ static void judge_pairing(struct tree *t, const struct config *c, size_t node, i
         for (size_t i = 0; i < ours.count; i++)
                 if (ours.ip[i].family != theirs.ip[i].family)
                         tree_mistake(t, n->place,
-                                     "node %s: its %s number %zu is %s, node %s's is %s: they make one link, "
-                                     "so both are IPv4 or both IPv6",
+                                     "node %s: %s number %zu is %s, but that of node %s is %s; they form one "
+                                     "link, so both must be IPv4 or both IPv6",
                                      n->name, ours.word, i + 1, ip_format(&ours.ip[i], text), first->name,
                                      ip_format(&theirs.ip[i], other));
                 else if (which == 2 && (n->broadcast_bits[i] != first->broadcast_bits[i] ||
                                         !ip_same_network(&ours.ip[i], &theirs.ip[i], n->broadcast_bits[i])))
                         tree_mistake(t, n->place,
-                                     "node %s: its broadcast number %zu is %s/%u, node %s's is %s/%u: these "
-                                     "are two networks, and a broadcast does not leave its own",
+                                     "node %s: broadcast number %zu is %s/%u, but that of node %s is %s/%u; "
+                                     "they form one link, so both must be in the same subnet",
                                      n->name, i + 1, ip_format(&ours.ip[i], text), n->broadcast_bits[i],
                                      first->name, ip_format(&theirs.ip[i], other), first->broadcast_bits[i]);
 }
@@ -123,14 +123,15 @@ static const char *no_group(const struct ip *ip)
         const uint8_t *b = ip->bytes;
 
         if (ip->family == AF_INET && (b[0] < 224 || b[0] >= 240))
-                return "is no multicast address: write one of 239.0.0.0/8, such as 239.255.6.94";
+                return "is not a multicast address; use an address in 239.0.0.0/8, such as 239.255.6.94";
         if (ip->family == AF_INET && b[0] == 224 && b[1] == 0 && b[2] == 0)
-                return "is kept for the network's own protocols: write one of 239.0.0.0/8, such as "
+                return "is reserved for local network protocols; use an address in 239.0.0.0/8, such as "
                        "239.255.6.94";
         if (ip->family == AF_INET6 && b[0] != 0xff)
-                return "is no multicast address: write one of ff12::/16, such as ff12::694";
+                return "is not a multicast address; use an address in ff12::/16, such as ff12::694";
         if (ip->family == AF_INET6 && (b[1] & 0x0f) < 2)
-                return "does not leave the machine: write one of ff12::/16, such as ff12::694";
+                return "has a scope that does not reach other hosts; use an address in ff12::/16, such as "
+                       "ff12::694";
         return NULL;
 }
 
@@ -148,9 +149,9 @@ static void judge_groups(struct tree *t, const struct config *c)
                         tree_mistake(t, word->place, "multicast-group: %s %s", ip_format(&g[i], text),
                                      no_group(&g[i]));
         if (c->multicast_group_count == 2 && g[0].family == g[1].family)
-                tree_mistake(
-                        t, word->place,
-                        "multicast-group: there is one group for IPv4 and one for IPv6, not two of a kind");
+                tree_mistake(t, word->place,
+                             "multicast-group: both groups have the same IP version; specify at most one for "
+                             "IPv4 and one for IPv6");
 }
 
 /* --- serial lines --- */
@@ -176,12 +177,11 @@ static void judge_speed(struct tree *t, const struct config *c, size_t node, con
         char text[SPAN_TEXT], dead[SPAN_TEXT];
 
         if (2 * takes.us > c->dead.us)
-                tree_mistake(
-                        t, c->node[node].place,
-                        "node %s: serial %s: at %d baud a heartbeat of this cluster takes %s, and two of "
-                        "them do not fit into dead = %s: a faster line, or a longer dead",
-                        c->node[node].name, s->device, s->baud,
-                        span_format(span_us(takes.us / 1000 * 1000), text), span_format(c->dead, dead));
+                tree_mistake(t, c->node[node].place,
+                             "node %s: serial %s is too slow: at %d baud a heartbeat takes %s, and two must "
+                             "fit into dead = %s; raise the baud rate or dead",
+                             c->node[node].name, s->device, s->baud,
+                             span_format(span_us(takes.us / 1000 * 1000), text), span_format(c->dead, dead));
 }
 
 static void judge_line(struct tree *t, const struct config *c, size_t node, size_t line)
@@ -190,35 +190,33 @@ static void judge_line(struct tree *t, const struct config *c, size_t node, size
         const struct config_serial *s = &n->serial[line];
 
         if (s->peer_name[0] && s->peer < 0) {
-                tree_mistake(t, n->place, "node %s: serial %s: '%s' is no node of this cluster", n->name,
+                tree_mistake(t, n->place, "node %s: serial %s: '%s' is not a node of this cluster", n->name,
                              s->device, s->peer_name);
         } else if (s->peer == (int)node) {
                 tree_mistake(t, n->place,
-                             "node %s: serial %s leads to itself: name the node at the other end", n->name,
-                             s->device);
+                             "node %s: serial %s connects the node to itself; specify the node at the other "
+                             "end of the cable",
+                             n->name, s->device);
         } else if (s->peer < 0) {
-                tree_mistake(
-                        t, n->place,
-                        c->node_count == 2
-                                ? "node %s: serial %s leads to the other node, which has no serial line"
-                                : "node %s: serial %s joins it with one other node, and it does not follow "
-                                  "which one: write it as in \"%s %d NODE\"",
-                        n->name, s->device, s->device, s->baud);
+                tree_mistake(t, n->place,
+                             c->node_count == 2 ? "node %s: serial %s has no peer, because the other node "
+                                                  "has no serial setting; add one there"
+                                                : "node %s: serial %s: cannot determine the node at the "
+                                                  "other end; specify it, as in \"%s %d NODE\"",
+                             n->name, s->device, s->device, s->baud);
         } else {
                 const struct config_serial *other = other_end(c, node, line);
                 if (!other)
-                        tree_mistake(
-                                t, n->place,
-                                "node %s: serial %s leads to node %s, which has no serial line left that "
-                                "leads back",
-                                n->name, s->device, c->node[s->peer].name);
+                        tree_mistake(t, n->place,
+                                     "node %s: serial %s connects to node %s, which has no matching serial "
+                                     "line; add one to that node",
+                                     n->name, s->device, c->node[s->peer].name);
                 else if (other->baud != s->baud && s->peer < (int)node)
-                        tree_mistake(
-                                t, n->place,
-                                "node %s: serial %s has %d baud, its other end, %s of node %s, has %d: both "
-                                "ends of a line have one speed",
-                                n->name, s->device, s->baud, other->device, c->node[s->peer].name,
-                                other->baud);
+                        tree_mistake(t, n->place,
+                                     "node %s: serial %s uses %d baud, but its peer %s on node %s uses %d; "
+                                     "both ends must use the same speed",
+                                     n->name, s->device, s->baud, other->device, c->node[s->peer].name,
+                                     other->baud);
                 judge_speed(t, c, node, s);
         }
 }
@@ -244,8 +242,8 @@ static void judge_sharing(struct tree *t, const struct config *c)
                 for (size_t m = 0; m < n && !has_no_link_word(&c->node[n]); m++)
                         if (!has_no_link_word(&c->node[m]) && !have_a_link(c, n, m))
                                 tree_mistake(t, c->node[n].place,
-                                             "nodes %s and %s have no link: give both an address, or another "
-                                             "way to hear each other",
+                                             "nodes %s and %s have no heartbeat link in common; give both an "
+                                             "address, or another link of the same type",
                                              c->node[m].name, c->node[n].name);
 }
 
@@ -267,8 +265,8 @@ void judge_links(struct tree *t, const struct config *c)
         size_t wanted = config_links_make(&copy);
         if (wanted > LINKS_MAX)
                 tree_mistake(t, c->node[0].place,
-                             "there are %zu links between the nodes: there may be %d in all", wanted,
-                             LINKS_MAX);
+                             "the nodes have %zu heartbeat links, but the maximum is %d; remove some of them",
+                             wanted, LINKS_MAX);
         else if (t->mistake_count == before)
                 judge_sharing(t, c);
 }

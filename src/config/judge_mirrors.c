@@ -32,39 +32,36 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
 
         if (is_the_systems(r->name))
                 tree_mistake(t, r->place,
-                             "mirror %s: each machine has one of its own: mirror a directory below it, as in "
-                             "mirror /srv/www { }",
+                             "mirror %s: a system directory cannot be mirrored; use an application "
+                             "directory, as in mirror /srv/www { }",
                              r->name);
         if (g->everywhere)
-                tree_mistake(
-                        t, r->place,
-                        "mirror %s: group %s runs everywhere, and of a mirror one node is the owner: put it into a "
-                        "group of its own",
-                        r->name, g->name);
+                tree_mistake(t, r->place,
+                             "mirror %s: a mirror has a single owner, but group %s has everywhere = yes; "
+                             "move the mirror to a separate group",
+                             r->name, g->name);
         if (r->rate > 0 && r->rate < RATE_LEAST)
-                tree_mistake(
-                        t, r->place,
-                        "mirror %s: rate = %lld are so few bytes a second that nothing arrives: write 10K or "
-                        "more, or 2M for two megabytes",
-                        r->name, (long long)r->rate);
+                tree_mistake(t, r->place,
+                             "mirror %s: rate = %lld bytes per second is too low; use at least 10K, for "
+                             "example 2M for two megabytes per second",
+                             r->name, (long long)r->rate);
         for (char **name = r->argv; name && *name; name++)
                 if (config_find_host(c, *name) >= 0)
-                        tree_mistake(
-                                t, r->place,
-                                "mirror %s: receiver %s is a node of the cluster: put it into the group's nodes",
-                                r->name, *name);
+                        tree_mistake(t, r->place,
+                                     "mirror %s: receiver %s is a cluster node; list it in the group's nodes "
+                                     "instead",
+                                     r->name, *name);
         if (!travels)
                 tree_note(t, r->place,
-                          "mirror %s has one node, so its files are there once: a second one in nodes keeps "
-                          "a copy",
+                          "mirror %s has only one node, so its files are not replicated; add a second node "
+                          "to the group's nodes",
                           r->name);
         for (size_t i = 0; i < g->node_count && travels; i++)
                 if (config_node_lacks_ip(&c->node[g->node[i]]))
-                        tree_mistake(
-                                t, r->place,
-                                "mirror %s: node %s has serial lines only, and files travel over IP: give it an "
-                                "address",
-                                r->name, c->node[g->node[i]].name);
+                        tree_mistake(t, r->place,
+                                     "mirror %s: replication requires IP, but node %s has only serial links; "
+                                     "add an address to the node",
+                                     r->name, c->node[g->node[i]].name);
 }
 
 static bool is_below(const char *path, const char *of)
@@ -83,10 +80,10 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
         if (!judge_share_a_node(og, g) || (!is_below(o->name, r->name) && !is_below(r->name, o->name)))
                 return;
         tree_place(t, r->place.file, o->place, place);
-        tree_mistake(
-                t, r->place,
-                "mirror %s: group %s mirrors %s, on %s, and one would be in the other: leave one of them out",
-                r->name, og->name, o->name, place);
+        tree_mistake(t, r->place,
+                     "mirror %s overlaps the mirror that group %s has for %s on %s; mirrors cannot be "
+                     "nested, so remove one of them",
+                     r->name, og->name, o->name, place);
 }
 
 /* A disk that goes with its group is where the owner is, and nowhere else. */
@@ -94,11 +91,10 @@ static void judge_filesystem(struct tree *t, const struct config_group *g, const
 {
         for (size_t i = 0; i < g->resource_count; i++)
                 if (g->resource[i].kind == RESOURCE_FILESYSTEM && is_below(r->name, g->resource[i].name))
-                        tree_mistake(
-                                t, r->place,
-                                "mirror %s lies on filesystem %s, which one node has at a time: a mirror needs a "
-                                "disk on each node",
-                                r->name, g->resource[i].name);
+                        tree_mistake(t, r->place,
+                                     "mirror %s is on filesystem %s, which is mounted on only one node at a "
+                                     "time; use a directory on each node's local disk",
+                                     r->name, g->resource[i].name);
 }
 
 void judge_mirrors(struct tree *t, const struct config *c)

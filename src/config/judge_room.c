@@ -28,8 +28,8 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct clu
         for (uint8_t i = 0; i < s->node_count; i++)
                 if (s->capacity[i] && left_on(s, i) < 0)
                         tree_mistake(t, c->node[i].place,
-                                     "node %s: its capacity of %u is less than the load of the groups that "
-                                     "run everywhere, %lld",
+                                     "node %s: capacity %u is less than %lld, the total load of its groups "
+                                     "with everywhere = yes; raise capacity or lower their load",
                                      s->node_name[i], s->capacity[i],
                                      (long long)s->capacity[i] - (long long)left_on(s, i));
 }
@@ -74,10 +74,10 @@ static void judge_load(struct tree *t, const struct config *c, const struct clus
         }
         if (most >= 0 && load > most)
                 tree_mistake(t, judge_place(t, &c->group[g], "load"),
-                             "group %s%s: load %lld is more than any of its nodes carries, which is %lld at "
-                             "most",
-                             s->group[g].name, unit & (unit - 1) ? " and those that go with it" : "", load,
-                             most);
+                             "group %s%s: load %lld exceeds the available capacity of every eligible node "
+                             "(at most %lld); lower load or raise capacity",
+                             s->group[g].name, unit & (unit - 1) ? " and the groups that run with it" : "",
+                             load, most);
 }
 
 /* --- floating addresses --- */
@@ -128,9 +128,9 @@ static void judge_addresses(struct tree *t, const struct config *c, const struct
                 size_t most = most_addresses(c, s, i);
                 if (strict() && most > FLOATING_MAX)
                         tree_mistake(t, c->node[i].place,
-                                     "node %s: %zu floating addresses may come to it when others fail, and a "
-                                     "node holds %d at most: take it out of the nodes of some groups, or let "
-                                     "its capacity bound what it gets",
+                                     "node %s could receive %zu virtual IPs when other nodes fail, but the "
+                                     "maximum per node is %d; remove it from the nodes of some groups, or "
+                                     "limit it with capacity",
                                      s->node_name[i], most, FLOATING_MAX);
         }
 }

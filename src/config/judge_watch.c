@@ -17,7 +17,8 @@ static void judge_depends(struct tree *t, const struct config *c, char *const *d
 
         for (; depends && *depends; depends++)
                 if (config_find_watched(c, *depends, &watch, &service, &host) < 0)
-                        tree_mistake(t, place, "%s: depends on '%s', which nothing watches", who, *depends);
+                        tree_mistake(t, place, "%s: depends refers to '%s', which no watch defines", who,
+                                     *depends);
 }
 
 /* --- circles --- */
@@ -45,8 +46,9 @@ static void complain_of_circle(const struct walk *w, struct tree *t, int watch, 
                 n += (size_t)snprintf(text + n, sizeof(text) - n, "%s:%s -> ", c->watch[w->way[i].watch].name,
                                       c->watch[w->way[i].watch].service[w->way[i].service].name);
         tree_mistake(t, c->watch[watch].service[service].place,
-                     "depends goes in a circle, so that none of them would ever be told: %s%s:%s", text,
-                     c->watch[watch].name, c->watch[watch].service[service].name);
+                     "circular dependency, which would suppress all alerts for these services: %s%s:%s; "
+                     "remove one of the depends settings",
+                     text, c->watch[watch].name, c->watch[watch].service[service].name);
 }
 
 static bool walk_list(struct walk *w, struct tree *t, char *const *depends)
@@ -96,12 +98,12 @@ static void judge_watch(struct tree *t, const struct config *c, const struct con
         char who[3 * NAME_SIZE];
 
         if (w->group[0] && config_find_group(c, w->group) < 0 && !t->cut_short)
-                tree_mistake(t, w->place, "watch %s: there is no group '%s' to run where it runs", w->name,
+                tree_mistake(t, w->place, "watch %s: 'on' refers to the unknown group '%s'", w->name,
                              w->group);
         else if (w->group[0] && !t->cut_short && c->group[config_find_group(c, w->group)].everywhere)
                 tree_mistake(t, w->place,
-                             "watch %s: group %s runs everywhere: the watch needs one place, such as on = "
-                             "leader",
+                             "watch %s must run on a single node, but group %s has everywhere = yes; use "
+                             "another group or on = leader",
                              w->name, w->group);
         snprintf(who, sizeof(who), "watch %s", w->name);
         judge_depends(t, c, w->depends, w->place, who);
@@ -137,8 +139,8 @@ static void judge_same_command(struct tree *t, const struct config *c, size_t i)
                 char *command = command_join(a->argv), *same = command_join(other->argv);
                 if (strcmp(command, same) == 0)
                         tree_mistake(t, a->place,
-                                     "alert %s: the one on %s calls the same command: name all events in "
-                                     "one of them",
+                                     "alert %s: the alert on %s runs the same command; merge the two and "
+                                     "list all events in one section",
                                      alert_kind_name(a->kind),
                                      tree_place(t, a->place.file, other->place, place));
                 free(command);
@@ -153,20 +155,20 @@ static void judge_alert(struct tree *t, const struct config *c, size_t i)
         for (char **name = a->about; name && *name && !t->cut_short; name++)
                 if (!is_there(c, *name))
                         tree_mistake(t, a->place,
-                                     "alert %s: for '%s': there is no such watch, service of a watch, group "
-                                     "or node",
+                                     "alert %s: 'for' refers to '%s', which is not a watch, watched service, "
+                                     "group or node",
                                      a->name, *name);
         if (a->kind == ALERT_MAIL && (a->user[0] != '\0') != (a->secret_file[0] != '\0'))
-                tree_mistake(t, a->place, "alert %s: a login needs both: user and password-file", a->name);
+                tree_mistake(t, a->place,
+                             "alert %s: user and password-file must be used together; set both or neither",
+                             a->name);
         if (a->kind == ALERT_MAIL && a->secret_file[0] && a->tls != MAIL_TLS_REQUIRE &&
             strncmp(a->server, "smtp://", 7) == 0)
                 tree_mistake(t, a->place,
-                             "alert %s: the password could be read by anyone on the way: write tls = require",
-                             a->name);
+                             "alert %s: the password could be sent unencrypted; set tls = require", a->name);
         if (a->kind == ALERT_WEBHOOK && a->secret_file[0] && strncmp(a->url, "http://", 7) == 0)
                 tree_mistake(t, a->place,
-                             "alert %s: the token could be read by anyone on the way: write https://",
-                             a->name);
+                             "alert %s: the token would be sent unencrypted; use an https:// URL", a->name);
         judge_same_command(t, c, i);
 }
 
@@ -179,9 +181,10 @@ void judge_watches(struct tree *t, const struct config *c)
                 watched += c->watch[i].host_count * c->watch[i].service_count;
         }
         if (watched > WATCHED_MAX)
-                tree_mistake(t, c->watch[c->watch_count - 1].place,
-                             "all watches together have %zu services of hosts: there may be %d", watched,
-                             WATCHED_MAX);
+                tree_mistake(
+                        t, c->watch[c->watch_count - 1].place,
+                        "the watches monitor %zu combinations of host and service, but the maximum is %d",
+                        watched, WATCHED_MAX);
         judge_circles(t, c);
         for (size_t i = 0; i < c->alert_count; i++)
                 judge_alert(t, c, i);

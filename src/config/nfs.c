@@ -15,8 +15,8 @@ static int export_set(const struct word *w, const struct target *to, const char 
         if (text[0] != '/' || strstr(text, "/../") || strstr(text, "//") || strpbrk(text, "\"'\\") ||
             !text_is_clean(text) || strlen(text) > 255 || (text[1] && text[strlen(text) - 1] == '/')) {
                 snprintf(why, size,
-                         "is no directory that can be exported: write /srv/data, without quotes, backslashes "
-                         "and a slash at its end");
+                         "is not a valid export path; use an absolute path such as /srv/data, without "
+                         "quotes, backslashes or a trailing slash");
                 return -EINVAL;
         }
         return list_add_once(FIELD(char **, w, to), text, (size_t)w->most, why, size);
@@ -30,7 +30,8 @@ static int client_set(const struct word *w, const struct target *to, const char 
         uint8_t bits;
 
         if (ip_parse(text, &ip) < 0 && ip_parse_prefix(text, &ip, &bits) < 0) {
-                snprintf(why, size, "is neither an address nor a network: write 10.0.0.7 or 10.0.0.0/24");
+                snprintf(why, size,
+                         "is not a valid IP address or network; write, for example, 10.0.0.7 or 10.0.0.0/24");
                 return -EINVAL;
         }
         return list_add_once(FIELD(char **, w, to), text, (size_t)w->most, why, size);
@@ -57,20 +58,22 @@ static void judge_places(struct tree *t, const struct config_group *g, const str
                 for (size_t i = 0; i < g->resource_count && &g->resource[i] != r; i++)
                         moves |= g->resource[i].kind == RESOURCE_FILESYSTEM && is_in(*e, g->resource[i].name);
                 if (!moves)
-                        tree_mistake(
-                                t, r->place,
-                                "nfs %s: %s lies on no file system that group %s mounts before it, and would be "
-                                "another directory on each node",
-                                r->name, *e, g->name);
+                        tree_mistake(t, r->place,
+                                     "nfs %s: export %s is not on a filesystem that group %s mounts before "
+                                     "it, so its contents would differ between nodes; export a directory on "
+                                     "such a filesystem, and define the filesystem first",
+                                     r->name, *e, g->name);
                 if (is_in(*e, "/run"))
-                        tree_mistake(t, r->place, "nfs %s: the server has a /run of its own, and no %s",
+                        tree_mistake(t, r->place,
+                                     "nfs %s: cannot export %s, because the NFS server has a private /run; "
+                                     "choose another directory",
                                      r->name, *e);
         }
         if (!disk && !r->data[0] && g->node_count > 1)
                 tree_mistake(
                         t, r->place,
-                        "nfs %s: group %s has no filesystem, so say where the server remembers its clients, on "
-                        "what moves with the group: state = /srv/data/.nfs",
+                        "nfs %s: group %s has no filesystem on which to store the client recovery state; set "
+                        "state to a directory that moves with the group, such as /srv/data/.nfs",
                         r->name, g->name);
 }
 
@@ -81,11 +84,11 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
         bool apart = o->ip.family && r->ip.family && !ip_equal(&o->ip, &r->ip);
 
         if (o->port == r->port && !apart && judge_share_a_node(og, g))
-                tree_mistake(
-                        t, r->place,
-                        "nfs %s and nfs %s of group %s may come to one node, and listen on port %d both: give "
-                        "each the address of its group, and let it stand after that",
-                        r->name, o->name, og->name, r->port);
+                tree_mistake(t, r->place,
+                             "nfs %s and nfs %s of group %s could run on the same node, and both listen on "
+                             "port %d; set address in each to the virtual IP of its group, and define that "
+                             "virtual IP first",
+                             r->name, o->name, og->name, r->port);
 }
 
 static void judge_one(struct tree *t, const struct config *c, size_t group, size_t resource)

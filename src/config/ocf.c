@@ -43,16 +43,18 @@ static int agent_set(const struct word *w, const struct target *to, const char *
         size_t provider = strcspn(name, ":");
 
         if (name[provider] == '\0' && is_file_name(name, provider)) {
-                snprintf(why, size, "lacks its provider: write heartbeat:%.64s, or whoever made it", name);
+                snprintf(why, size, "has no provider; write PROVIDER:TYPE, for example heartbeat:%.64s",
+                         name);
                 return -EINVAL;
         }
         if (!is_file_name(name, provider) ||
             !is_file_name(name + provider + 1, strlen(name + provider + 1))) {
-                snprintf(why, size, "is no agent: write PROVIDER:TYPE, such as heartbeat:IPaddr2");
+                snprintf(why, size,
+                         "is not a valid OCF agent name; write PROVIDER:TYPE, for example heartbeat:IPaddr2");
                 return -EINVAL;
         }
         if (!text_copy(FIELD(char, w, to), (size_t)w->most, name)) {
-                snprintf(why, size, "is too long: %lld characters at most", (long long)w->most - 1);
+                snprintf(why, size, "is too long; the maximum is %lld characters", (long long)w->most - 1);
                 return -EINVAL;
         }
         return 0;
@@ -64,7 +66,7 @@ static void agent_put(const struct word *w, const struct target *from, struct te
                 texts_add(to, "%s", FIELD(char, w, from));
 }
 
-const struct value_type type_ocf_agent = {"an agent", agent_set, agent_put};
+const struct value_type type_ocf_agent = {"an OCF agent name", agent_set, agent_put};
 
 /* --- its parameters --- */
 
@@ -82,12 +84,13 @@ void parameter_take(struct tree *t, const struct entry *e, struct config_resourc
         size_t n = count_of(r);
 
         if (e->value_count != 1) {
-                tree_mistake(t, e->place, "%s takes one value, not %zu%s", e->word, e->value_count,
-                             e->value_count ? ": an agent's list is one text, as in \"a b\"" : "");
+                tree_mistake(t, e->place, "%s requires exactly one value, but has %zu%s", e->word,
+                             e->value_count,
+                             e->value_count ? "; pass a list to an agent as one string, as in \"a b\"" : "");
                 return;
         }
         if (n == PARAMETERS_MAX) {
-                tree_mistake(t, e->place, "more than %d parameters of one agent", PARAMETERS_MAX);
+                tree_mistake(t, e->place, "too many agent parameters; the maximum is %d", PARAMETERS_MAX);
                 return;
         }
         r->environment = memory_grow(r->environment, n + 2, sizeof(*r->environment));

@@ -83,8 +83,8 @@ int period_parse(const char *text, struct config_period *ret_period, char *why, 
         }
         if (!good) {
                 snprintf(why, size,
-                         "is no period: write days, then up to %d times, such as \"mon-fri 8:00-18:00\", "
-                         "\"sat sun\" or \"22:00-6:00\"",
+                         "is not a valid period; write days followed by up to %d time ranges, such as "
+                         "\"mon-fri 8:00-18:00\", \"sat sun\" or \"22:00-6:00\"",
                          PERIOD_TIMES_MAX);
                 return -EINVAL;
         }

@@ -121,20 +121,20 @@ static void fail_at_token(struct reader *r)
         const char *word = r->word;
 
         if (r->token == TOKEN_END)
-                fail(r, r->token_line, "the file ends in the middle of a setting");
+                fail(r, r->token_line, "unexpected end of file in the middle of a setting");
         else if (is_sign(r, ','))
-                fail(r, r->token_line, "unexpected ',': several values stand in braces, as in {a, b}");
+                fail(r, r->token_line, "unexpected ','; enclose a list of values in braces, as in {a, b}");
         else if (is_sign(r, '=') || r->token == TOKEN_ADD)
                 fail(r, r->token_line,
-                     "unexpected '%s': the value before it is missing, or it is part of a value and that "
-                     "needs quotes",
+                     "unexpected '%s'; either a value is missing before it, or it is part of a value that "
+                     "must be quoted",
                      word);
         else if (is_sign(r, '{') || is_sign(r, '}'))
-                fail(r, r->token_line, "unexpected '%s': the value before it is missing", word);
+                fail(r, r->token_line, "unexpected '%s'; a value is missing before it", word);
         else
                 fail(r, r->token_line,
-                     "unexpected '%.200s': values in a list are parted by commas, and a value with blanks "
-                     "needs quotes",
+                     "unexpected '%.200s'; separate list items with commas, and quote a value that contains "
+                     "spaces",
                      word);
 }
 
@@ -179,22 +179,22 @@ static bool is_setting_with_colon(const char *section, const char *word)
 static void fail_after(struct reader *r, const char *section, const char *word, int line, bool has_title)
 {
         if (strcmp(word, "include") == 0)
-                fail(r, line, "include stands outside of all sections and is written include(\"FILE\")");
+                fail(r, line, "include is allowed only outside sections, in the form include(\"FILE\")");
         else if (section && has_setting(section, word))
-                fail(r, line, "%s is a setting and needs an '=': write %s = VALUE", word, word);
+                fail(r, line, "%s is a setting and requires '='; write %s = VALUE", word, word);
         else if (section && has_section(section, word) && !has_title && section_has_title(word))
-                fail(r, line, "%s needs a name or kind: write %s NAME { ... }", word, word);
+                fail(r, line, "the %s section requires a name or type; write %s NAME { ... }", word, word);
         else if (section && has_section(section, word))
                 fail(r, r->token_line,
-                     "%s is a section, and here or before its '{' is missing: write %s%s { ... }", word, word,
-                     section_has_title(word) ? " NAME" : "");
+                     "the %s section has no opening '{' on or before this line; write %s%s { ... }", word,
+                     word, section_has_title(word) ? " NAME" : "");
         else if (section && is_setting_with_colon(section, word))
-                fail(r, line, "a setting needs '=' and no ':': write %.*s = VALUE", (int)strlen(word) - 1,
+                fail(r, line, "settings use '=' instead of ':'; write %.*s = VALUE", (int)strlen(word) - 1,
                      word);
         else
                 fail(r, line,
-                     "'%.200s' is unknown here, and so is what follows; a value of several words needs "
-                     "quotes",
+                     "syntax error at '%.200s'; write a setting as NAME = VALUE, and quote a value that "
+                     "contains spaces",
                      word);
 }
 
@@ -212,7 +212,7 @@ static struct entry *add(struct reader *r, struct entry *parent, const char *wor
 static void add_value(struct reader *r, struct entry *e)
 {
         if (++r->values > VALUES_MAX)
-                fail(r, r->token_line, "more than %d values in one file", VALUES_MAX);
+                fail(r, r->token_line, "too many values; the maximum is %d per file", VALUES_MAX);
         else
                 entry_add_value(e, r->word, r->token_line);
 }
@@ -376,8 +376,7 @@ static void include_file(struct tree *t, struct config_place place, const char *
 
         for (size_t i = 0; i < t->file_count; i++) {
                 if (is_same_file(t->file[i], path)) {
-                        tree_mistake(t, place, "%s is part of this configuration already: include it once",
-                                     name);
+                        tree_mistake(t, place, "%s is already included; include each file only once", name);
                         return;
                 }
         }
@@ -389,7 +388,8 @@ static void include_file(struct tree *t, struct config_place place, const char *
         }
         int file = tree_add_file(t, path);
         if (file < 0)
-                tree_mistake(t, place, "more than %d files", CONFIG_FILES_MAX);
+                tree_mistake(t, place, "too many included files; a configuration can have at most %d files",
+                             CONFIG_FILES_MAX);
         else
                 read_file_text(t, file, text);
         if (file >= 0 && why[0])

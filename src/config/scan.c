@@ -48,7 +48,7 @@ static void blank_c_comment(struct scanner *s)
         char *end = strstr(s->at + 2, "*/");
 
         if (!end)
-                refuse(s, line, "this comment has no end: close it with */");
+                refuse(s, line, "unterminated comment; close it with */");
         for (end = end ? end + 2 : s->at + strlen(s->at); s->at < end; s->at++) {
                 if (*s->at == '\n')
                         s->line++;
@@ -67,7 +67,7 @@ static void scan_escape(struct scanner *s)
         if (c == '\n')
                 s->line++;
         else if (c != '\0' && !strchr("\"'\\$nt", c))
-                refuse(s, s->line, "'\\%c' is no escape here: write \\\\ for a backslash", c);
+                refuse(s, s->line, "'\\%c' is not a valid escape sequence; write \\\\ for a backslash", c);
         s->at += c == '\0' ? 1 : 2;
 }
 
@@ -79,7 +79,7 @@ static void note_unseen(struct scanner *s)
         if (s->noted != s->line && character_misleads(s->at, trap) && trap[0] == 'U') {
                 s->noted = s->line;
                 tree_note(s->tree, (struct config_place){s->file, s->line},
-                          "%s, and part of the text in quotes", trap);
+                          "%s; it is part of the quoted value, so remove it unless it is intended", trap);
         }
 }
 
@@ -96,7 +96,8 @@ static void scan_quoted(struct scanner *s)
                 } else if (*s->at == '\n' || *s->at == '\\') {
                         break;
                 } else if (quote == '"' && s->at[0] == '$' && s->at[1] == '{') {
-                        refuse(s, s->line, "variables are not replaced here: write \\$ for a dollar sign");
+                        refuse(s, s->line,
+                               "variable substitution is not supported; write \\$ for a literal dollar sign");
                         s->at += 2;
                 } else {
                         if ((unsigned char)*s->at >= 0x80)
@@ -105,7 +106,7 @@ static void scan_quoted(struct scanner *s)
                 }
         }
         if (*s->at != quote) {
-                refuse(s, line, "this quoted text has no end on its line: close it with %c", quote);
+                refuse(s, line, "unterminated string; close it with %c on the same line", quote);
                 return;
         }
         s->at++;
@@ -114,7 +115,7 @@ static void scan_quoted(struct scanner *s)
 static void scan_open(struct scanner *s)
 {
         if (s->depth == SCAN_DEPTH_MAX)
-                refuse(s, s->line, "more than %d braces within each other", SCAN_DEPTH_MAX);
+                refuse(s, s->line, "braces are nested more than %d levels deep", SCAN_DEPTH_MAX);
         else
                 s->opened[s->depth] = s->line;
         s->depth++;
@@ -124,7 +125,7 @@ static void scan_open(struct scanner *s)
 static void scan_close(struct scanner *s)
 {
         if (s->depth == 0)
-                refuse(s, s->line, "this '}' closes nothing");
+                refuse(s, s->line, "this '}' has no matching '{'");
         else
                 s->depth--;
         s->at++;
@@ -145,7 +146,7 @@ static void scan_call(struct scanner *s)
         if (good)
                 s->at++;
         else if (s->good)
-                refuse(s, line, "what stands in parentheses is one file in quotes: include(\"FILE\")");
+                refuse(s, line, "parentheses must contain one quoted file name, as in include(\"FILE\")");
 }
 
 /* A character beyond ASCII outside of quotes. */
@@ -155,7 +156,7 @@ static void scan_letter(struct scanner *s)
 
         if (strict() && s->misled != s->line && character_misleads(s->at, trap)) {
                 s->misled = s->line;
-                refuse(s, s->line, "%s: write what the keyboard has, or put the whole value in double quotes",
+                refuse(s, s->line, "%s; replace it with plain ASCII, or put the whole value in double quotes",
                        trap);
         }
         s->at++;
@@ -172,11 +173,10 @@ static void note_cut_word(struct scanner *s)
         if (memchr(s->at, '}', strcspn(s->at, "\n")))
                 s->hidden = s->line;
         if (rest > 1)
-                tree_note(
-                        s->tree, (struct config_place){s->file, s->line},
-                        "'#' begins a comment within a word, too, and '%.*s' is left of it: if all of it is "
-                        "the value, write \"%.*s\"",
-                        (int)(s->at - word), word, (int)(s->at - word + (ptrdiff_t)rest), word);
+                tree_note(s->tree, (struct config_place){s->file, s->line},
+                          "'#' starts a comment even within a word, so the value is only '%.*s'; to include "
+                          "the rest, write \"%.*s\"",
+                          (int)(s->at - word), word, (int)(s->at - word + (ptrdiff_t)rest), word);
 }
 
 /* One step outside of quotes and comments. */
@@ -206,15 +206,16 @@ static void scan_plain(struct scanner *s)
                 s->line++;
                 s->at++;
         } else if (c == ';') {
-                refuse(s, s->line, "';' ends nothing here: leave it out, or put the whole value in quotes");
+                refuse(s, s->line, "unexpected ';'; remove it, or put the whole value in quotes");
                 s->at++;
         } else if (strncmp(s->at, "***", 3) == 0) {
                 refuse(s, s->line,
-                       "a secret was left out where *** stands: write it, or copy it with 'haven check "
-                       "--print --secrets'");
+                       "*** is a placeholder for a hidden secret; enter the real value, which 'haven check "
+                       "--print --secrets' shows");
                 blank_to_line_end(s);
         } else if (c == '*' || (c == '+' && s->at[1] != '=') || (c == '$' && s->at[1] == '{')) {
-                refuse(s, s->line, "'%c' cannot stand here: put the whole value in double quotes", c);
+                refuse(s, s->line,
+                       "'%c' is not allowed in an unquoted value; put the whole value in double quotes", c);
                 blank_to_line_end(s);
         } else if ((unsigned char)c >= 0x80) {
                 scan_letter(s);
@@ -238,9 +239,7 @@ static void scan_bytes(struct scanner *s, const char *text)
                         c += n - 1;
                 } else if (strict() && refused != line) {
                         refused = line;
-                        refuse(s, line,
-                               "the byte 0x%02x is no UTF-8: save the file in that, not in Latin-1 or the "
-                               "like",
+                        refuse(s, line, "the byte 0x%02x is not valid UTF-8; convert the file to UTF-8",
                                (unsigned char)*c);
                 }
         }
@@ -255,7 +254,10 @@ bool scan(char *text, struct tree *t, int file)
                 if (*c == '\n')
                         line++;
                 else if (iscntrl((unsigned char)*c) && *c != '\t' && *c != '\r') {
-                        refuse(&s, line, "a control character (0x%02x): this is not a text file", *c);
+                        refuse(&s, line,
+                               "found the control character 0x%02x; the configuration must be a plain text "
+                               "file",
+                               *c);
                         return false;
                 }
         }
@@ -266,9 +268,8 @@ bool scan(char *text, struct tree *t, int file)
                 int opened = s.opened[--s.depth];
                 if (s.hidden)
                         refuse(&s, opened,
-                               "this '{' is never closed: on line %d a '#' begins a comment, and the '}' "
-                               "behind it "
-                               "is part of that",
+                               "this '{' is never closed; the '}' on line %d is ignored because the '#' "
+                               "before it starts a comment",
                                s.hidden);
                 else
                         refuse(&s, opened, "this '{' is never closed");

@@ -20,15 +20,14 @@
 static bool is_good(const char *path, const struct stat *st, char why[static SOURCE_WHY])
 {
         if (!S_ISREG(st->st_mode))
-                snprintf(why, SOURCE_WHY, "it is no regular file");
+                snprintf(why, SOURCE_WHY, "it is not a regular file");
         else if (st->st_size > FILE_SIZE_MAX)
                 snprintf(why, SOURCE_WHY, "it is larger than %d MiB", FILE_SIZE_MAX >> 20);
         else if (geteuid() == 0 && (st->st_mode & S_IWOTH))
-                snprintf(
-                        why, SOURCE_WHY,
-                        "everybody may write it (mode %04o), and root does what it says. Repair: chown root: "
-                        "%s && chmod 644 %s",
-                        st->st_mode & 07777U, path, path);
+                snprintf(why, SOURCE_WHY,
+                         "it is world-writable (mode %04o), so any user could run commands as root; run "
+                         "chown root: %s && chmod 644 %s",
+                         st->st_mode & 07777U, path, path);
         else
                 return true;
         return false;
@@ -40,13 +39,13 @@ static void look_at_owner(const char *path, const struct stat *st, char why[stat
         why[0] = '\0';
         if (geteuid() == 0 && st->st_uid != 0)
                 snprintf(why, SOURCE_WHY,
-                         "it belongs to uid %u, who may write into it what root is to do: chown root: %s, if "
-                         "that is not "
-                         "meant",
+                         "the file is owned by uid %u, who can use it to run commands as root; unless that "
+                         "is intended, run chown root: %s",
                          st->st_uid, path);
         else if (geteuid() == 0 && st->st_mode & S_IWGRP && st->st_gid != 0)
                 snprintf(why, SOURCE_WHY,
-                         "group %u may write into it what root is to do: chmod g-w %s, if that is not meant",
+                         "the file is writable by group %u, whose members can use it to run commands as "
+                         "root; unless that is intended, run chmod g-w %s",
                          st->st_gid, path);
 }
 
@@ -80,9 +79,9 @@ static bool is_text(const char *text, ssize_t n, char why[static SOURCE_WHY])
         if (n < 0)
                 snprintf(why, SOURCE_WHY, "%s", strerror((int)-n));
         else if (n >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0))
-                snprintf(why, SOURCE_WHY, "it is written in UTF-16: save it as UTF-8");
+                snprintf(why, SOURCE_WHY, "it is encoded in UTF-16; convert it to UTF-8");
         else if (nul)
-                snprintf(why, SOURCE_WHY, "it holds a NUL byte in line %d and is not a text file", line);
+                snprintf(why, SOURCE_WHY, "it contains a NUL byte on line %d and is not a text file", line);
         return why[0] == '\0';
 }
 
@@ -128,7 +127,7 @@ char *source_read(const char *path, char why[static SOURCE_WHY])
                 ssize_t n = read_all(fd, text, size + 1);
                 bool whole = n < 0 || (size_t)n == size;
                 if (!whole)
-                        snprintf(why, SOURCE_WHY, "somebody is writing to it");
+                        snprintf(why, SOURCE_WHY, "it changed while it was being read; try again");
                 if (!whole || !is_text(text, n, why)) {
                         free(text);
                         text = NULL;

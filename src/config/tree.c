@@ -162,7 +162,7 @@ void tree_report(struct tree *t, config_mistake_fn *on_mistake, void *user)
                 on_mistake(user, t->file[t->mistake[i].place.file], t->mistake[i].place.line,
                            t->mistake[i].text);
         if (tree_is_full(t)) {
-                snprintf(text, sizeof(text), "there may be more mistakes than these %d", MISTAKES_MAX);
+                snprintf(text, sizeof(text), "stopped after %d errors; there may be more", MISTAKES_MAX);
                 on_mistake(user, t->file[0], 0, text);
         }
 }

@@ -130,17 +130,18 @@ static int span_set(const struct word *w, const struct target *to, const char *t
         span s;
 
         if (span_parse(text, &s) < 0) {
-                snprintf(why, size, "is no time: write a number and a unit, such as 100ms, 10s or 5m");
+                snprintf(why, size,
+                         "is not a valid duration; write a number and a unit, such as 100ms, 10s or 5m");
                 return -EINVAL;
         }
         span_name(w->least, least, sizeof(least));
         span_name(w->most, most, sizeof(most));
         if (s.us < w->least) {
-                snprintf(why, size, "is too short: write %s to %s", least, most);
+                snprintf(why, size, "is too short; the valid range is %s to %s", least, most);
                 return -EINVAL;
         }
         if (s.us > w->most) {
-                snprintf(why, size, "is too long: write %s to %s", least, most);
+                snprintf(why, size, "is too long; the valid range is %s to %s", least, most);
                 return -EINVAL;
         }
         *FIELD(span, w, to) = s;
@@ -152,7 +153,7 @@ static void span_put(const struct word *w, const struct target *from, struct tex
         put_exact_span(*FIELD(span, w, from), to);
 }
 
-const struct value_type type_span = {"a time", span_set, span_put};
+const struct value_type type_span = {"a duration", span_set, span_put};
 
 static int parse_int(const char *text, int64_t least, int64_t most, int64_t *ret)
 {
@@ -171,7 +172,7 @@ static int int_set(const struct word *w, const struct target *to, const char *te
         int64_t v;
 
         if (parse_int(text, w->least, w->most, &v) < 0) {
-                snprintf(why, size, "is no number from %lld to %lld", (long long)w->least,
+                snprintf(why, size, "is not a whole number from %lld to %lld", (long long)w->least,
                          (long long)w->most);
                 return -EINVAL;
         }
@@ -191,7 +192,7 @@ static int port_set(const struct word *w, const struct target *to, const char *t
         int64_t v;
 
         if (parse_int(text, 1, 65535, &v) < 0) {
-                snprintf(why, size, "is no port: write a number from 1 to 65535");
+                snprintf(why, size, "is not a valid port; use a number from 1 to 65535");
                 return -EINVAL;
         }
         *FIELD(uint16_t, w, to) = (uint16_t)v;
@@ -209,7 +210,7 @@ const struct value_type type_port = {"a port", port_set, port_put};
 static int bool_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         if (strcmp(text, "yes") != 0 && strcmp(text, "no") != 0) {
-                snprintf(why, size, "is neither yes nor no");
+                snprintf(why, size, "is not valid; use yes or no");
                 return -EINVAL;
         }
         *FIELD(bool, w, to) = text[0] == 'y';
@@ -231,7 +232,7 @@ static int choose(const struct word *w, const char *text, char *why, size_t size
         for (int i = 0; w->choices[i]; i++)
                 if (strcmp(w->choices[i], text) == 0)
                         return i;
-        used = (size_t)snprintf(why, size, "is not known: write ");
+        used = (size_t)snprintf(why, size, "is not valid; use ");
         for (int i = 0; w->choices[i] && used < size; i++)
                 used += (size_t)snprintf(why + used, size - used, "%s%s",
                                          i == 0              ? ""
@@ -256,7 +257,7 @@ static void choice_put(const struct word *w, const struct target *from, struct t
         texts_add(to, "%s", w->choices[*FIELD(int, w, from)]);
 }
 
-const struct value_type type_choice = {"a word", choice_set, choice_put};
+const struct value_type type_choice = {"a keyword", choice_set, choice_put};
 
 #define PROFILE_AUTO 3
 
@@ -288,7 +289,7 @@ static int events_set(const struct word *w, const struct target *to, const char 
         if (i < 0)
                 return i;
         if (*FIELD(unsigned, w, to) & 1U << i) {
-                snprintf(why, size, "is named twice");
+                snprintf(why, size, "is listed twice");
                 return -EINVAL;
         }
         *FIELD(unsigned, w, to) |= 1U << i;
@@ -318,7 +319,7 @@ static void text_put(const struct word *w, const struct target *from, struct tex
         texts_add(to, "%s", FIELD(char, w, from));
 }
 
-const struct value_type type_text = {"a text", text_set, text_put};
+const struct value_type type_text = {"a string", text_set, text_put};
 
 /* As fstab names disks: where the same names are as paths. */
 static const char *disk_folder(const char *text, size_t *ret_skip)
@@ -342,11 +343,11 @@ static int path_set(const struct word *w, const struct target *to, const char *t
         const char *folder = disk_folder(text, &skip);
 
         if (folder) {
-                snprintf(why, size, "is no path: write /dev/disk/by-%s/%.100s", folder, text + skip);
+                snprintf(why, size, "is not a path; use /dev/disk/by-%s/%.100s", folder, text + skip);
                 return -EINVAL;
         }
         if (text[0] != '/') {
-                snprintf(why, size, "is no absolute path: begin with '/'");
+                snprintf(why, size, "is not an absolute path; start it with '/'");
                 return -EINVAL;
         }
         return text_set(w, to, text, why, size);
@@ -358,7 +359,8 @@ static int name_set(const struct word *w, const struct target *to, const char *t
 {
         if (!text_is_name(text)) {
                 snprintf(why, size,
-                         "is no name: letters, digits, '.', '_' and '-', and a letter or digit first");
+                         "is not a valid name; use only letters, digits, '.', '_' and '-', and start with a "
+                         "letter or digit");
                 return -EINVAL;
         }
         return text_set(w, to, text, why, size);
@@ -373,7 +375,7 @@ static int name_of_system_set(const struct word *w, const struct target *to, con
         char trap[TRAP_TEXT];
 
         if (strict() && text_misleads(text, trap)) {
-                snprintf(why, size, "is misleading: %s", trap);
+                snprintf(why, size, "contains a misleading character: %s", trap);
                 return -EINVAL;
         }
         return text_set(w, to, text, why, size);
@@ -382,25 +384,26 @@ static int name_of_system_set(const struct word *w, const struct target *to, con
 static int user_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         if (text[0] == '-' || strpbrk(text, "/: \t")) {
-                snprintf(why, size, "is no user's name: it holds no '/', ':' or blank");
+                snprintf(why, size,
+                         "is not a valid user name; it cannot start with '-' or contain '/', ':' or spaces");
                 return -EINVAL;
         }
         return name_of_system_set(w, to, text, why, size);
 }
 
-const struct value_type type_user = {"a user", user_set, text_put};
+const struct value_type type_user = {"a user name", user_set, text_put};
 
 /* The kernel's rules: dev_valid_name() in net/core/dev.c */
 static int device_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         if (strpbrk(text, "/: \t") || strcmp(text, ".") == 0 || strcmp(text, "..") == 0) {
-                snprintf(why, size, "is no interface's name: it holds no '/', ':' or blank");
+                snprintf(why, size, "is not a valid interface name; it cannot contain '/', ':' or spaces");
                 return -EINVAL;
         }
         return name_of_system_set(w, to, text, why, size);
 }
 
-const struct value_type type_device = {"an interface", device_set, text_put};
+const struct value_type type_device = {"an interface name", device_set, text_put};
 
 static int read_ip(const char *text, struct ip *ret_ip, char *why, size_t size)
 {
@@ -409,10 +412,10 @@ static int read_ip(const char *text, struct ip *ret_ip, char *why, size_t size)
 
         if (ip_parse(text, &ip) < 0) {
                 if (ip_parse_prefix(text, &ip, &bits) == 0)
-                        snprintf(why, size, "is one address: write it without its /%u", bits);
+                        snprintf(why, size, "must be a single address; remove the /%u", bits);
                 else
                         snprintf(why, size,
-                                 "is no address: write it in numbers, such as 10.0.0.1 or 2001:db8::1");
+                                 "is not a valid IP address; write, for example, 10.0.0.1 or 2001:db8::1");
                 return -EINVAL;
         }
         *ret_ip = ip;
@@ -433,7 +436,7 @@ static void ip_put(const struct word *w, const struct target *from, struct texts
                 texts_add(to, "%s", ip_format(ip, text));
 }
 
-const struct value_type type_ip = {"an address", ip_set, ip_put};
+const struct value_type type_ip = {"an IP address", ip_set, ip_put};
 
 static int ips_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
@@ -445,12 +448,13 @@ static int ips_set(const struct word *w, const struct target *to, const char *te
                 return -EINVAL;
         for (size_t i = 0; i < *count; i++) {
                 if (ip_equal(&list[i], &ip)) {
-                        snprintf(why, size, "is named twice");
+                        snprintf(why, size, "is listed twice");
                         return -EINVAL;
                 }
         }
         if (*count == (size_t)w->most) {
-                snprintf(why, size, "is one too many: there may be %lld", (long long)w->most);
+                snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
+                         (long long)w->most);
                 return -EINVAL;
         }
         list[(*count)++] = ip;

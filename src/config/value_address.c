@@ -13,7 +13,7 @@ static int label_set(const struct word *w, const struct target *to, const char *
 
         if (colon && colon[1] != '\0' && !strchr(colon + 1, ':')) {
                 snprintf(why, size,
-                         "is more than a label: the interface's name stands before it anyway, write %s",
+                         "includes the interface name, which is added automatically; write only %s",
                          colon + 1);
                 return -EINVAL;
         }
@@ -38,12 +38,13 @@ static int routes_set(const struct word *w, const struct target *to, const char 
                 if (ip_equal(&r->route[i].to, &route.to) && r->route[i].bits == route.bits &&
                     r->route[i].metric == route.metric) {
                         snprintf(why, size,
-                                 "leads where another route does: the one that is to be taken first "
-                                 "needs the smaller metric");
+                                 "has the same destination and metric as another route; give the preferred "
+                                 "route a lower metric");
                         return -EINVAL;
                 }
         if (r->route_count == (size_t)w->most) {
-                snprintf(why, size, "is one too many: there may be %lld", (long long)w->most);
+                snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
+                         (long long)w->most);
                 return -EINVAL;
         }
         r->route[r->route_count++] = route;
@@ -70,15 +71,15 @@ static int table_set(const struct word *w, const struct target *to, const char *
 {
         if (type_int.set(w, to, text, why, size) < 0) {
                 snprintf(why, size,
-                         "is no table's number: write one such as 100; names of /etc/iproute2/rt_tables "
-                         "may differ from node to node");
+                         "is not a valid routing table number; use a number such as 100, because the names "
+                         "in /etc/iproute2/rt_tables can differ between nodes");
                 return -EINVAL;
         }
         int table = *FIELD(int, w, to);
         if (table >= TABLE_OWN_FIRST && table <= TABLE_OWN_LAST) {
                 snprintf(why, size,
-                         "is a table that all traffic goes by: write another number, such as 100, or "
-                         "leave it out");
+                         "is a reserved routing table; use another number, such as 100, or remove the "
+                         "setting");
                 return -EINVAL;
         }
         return 0;

@@ -45,7 +45,7 @@ static void string_drop(const struct word *w, const struct target *of)
         *field = NULL;
 }
 
-const struct value_type type_string = {"a text", string_set, string_put, string_drop};
+const struct value_type type_string = {"a string", string_set, string_put, string_drop};
 
 /* 127.0.0.010 is 127.0.0.8 for who reads as C does, and 127.0.0.10 for people. */
 static bool has_octal_part(const char *host, size_t n)
@@ -105,20 +105,19 @@ static bool url_is_good(const char *text, char *why, size_t size)
         char trap[TRAP_TEXT];
 
         if (scheme == 0)
-                snprintf(why, size, "is no web address: it begins with http:// or https://");
+                snprintf(why, size, "is not a valid URL; start it with http:// or https://");
         else if (n == 0 || host[0] == ':' || at == text + scheme)
-                snprintf(why, size, "has no host: write it as http://10.0.0.111/");
+                snprintf(why, size, "has no host; write, for example, http://10.0.0.111/");
         else if (port && !is_port(port, (size_t)(host + n - port)))
-                snprintf(why, size, "has no port after its ':': write a number from 1 to 65535");
+                snprintf(why, size, "has an invalid port after the ':'; use a number from 1 to 65535");
         else if (strict() && has_octal_part(host, port ? (size_t)(port - 1 - host) : n))
-                snprintf(why, size, "has an address with leading zeros: write 10.0.0.8, not 10.0.0.008");
+                snprintf(why, size, "has an IP address with leading zeros; write 10.0.0.8, not 10.0.0.008");
         else if (strict() && is_spoilt_address(host, port ? (size_t)(port - 1 - host) : n))
-                snprintf(why, size,
-                         "has a host that is neither an address nor a name: write it as 10.0.0.111");
+                snprintf(why, size, "has a host that is neither a valid IP address nor a valid host name");
         else if (strpbrk(text, " \t"))
-                snprintf(why, size, "has a blank in it: write %%20 instead");
+                snprintf(why, size, "contains a space; write %%20 instead");
         else if (strict() && text_misleads(text, trap))
-                snprintf(why, size, "is misleading: %s", trap);
+                snprintf(why, size, "contains a misleading character: %s", trap);
         else
                 return true;
         return false;
@@ -134,7 +133,7 @@ static void url_put(const struct word *w, const struct target *from, struct text
         type_text.put(w, from, to);
 }
 
-const struct value_type type_url = {"a url", url_set, url_put, NULL};
+const struct value_type type_url = {"a URL", url_set, url_put, NULL};
 
 static int own_url_set(const struct word *w, const struct target *to, const char *text, char *why,
                        size_t size)
@@ -142,7 +141,7 @@ static int own_url_set(const struct word *w, const struct target *to, const char
         return url_is_good(text, why, size) ? string_set(w, to, text, why, size) : -EINVAL;
 }
 
-const struct value_type type_own_url = {"a url", own_url_set, string_put, string_drop};
+const struct value_type type_own_url = {"a URL", own_url_set, string_put, string_drop};
 
 /* glibc unrolls x{n}: nested ones, or a large one, take all memory there is. */
 static bool regex_is_modest(const char *text)
@@ -173,7 +172,7 @@ static int perl_set(const struct word *w, const struct target *to, const char *t
         struct perl *perl = perl_new(text, message, sizeof(message));
 
         if (!perl) {
-                text_format(why, size, "is no expression of Perl's: %s", message);
+                text_format(why, size, "is not a valid Perl regular expression: %s", message);
                 return -EINVAL;
         }
         perl_free(perl);
@@ -191,13 +190,13 @@ static int pattern_set(const struct word *w, const struct target *to, const char
         if (perl_is(text))
                 return perl_set(w, to, text, why, size);
         if (!regex_is_modest(text)) {
-                snprintf(why, size, "repeats more than 1000 times: use * or + instead of {...}");
+                snprintf(why, size, "has more than 1000 repetitions; use * or + instead of {...}");
                 return -EINVAL;
         }
         int r = regcomp(&regex, text, REG_EXTENDED | REG_NOSUB);
         if (r != 0) {
                 regerror(r, &regex, message, sizeof(message));
-                snprintf(why, size, "is no regular expression: %s", message);
+                snprintf(why, size, "is not a valid regular expression: %s", message);
                 return -EINVAL;
         }
         regfree(&regex);
@@ -219,11 +218,14 @@ static int statuses_set(const struct word *w, const struct target *to, const cha
                 last = from;
         }
         if (from < 100 || last > 599 || from > last) {
-                snprintf(why, size, "is no range of status codes: write 200 or 200-399, within 100-599");
+                snprintf(why, size,
+                         "is not a valid status code or range; use codes from 100 to 599, such as 200 or "
+                         "200-399");
                 return -EINVAL;
         }
         if (s->count == STATUS_RANGES_MAX) {
-                snprintf(why, size, "is one too many: there may be %d", STATUS_RANGES_MAX);
+                snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
+                         STATUS_RANGES_MAX);
                 return -EINVAL;
         }
         s->range[s->count].from = (uint16_t)from;
@@ -267,13 +269,13 @@ static int header_set(const struct word *w, const struct target *to, const char 
                 bad |= i < name ? !isalnum(c) && !strchr("!#$%&'*+-.^_`|~", c) : c < ' ' && c != '\t';
         }
         if (bad) {
-                snprintf(why, size, "is no header: write it as \"Name: value\"");
+                snprintf(why, size, "is not a valid HTTP header; write \"Name: value\"");
                 return -EINVAL;
         }
         if (strict() && strcmp(w->section, "alert webhook") == 0 &&
             (strncasecmp(text, "Content-Length:", 15) == 0 ||
              strncasecmp(text, "Transfer-Encoding:", 18) == 0)) {
-                snprintf(why, size, "is what haven says by itself of each message: leave it out");
+                snprintf(why, size, "is a header that haven sets automatically; remove it");
                 return -EINVAL;
         }
         return list_add(FIELD(char **, w, to), text, (size_t)w->most, why, size);
@@ -284,7 +286,7 @@ const struct value_type type_headers = {"headers", header_set, list_put, list_dr
 static int answer_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         if (text[0] == '\0' || strlen(text) > 255) {
-                snprintf(why, size, "is no answer: 1 to 255 characters");
+                snprintf(why, size, "is not a valid DNS answer; it must have 1 to 255 characters");
                 return -EINVAL;
         }
         return list_add(FIELD(char **, w, to), text, (size_t)w->most, why, size);
@@ -329,8 +331,8 @@ static int host_set(const struct word *w, const struct target *to, const char *t
         }
         if (!strchr(text, '/'))
                 snprintf(why, size,
-                         "is no address: write it in numbers, such as 10.0.0.1 or 2001:db8::1, or as "
-                         "the name of a host");
+                         "is not a valid IP address or host name; write, for example, 10.0.0.1, 2001:db8::1 "
+                         "or db.example.org");
         return -EINVAL;
 }
 
@@ -352,7 +354,7 @@ static void host_drop(const struct word *w, const struct target *of)
         c->host = NULL;
 }
 
-const struct value_type type_host = {"an address", host_set, host_put, host_drop};
+const struct value_type type_host = {"an IP address", host_set, host_put, host_drop};
 
 /* A monitor gets it as an argument: what looks like an option is none. */
 static int hostname_set(const struct word *w, const struct target *to, const char *text, char *why,
@@ -363,7 +365,7 @@ static int hostname_set(const struct word *w, const struct target *to, const cha
         for (const char *c = text; *c; c++)
                 bad |= isspace((unsigned char)*c) || iscntrl((unsigned char)*c);
         if (bad) {
-                snprintf(why, size, "is no host: write a name or an address");
+                snprintf(why, size, "is not a valid host name or IP address");
                 return -EINVAL;
         }
         return list_add(FIELD(char **, w, to), text, (size_t)w->most, why, size);
@@ -374,7 +376,7 @@ const struct value_type type_hostnames = {"hosts", hostname_set, list_put, list_
 static int file_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         if (text[0] != '/') {
-                snprintf(why, size, "is no absolute path: it begins with /");
+                snprintf(why, size, "is not an absolute path; start it with '/'");
                 return -EINVAL;
         }
         return string_set(w, to, text, why, size);
@@ -387,26 +389,26 @@ static int interface_set(const struct word *w, const struct target *to, const ch
                          size_t size)
 {
         if (strpbrk(text, "/: \t") || strcmp(text, ".") == 0 || strcmp(text, "..") == 0) {
-                snprintf(why, size, "is no interface's name: it holds no '/', ':' or blank");
+                snprintf(why, size, "is not a valid interface name; it cannot contain '/', ':' or spaces");
                 return -EINVAL;
         }
         return string_set(w, to, text, why, size);
 }
 
-const struct value_type type_interface = {"an interface", interface_set, string_put, string_drop};
+const struct value_type type_interface = {"an interface name", interface_set, string_put, string_drop};
 
 /* Goes into a line of a protocol: what could begin another line is none. */
 static int line_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         for (const char *c = text; *c; c++)
                 if (iscntrl((unsigned char)*c)) {
-                        snprintf(why, size, "has a character in it that cannot be printed");
+                        snprintf(why, size, "contains a control character; remove it");
                         return -EINVAL;
                 }
         return string_set(w, to, text, why, size);
 }
 
-const struct value_type type_line = {"a text", line_set, string_put, string_drop};
+const struct value_type type_line = {"a string", line_set, string_put, string_drop};
 
 /* Stands between <> and blanks in a request (RFC 3261 25.1). */
 static int sip_uri_set(const struct word *w, const struct target *to, const char *text, char *why,
@@ -417,13 +419,13 @@ static int sip_uri_set(const struct word *w, const struct target *to, const char
         for (const char *c = text; *c; c++)
                 bad |= !isgraph((unsigned char)*c) || strchr("<>\"", *c);
         if (bad) {
-                snprintf(why, size, "is no uri of SIP: write it as sip:somebody@example.org");
+                snprintf(why, size, "is not a valid SIP URI; write, for example, sip:user@example.org");
                 return -EINVAL;
         }
         return string_set(w, to, text, why, size);
 }
 
-const struct value_type type_sip_uri = {"a uri of SIP", sip_uri_set, string_put, string_drop};
+const struct value_type type_sip_uri = {"a SIP URI", sip_uri_set, string_put, string_drop};
 
 static const char byte_units[] = "KMGT"; /* each is 1024 of the one before */
 
@@ -436,7 +438,7 @@ static int bytes_set(const struct word *w, const struct target *to, const char *
         int64_t n = digits > 0 && digits <= 15 ? strtoll(text, NULL, 10) : -1;
 
         if (n < 0 || (*end && (!unit || end[1])) || n > BYTES_MAX >> shift) {
-                snprintf(why, size, "is no number of bytes, such as 500M or 20G: up to 1024T");
+                snprintf(why, size, "is not a valid size; write, for example, 500M or 20G (at most 1024T)");
                 return -EINVAL;
         }
         *FIELD(int64_t, w, to) = n << shift;

@@ -49,7 +49,7 @@ static int environment_set(const struct word *w, const struct target *to, const 
         size_t n = 0;
 
         if (text[name] != '=' || name == 0 || isdigit((unsigned char)text[0])) {
-                snprintf(why, size, "is no NAME=VALUE");
+                snprintf(why, size, "is not in the form NAME=VALUE");
                 return -EINVAL;
         }
         for (; *list && (*list)[n]; n++) {
@@ -59,7 +59,8 @@ static int environment_set(const struct word *w, const struct target *to, const 
                 }
         }
         if (n == SETTINGS_MAX) {
-                snprintf(why, size, "is one too many: there may be %d", SETTINGS_MAX);
+                snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
+                         SETTINGS_MAX);
                 return -EINVAL;
         }
         *list = memory_grow(*list, n + 2, sizeof(char *));

@@ -12,7 +12,8 @@ static int endpoint_set(const struct word *w, const struct target *to, const cha
 
         if (ip_parse_endpoint(text, &r->ip, &r->port) < 0) {
                 snprintf(why, size,
-                         "is no address with a port: write it as 10.0.0.11:80, or \"[fd00::2]:80\"");
+                         "is not a valid IP address and port; write, for example, 10.0.0.11:80 or "
+                         "\"[fd00::2]:80\"");
                 return -EINVAL;
         }
         return 0;

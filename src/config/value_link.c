@@ -28,16 +28,17 @@ static int serial_read(const char *text, struct config_serial *s, char *why, siz
 
         *s = (struct config_serial){.baud = SERIAL_BAUD, .peer = -1};
         if (text_misleads(text, trap)) {
-                snprintf(why, size, "has a letter that nobody sees: %s", trap);
+                snprintf(why, size, "contains a misleading character: %s", trap);
                 return -EINVAL;
         }
         if (!text_copy(copy, sizeof(copy), text)) {
-                snprintf(why, size, "is too long: write a device, its speed, and the node at the other end");
+                snprintf(why, size, "is too long; the format is \"DEVICE [BAUD] [NODE]\"");
                 return -EINVAL;
         }
         const char *device = strsep(&rest, " \t");
         if (device[0] != '/' || !text_copy(s->device, sizeof(s->device), device)) {
-                snprintf(why, size, "does not begin with a device: write it as in \"/dev/ttyS0 115200\"");
+                snprintf(why, size,
+                         "does not start with a device path; write, for example, \"/dev/ttyS0 115200\"");
                 return -EINVAL;
         }
         for (const char *w; (w = strsep(&rest, " \t"));) {
@@ -48,14 +49,14 @@ static int serial_read(const char *text, struct config_serial *s, char *why, siz
                 } else if (s->peer_name[0] != '\0' || !text_is_name(w) ||
                            !text_copy(s->peer_name, sizeof(s->peer_name), w)) {
                         snprintf(why, size,
-                                 "holds too much: after the device there may stand its speed and the node at "
-                                 "the other end");
+                                 "has an unexpected field; the format is \"DEVICE [BAUD] [NODE]\"");
                         return -EINVAL;
                 }
         }
         if (!is_baud(s->baud)) {
                 snprintf(why, size,
-                         "has a speed that lines do not have: 9600, 19200, 38400, 57600, 115200, ...");
+                         "has an unsupported baud rate; use a standard rate such as 9600, 19200, 38400, "
+                         "57600 or 115200");
                 return -EINVAL;
         }
         return 0;
@@ -71,11 +72,14 @@ static int serials_set(const struct word *w, const struct target *to, const char
                 return -EINVAL;
         for (size_t i = 0; i < n->serial_count; i++)
                 if (strcmp(n->serial[i].device, s.device) == 0) {
-                        snprintf(why, size, "is named twice: one device is one line");
+                        snprintf(why, size,
+                                 "uses a device that is already listed; each serial line requires its own "
+                                 "device");
                         return -EINVAL;
                 }
         if (n->serial_count == (size_t)w->most) {
-                snprintf(why, size, "is one too many: there may be %lld", (long long)w->most);
+                snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
+                         (long long)w->most);
                 return -EINVAL;
         }
         n->serial[n->serial_count++] = s;
@@ -104,11 +108,13 @@ static int broadcasts_set(const struct word *w, const struct target *to, const c
         if (!strchr(text, '/') || ip_parse_prefix(text, &ip, &bits) < 0 || ip.family != AF_INET ||
             bits == 0 || bits > 30) {
                 snprintf(why, size,
-                         "is no IPv4 address of this machine with its prefix: write it as in 192.168.7.1/24");
+                         "is not an IPv4 address with a prefix length of 1 to 30; write the node's address "
+                         "as in 192.168.7.1/24");
                 return -EINVAL;
         }
         if (n->broadcast_count == (size_t)w->most) {
-                snprintf(why, size, "is one too many: there may be %lld", (long long)w->most);
+                snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
+                         (long long)w->most);
                 return -EINVAL;
         }
         n->broadcast_bits[n->broadcast_count] = bits;
@@ -125,7 +131,7 @@ static void broadcasts_put(const struct word *w, const struct target *from, stru
                 texts_add(to, "%s/%u", ip_format(&n->broadcast[i], text), n->broadcast_bits[i]);
 }
 
-const struct value_type type_broadcasts = {"addresses with their prefix", broadcasts_set, broadcasts_put};
+const struct value_type type_broadcasts = {"addresses with a prefix length", broadcasts_set, broadcasts_put};
 
 static int hops_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {

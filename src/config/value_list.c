@@ -11,7 +11,7 @@ int list_add(char ***list, const char *text, size_t most, char *why, size_t size
         while (*list && (*list)[n])
                 n++;
         if (n >= most) {
-                snprintf(why, size, "is one too many: there may be %zu", most);
+                snprintf(why, size, "does not fit in the list; the maximum number of values is %zu", most);
                 return -EINVAL;
         }
         *list = memory_grow(*list, n + 2, sizeof(char *));
@@ -24,7 +24,7 @@ int list_add_once(char ***list, const char *text, size_t most, char *why, size_t
 {
         for (char **other = *list; other && *other; other++)
                 if (strcmp(*other, text) == 0) {
-                        snprintf(why, size, "is named twice");
+                        snprintf(why, size, "is listed twice");
                         return -EINVAL;
                 }
         return list_add(list, text, most, why, size);

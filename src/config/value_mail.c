@@ -33,12 +33,13 @@ static int check_address(const char *text, const char *several_is, char *why, si
         if (!strict())
                 return 0;
         if (several)
-                snprintf(why, size, "is more than one address: %s", several_is);
+                snprintf(why, size, "contains more than one address; %s", several_is);
         else if (text_misleads(text, trap))
-                snprintf(why, size, "is misleading: %s", trap);
+                snprintf(why, size, "contains a misleading character: %s", trap);
         else if ((open && end[-1] != '>') || !is_bare(from, (size_t)(end - from) - (open ? 1 : 0)))
                 snprintf(why, size,
-                         "is no mail address: write ops@example.org or \"Night Shift <night@example.org>\"");
+                         "is not a valid email address; write, for example, ops@example.org or \"Night Shift "
+                         "<night@example.org>\"");
         else
                 return 0;
         return -EINVAL;
@@ -46,7 +47,7 @@ static int check_address(const char *text, const char *several_is, char *why, si
 
 static int mails_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
-        return check_address(text, "write {\"a@example.org\", \"b@example.org\"}", why, size)
+        return check_address(text, "use a list, as in {\"a@example.org\", \"b@example.org\"}", why, size)
                        ? -EINVAL
                        : type_texts.set(w, to, text, why, size);
 }
@@ -56,11 +57,11 @@ static void mails_put(const struct word *w, const struct target *from, struct te
         type_texts.put(w, from, to);
 }
 
-const struct value_type type_mails = {"mail addresses", mails_set, mails_put};
+const struct value_type type_mails = {"email addresses", mails_set, mails_put};
 
 static int mail_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
-        return text[0] && check_address(text, "a mail has one sender", why, size)
+        return text[0] && check_address(text, "specify only one sender", why, size)
                        ? -EINVAL
                        : type_text.set(w, to, text, why, size);
 }
@@ -70,7 +71,7 @@ static void mail_put(const struct word *w, const struct target *from, struct tex
         type_text.put(w, from, to);
 }
 
-const struct value_type type_mail = {"a mail address", mail_set, mail_put};
+const struct value_type type_mail = {"an email address", mail_set, mail_put};
 
 static int mail_server_set(const struct word *w, const struct target *to, const char *text, char *why,
                            size_t size)
@@ -78,7 +79,8 @@ static int mail_server_set(const struct word *w, const struct target *to, const 
         size_t scheme = strncmp(text, "smtp://", 7) == 0 ? 7 : strncmp(text, "smtps://", 8) == 0 ? 8 : 0;
 
         if (scheme == 0 || text[scheme] == '\0' || strpbrk(text + scheme, "/@ \t")) {
-                snprintf(why, size, "is no mail server: write smtp://HOST[:PORT] or smtps://HOST[:PORT]");
+                snprintf(why, size,
+                         "is not a valid mail server; write smtp://HOST[:PORT] or smtps://HOST[:PORT]");
                 return -EINVAL;
         }
         return type_text.set(w, to, text, why, size);

@@ -47,21 +47,23 @@ static int people_set(const struct word *w, const struct target *to, const char 
 
         if (name[0] == '\0' || name[0] == '-' || strpbrk(name, "@/: \t") || !text_is_clean(name) ||
             strlen(text) >= sizeof(p->name)) {
-                snprintf(why, size,
-                         "is nobody: write the name of a user, @ and that of a group, or a number");
+                snprintf(why, size, "is not a valid user or group; write USER, @GROUP, UID or @GID");
                 return -EINVAL;
         }
         if (strcmp(text, PEOPLE_ALL) == 0 && strcmp(w->name, "operators") == 0) {
-                snprintf(why, size, "may not order: name those who may");
+                snprintf(why, size,
+                         "is not allowed, because operators can control the cluster; list specific users or "
+                         "groups");
                 return -EINVAL;
         }
         for (size_t i = 0; i < *count; i++)
                 if (strcmp(list[i].name, text) == 0) {
-                        snprintf(why, size, "is named twice");
+                        snprintf(why, size, "is listed twice");
                         return -EINVAL;
                 }
         if (*count == PEOPLE_MAX) {
-                snprintf(why, size, "is one too many: there may be %d", PEOPLE_MAX);
+                snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
+                         PEOPLE_MAX);
                 return -EINVAL;
         }
         text_copy(p->name, sizeof(p->name), text);

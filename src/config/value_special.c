@@ -16,7 +16,7 @@ static int nodes_set(const struct word *w, const struct target *to, const char *
         int i = config_find_node(to->config, text);
 
         if (strlen(text) >= NAME_SIZE) {
-                snprintf(why, size, "is too long for a name: %d characters at most", NAME_SIZE - 1);
+                snprintf(why, size, "is too long; a name can have at most %d characters", NAME_SIZE - 1);
                 return -EINVAL;
         }
         if (i < 0) {
@@ -24,12 +24,12 @@ static int nodes_set(const struct word *w, const struct target *to, const char *
                         known[n] = to->config->node[n].name;
                 int host = config_find_host(to->config, text); /* with or without its domain */
                 const char *meant = host >= 0 ? known[host] : nearest(text, known, to->config->node_count);
-                snprintf(why, size, "is no node of this cluster%s%s%s", meant ? ": did you mean " : "",
-                         meant ? meant : "", meant ? "?" : ": it needs a node section of its own");
+                snprintf(why, size, "is not a node of this cluster%s%s%s", meant ? "; did you mean " : "",
+                         meant ? meant : "", meant ? "?" : "; add a node section for it");
                 return -EINVAL;
         }
         if (memchr(node, i, *count)) {
-                snprintf(why, size, "is named twice");
+                snprintf(why, size, "is listed twice");
                 return -EINVAL;
         }
         node[(*count)++] = (uint8_t)i;
@@ -56,12 +56,12 @@ static int preferences_set(const struct word *w, const struct target *to, const 
 
         if (!isdigit((unsigned char)text[0]) || *end || n < w->least || n > w->most) {
                 *count = 0; /* that they are too few now is no news */
-                snprintf(why, size, "is no number from %lld to %lld", (long long)w->least,
+                snprintf(why, size, "is not a whole number from %lld to %lld", (long long)w->least,
                          (long long)w->most);
                 return -EINVAL;
         }
         if (*count == NODES_MAX) {
-                snprintf(why, size, "is one too many: there is one for each of 'nodes'");
+                snprintf(why, size, "does not fit in the list; specify one value for each entry in 'nodes'");
                 return -EINVAL;
         }
         FIELD(uint16_t, w, to)[(*count)++] = (uint16_t)n;
@@ -84,7 +84,7 @@ static int groups_set(const struct word *w, const struct target *to, const char 
         const struct config_group *g = to->object;
 
         if (strcmp(text, g->name) == 0) {
-                snprintf(why, size, "is the group itself");
+                snprintf(why, size, "is this group; specify a different group");
                 return -EINVAL;
         }
         return list_add_once(FIELD(char **, w, to), text, SIZE_MAX, why, size);
@@ -96,7 +96,7 @@ static int endpoints_set(const struct word *w, const struct target *to, const ch
         const char *host = strstr(text, "://");
 
         if ((strncmp(text, "http://", 7) != 0 && strncmp(text, "https://", 8) != 0) || !host[3]) {
-                snprintf(why, size, "is no endpoint such as https://10.0.0.9:2379");
+                snprintf(why, size, "is not a valid endpoint; write, for example, https://10.0.0.9:2379");
                 return -EINVAL;
         }
         return list_add(FIELD(char **, w, to), text, SIZE_MAX, why, size);
@@ -120,7 +120,7 @@ static void lag_put(const struct word *w, const struct target *from, struct text
                 type_span.put(w, from, to);
 }
 
-const struct value_type type_lag = {"a time", lag_set, lag_put};
+const struct value_type type_lag = {"a duration", lag_set, lag_put};
 
 /* A span of words such as "after 60s": what follows `text`, blanks skipped. */
 static const char *skip_blanks(const char *text)
@@ -147,7 +147,7 @@ static int failback_set(const struct word *w, const struct target *to, const cha
                 g->failback = FAILBACK_AFTER;
                 return 0;
         }
-        snprintf(why, size, "is not known: write auto, manual or \"after 60s\"");
+        snprintf(why, size, "is not valid; use auto, manual or \"after 60s\"");
         return -EINVAL;
 }
 
@@ -175,7 +175,7 @@ static void failback_put(const struct word *w, const struct target *from, struct
         }
 }
 
-const struct value_type type_failback = {"a rule", failback_set, failback_put};
+const struct value_type type_failback = {"a failback policy", failback_set, failback_put};
 
 static int restart_set(const struct word *w, const struct target *to, const char *text, char *why,
                        size_t size)
@@ -188,11 +188,11 @@ static int restart_set(const struct word *w, const struct target *to, const char
         if (!isdigit((unsigned char)text[0]) || end == at || strncmp(at, "in", 2) != 0 ||
             (at[2] != ' ' && at[2] != '\t') || span_parse(skip_blanks(at + 2), &g->restart_window) < 0 ||
             g->restart_window.us == 0) {
-                snprintf(why, size, "is not understood: write NUMBER in TIME, such as \"3 in 5m\"");
+                snprintf(why, size, "is not valid; write NUMBER in TIME, such as \"3 in 5m\"");
                 return -EINVAL;
         }
         if (n > 100) {
-                snprintf(why, size, "is too often: write 0 to 100 restarts");
+                snprintf(why, size, "allows too many restarts; the valid range is 0 to 100");
                 return -EINVAL;
         }
         g->restart_max = (int)n;
@@ -222,7 +222,7 @@ static int signal_set(const struct word *w, const struct target *to, const char 
                         return 0;
                 }
         }
-        snprintf(why, size, "is no signal: write a name such as TERM, INT or QUIT");
+        snprintf(why, size, "is not a valid signal; use a name such as TERM, INT or QUIT");
         return -EINVAL;
 }
 
@@ -238,7 +238,8 @@ static int agent_set(const struct word *w, const struct target *to, const char *
 {
         if (text[0] == '\0' || strpbrk(text, " \t") || (text[0] != '/' && strchr(text, '/'))) {
                 snprintf(why, size,
-                         "is no fence agent: write its name, such as fence_ipmilan, or an absolute path");
+                         "is not a valid fence agent; use a program name, such as fence_ipmilan, or an "
+                         "absolute path");
                 return -EINVAL;
         }
         return type_text.set(w, to, text, why, size);

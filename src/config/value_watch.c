@@ -20,7 +20,8 @@ static int hosts_set(const struct word *w, const struct target *to, const char *
                text[n] == ':')
                 n++;
         if (text[n] != '\0' || n == 0 || n > 63) {
-                snprintf(why, size, "is no host: write an address in numbers or a name, up to 63 characters");
+                snprintf(why, size,
+                         "is not a valid host; use an IP address or a host name of at most 63 characters");
                 return -EINVAL;
         }
         struct ip ip;
@@ -28,8 +29,8 @@ static int hosts_set(const struct word *w, const struct target *to, const char *
         if (in_numbers && ip_parse(text, &ip) < 0) {
                 snprintf(why, size,
                          strchr(text, ':') && strchr(text, ':') == strrchr(text, ':')
-                                 ? "has a port: that stands in the check, as port = 80"
-                                 : "is no address: write it in numbers, such as 10.0.0.1 or 2001:db8::1");
+                                 ? "includes a port; remove it here and set it in the check, as in port = 80"
+                                 : "is not a valid IP address; write, for example, 10.0.0.1 or 2001:db8::1");
                 return -EINVAL;
         }
         return list_add_once(FIELD(char **, w, to), text, (size_t)w->most, why, size);
@@ -42,7 +43,7 @@ const struct value_type type_hosts = {"hosts", hosts_set, list_put};
 static int texts_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         if (text[0] == '\0' || strlen(text) >= (size_t)w->most) {
-                snprintf(why, size, "is empty, or longer than %lld characters", (long long)w->most - 1);
+                snprintf(why, size, "is empty or longer than %lld characters", (long long)w->most - 1);
                 return -EINVAL;
         }
         return list_add_once(FIELD(char **, w, to), text, TEXTS_MAX, why, size);
@@ -53,7 +54,7 @@ const struct value_type type_texts = {"texts", texts_set, list_put};
 static int names_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         if (!text_is_name(text) || strlen(text) >= NAME_SIZE) {
-                snprintf(why, size, "is no name: write up to %d letters, digits, '.', '_' and '-'",
+                snprintf(why, size, "is not a valid name; use up to %d letters, digits, '.', '_' and '-'",
                          NAME_SIZE - 1);
                 return -EINVAL;
         }
@@ -69,13 +70,14 @@ static int watched_set(const struct word *w, const struct target *to, const char
         const char *colon = strchr(text, ':');
 
         if (!colon || colon == text || colon[1] == '\0' || colon[1] == '@' || strlen(text) >= 160) {
-                snprintf(why, size, "is nothing watched: write WATCH:SERVICE or WATCH:SERVICE@HOST");
+                snprintf(why, size,
+                         "is not a valid service reference; write WATCH:SERVICE or WATCH:SERVICE@HOST");
                 return -EINVAL;
         }
         return list_add_once(FIELD(char **, w, to), text, TEXTS_MAX, why, size);
 }
 
-const struct value_type type_watched = {"services of watches", watched_set, list_put};
+const struct value_type type_watched = {"watched services", watched_set, list_put};
 
 static int periods_set(const struct word *w, const struct target *to, const char *text, char *why,
                        size_t size)
@@ -83,7 +85,8 @@ static int periods_set(const struct word *w, const struct target *to, const char
         size_t *count = OTHER(size_t, w, to);
 
         if (*count == PERIODS_MAX) {
-                snprintf(why, size, "is one too many: there may be %d", PERIODS_MAX);
+                snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
+                         PERIODS_MAX);
                 return -EINVAL;
         }
         int error = period_parse(text, &FIELD(struct config_period, w, to)[*count], why, size);
@@ -99,7 +102,7 @@ static void periods_put(const struct word *w, const struct target *from, struct 
                 texts_add(to, "%s", period_format(&FIELD(struct config_period, w, from)[i], text));
 }
 
-const struct value_type type_periods = {"times of the week", periods_set, periods_put};
+const struct value_type type_periods = {"time periods", periods_set, periods_put};
 
 /* Whether there is such a group, judge_watch.c asks. */
 static int where_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
@@ -111,7 +114,7 @@ static int where_set(const struct word *w, const struct target *to, const char *
         if (strcmp(text, "leader") == 0)
                 return 0;
         if (sscanf(text, "group%*[ \t]%31s%c", group, &end) != 1) {
-                snprintf(why, size, "is not known: write leader or \"group NAME\"");
+                snprintf(why, size, "is not valid; use leader or \"group NAME\"");
                 return -EINVAL;
         }
         strcpy(watch->group, group);
@@ -128,7 +131,7 @@ static void where_put(const struct word *w, const struct target *from, struct te
                 texts_add(to, "leader");
 }
 
-const struct value_type type_where = {"a place", where_set, where_put};
+const struct value_type type_where = {"leader or \"group NAME\"", where_set, where_put};
 
 static void put_span(const char *before, span s, struct texts *to)
 {
@@ -164,7 +167,7 @@ static int after_set(const struct word *w, const struct target *to, const char *
 
         if (rate_read(text, &n, &window) == 0) {
                 if (n < 1 || n > AFTER_RATE_MAX) {
-                        snprintf(why, size, "is out of range: within a time the number is 1 to %d",
+                        snprintf(why, size, "is out of range; in NUMBER in TIME, the number must be 1 to %d",
                                  AFTER_RATE_MAX);
                         return -EINVAL;
                 }
@@ -182,8 +185,8 @@ static int after_set(const struct word *w, const struct target *to, const char *
         }
         if (span_parse(text, &after) < 0 || after.us <= 0 || after.us > 365 * 86400000000LL) {
                 snprintf(why, size,
-                         "is neither a number of failures, 1 to 1000, nor a time such as 5m, nor \"3 in "
-                         "30m\"");
+                         "is not valid; use a number of failures (1 to 1000), a duration such as 5m, or a "
+                         "rate such as \"3 in 30m\"");
                 return -EINVAL;
         }
         a->after_count = 0;
@@ -206,7 +209,7 @@ static void after_put(const struct word *w, const struct target *from, struct te
                 put_span("", a->after, to);
 }
 
-const struct value_type type_after = {"a number or a time", after_set, after_put};
+const struct value_type type_after = {"a number or a duration", after_set, after_put};
 
 /* The number at `offset`, the span at `count_offset`. */
 static int rate_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
@@ -215,11 +218,11 @@ static int rate_set(const struct word *w, const struct target *to, const char *t
         span window;
 
         if (rate_read(text, &n, &window) < 0) {
-                snprintf(why, size, "is not understood: write NUMBER in TIME, such as \"%s\"", w->fallback);
+                snprintf(why, size, "is not valid; write NUMBER in TIME, such as \"%s\"", w->fallback);
                 return -EINVAL;
         }
         if (n < 1 || n > w->most) {
-                snprintf(why, size, "is out of range: the number is 1 to %lld", (long long)w->most);
+                snprintf(why, size, "is out of range; the number must be 1 to %lld", (long long)w->most);
                 return -EINVAL;
         }
         *FIELD(int, w, to) = (int)n;

@@ -11,7 +11,8 @@
 static const char *only_value(struct tree *t, const struct entry *e)
 {
         if (e->value_count != 1)
-                tree_mistake(t, e->place, "%s takes one value, not %zu", e->word, e->value_count);
+                tree_mistake(t, e->place, "%s requires exactly one value, but has %zu", e->word,
+                             e->value_count);
         return e->value_count == 1 ? e->value[0].text : NULL;
 }
 
@@ -23,7 +24,8 @@ static void take_port(struct tree *t, const struct entry *e, struct witness_conf
                             : 0;
 
         if (text && (port < 1 || port > 65535))
-                tree_mistake(t, e->place, "port: '%s' is none, 1 to 65535 are", text);
+                tree_mistake(t, e->place, "port: '%s' is not a valid port; use a number from 1 to 65535",
+                             text);
         c->port = (uint16_t)port;
 }
 
@@ -32,14 +34,15 @@ static void take_addresses(struct tree *t, const struct entry *e, struct witness
         for (size_t i = 0; i < e->value_count; i++) {
                 struct config_place place = {e->place.file, e->value[i].line};
                 if (c->address_count == WITNESS_ADDRESSES_MAX) {
-                        tree_mistake(t, place, "address: %zu are too many, %d at most", e->value_count,
-                                     WITNESS_ADDRESSES_MAX);
+                        tree_mistake(t, place, "address: the list has %zu addresses, but the maximum is %d",
+                                     e->value_count, WITNESS_ADDRESSES_MAX);
                         return;
                 }
                 if (ip_parse(e->value[i].text, &c->address[c->address_count]) == 0)
                         c->address_count++;
                 else
-                        tree_mistake(t, place, "address: '%s' is no numeric address, such as 10.0.0.9",
+                        tree_mistake(t, place,
+                                     "address: '%s' is not a valid IP address; write, for example, 10.0.0.9",
                                      e->value[i].text);
         }
 }
@@ -52,9 +55,12 @@ static const char *find_key(struct tree *t, const struct entry *cluster)
         for (size_t i = 0; i < cluster->child_count; i++) {
                 const struct entry *e = cluster->child[i];
                 if (e->section || strcmp(e->word, "key") != 0)
-                        tree_mistake(t, e->place, "a cluster has no setting '%s' here, only 'key'", e->word);
+                        tree_mistake(
+                                t, e->place,
+                                "unknown setting '%s'; the cluster section of a witness accepts only 'key'",
+                                e->word);
                 else if (key)
-                        tree_mistake(t, e->place, "key is set twice");
+                        tree_mistake(t, e->place, "key is set twice; remove one of the two settings");
                 else
                         key = e;
         }
@@ -67,24 +73,27 @@ static void take_cluster(struct tree *t, const struct entry *e, struct witness_c
         const char *name = e->title ? e->title : "", *key = find_key(t, e);
 
         if (c->cluster_count == WITNESS_CLUSTERS_MAX) {
-                tree_mistake(t, e->place, "cluster %s: a witness serves %d clusters at most", name,
-                             WITNESS_CLUSTERS_MAX);
+                tree_mistake(t, e->place, "cluster %s: too many clusters; a witness can serve at most %d",
+                             name, WITNESS_CLUSTERS_MAX);
                 return;
         }
         if (!text_is_name(name) || !text_copy(to->name, sizeof(to->name), name)) {
-                tree_mistake(t, e->place, "'%s' cannot be the name of a cluster: write it as its nodes do",
+                tree_mistake(t, e->place,
+                             "'%s' is not a valid cluster name; use the name from the haven.conf of the "
+                             "cluster's nodes",
                              name);
                 return;
         }
         for (size_t i = 0; i < c->cluster_count; i++)
                 if (text_id(c->cluster[i].name) == text_id(name)) {
-                        tree_mistake(t, e->place, "cluster %s is there twice", name);
+                        tree_mistake(t, e->place, "cluster %s is defined twice; remove one of the sections",
+                                     name);
                         return;
                 }
         if (!key || key[0] != '/' || !text_copy(to->key_path, sizeof(to->key_path), key)) {
                 tree_mistake(t, e->place,
-                             "cluster %s needs key: the absolute path of a file with the cluster's key, mode "
-                             "0600",
+                             "cluster %s: key must be set to the absolute path of the cluster's key file "
+                             "(mode 0600)",
                              name);
                 return;
         }
@@ -100,10 +109,11 @@ static void take(struct tree *t, struct witness_config *c)
                         take_cluster(t, e, c);
                 else if (e->section || (strcmp(e->word, "port") != 0 && strcmp(e->word, "address") != 0))
                         tree_mistake(t, e->place,
-                                     "'%s' is unknown here: a witness has address, port and cluster",
+                                     "unknown keyword '%s'; a witness configuration accepts only address, "
+                                     "port and cluster",
                                      e->word);
                 else if (!first)
-                        tree_mistake(t, e->place, "%s is set twice", e->word);
+                        tree_mistake(t, e->place, "%s is set twice; remove one of the two settings", e->word);
                 else if (strcmp(e->word, "port") == 0)
                         take_port(t, e, c);
                 else
@@ -111,7 +121,7 @@ static void take(struct tree *t, struct witness_config *c)
         }
         if (c->cluster_count == 0 && t->mistake_count == 0)
                 tree_mistake(t, (struct config_place){0},
-                             "there is no cluster to serve: cluster NAME { key = /etc/haven/NAME.key }");
+                             "no clusters are defined; add cluster NAME { key = /etc/haven/NAME.key }");
 }
 
 int witness_config_load(const char *path, struct witness_config *ret_config, config_mistake_fn *on_mistake,

@@ -57,202 +57,203 @@ static const char *const profiles[] = {"default", "fast", "wan", "auto", NULL};
 /* The order is that of printing. A default in angle brackets is computed in build.c. */
 static const struct word words[] = {
         {"cluster", "key", &type_path, .offset = CONFIG(key_path), .most = 256, .fallback = "/etc/haven/key",
-         .help = "file with the cluster's key"},
-        {"cluster", "profile", &type_profile, .choices = profiles, .fallback = "default",
-         .help = "defaults of heartbeat and dead together"},
+         .help = "path of the cluster key file"},
+        {"cluster", "profile", &type_profile, .choices = profiles,
+         .fallback = "<auto for a new cluster without timing settings, otherwise default>",
+         .help = "heartbeat timing: fixed presets, or automatic tuning"},
         {"cluster", "heartbeat", &type_span, .offset = CONFIG(heartbeat), .least = 10 * MS,
-         .most = 10 * SECOND, .fallback = "100ms", .help = "how often each node is heard"},
+         .most = 10 * SECOND, .fallback = "100ms", .help = "interval between heartbeats"},
         {"cluster", "dead", &type_span, .offset = CONFIG(dead), .least = 30 * MS, .most = 300 * SECOND,
-         .fallback = "500ms", .help = "silence that counts as death"},
+         .fallback = "500ms", .help = "failure timeout"},
         {"cluster", "dead-least", &type_span, .offset = CONFIG(dead_least), .least = 0, .most = SECOND,
-         .fallback = "0s", .at_first = "", .help = "how short profile = auto may make it"},
+         .fallback = "0s", .at_first = "", .help = "lower bound for automatic tuning of dead"},
         {"cluster", "warn", &type_span, .offset = CONFIG(warn), .least = 1 * MS, .most = 300 * SECOND,
-         .fallback = "<60% of dead>", .help = "silence of a link that is warned of"},
+         .fallback = "<60% of dead>", .help = "time without heartbeats on a link before a warning"},
         {"cluster", "start-wait", &type_span, .offset = CONFIG(start_wait), .least = 0, .most = HOUR,
          .fallback = "10s", .help = "how long a starting node waits for the others"},
         {"cluster", "port", &type_port, .offset = CONFIG(port), .fallback = "694", .help = "UDP port"},
         {"cluster", "gate", &type_choice, .choices = gate_wishes, .offset = CONFIG(gate), .fallback = "try",
-         .help = "whether the kernel cuts addresses at the lease's end"},
+         .help = "whether the lease gate blocks virtual IPs when the lease expires"},
         {"cluster", "ungated-wait", &type_span, .offset = CONFIG(ungated_wait), .most = 60 * SECOND,
-         .fallback = "0s", .help = "before a silent node's addresses are taken, where gates may be missing"},
+         .fallback = "0s", .help = "extra failover delay if nodes may lack the lease gate"},
 
         {"cluster", "multicast-group", &type_ips, .list = true, .offset = CONFIG(multicast_group),
          .count_offset = CONFIG(multicast_group_count), .most = 2, .fallback = "<239.255.6.94 and ff12::694>",
-         .help = "what multicast links are sent to"},
+         .help = "destination addresses of multicast heartbeats"},
         {"cluster", "multicast-ttl", &type_hops, .offset = CONFIG(multicast_ttl), .least = 1, .most = 255,
-         .fallback = "1", .help = "how many routers multicast may pass, and one"},
+         .fallback = "1", .help = "TTL of multicast heartbeats"},
 
         {"cluster", "operators", &type_people, .list = true, .offset = CONFIG(operators),
          .count_offset = CONFIG(operator_count), .fallback = "", .at_first = "",
-         .help = "users and @groups that may order, beside root"},
+         .help = "users and @groups besides root that may control the cluster"},
         {"cluster", "viewers", &type_people, .list = true, .offset = CONFIG(viewers),
          .count_offset = CONFIG(viewer_count), .fallback = "", .at_first = "",
-         .help = "users and @groups that may look, beside the operators; or everybody"},
+         .help = "users and @groups besides the operators that may read the status, or everybody"},
         {"cluster", "lockers", &type_people, .list = true, .offset = CONFIG(lockers),
          .count_offset = CONFIG(locker_count), .fallback = "", .at_first = "",
-         .help = "users and @groups that may take locks, beside the operators; or everybody"},
+         .help = "users and @groups besides the operators that may take locks, or everybody"},
 
         {"web", "address", &type_ips, .list = true, .offset = WEB(address),
          .count_offset = WEB(address_count), .most = WEB_ADDRESSES_MAX, .fallback = "<127.0.0.1>",
-         .at_first = "", .help = "where haven-web listens"},
+         .at_first = "", .help = "addresses on which haven-web listens"},
         {"web", "port", &type_port, .offset = WEB(port), .fallback = "6942", .at_first = "",
          .help = "TCP port"},
         {"web", "hosts", &type_texts, .list = true, .offset = WEB(host), .most = 254, .fallback = "",
-         .at_first = "",
-         .help = "names by which it may be called, beside numbers, localhost and the nodes' names"},
+         .at_first = "", .help = "accepted host names besides IP addresses, localhost and the node names"},
         {"web", "trusted", &type_ips, .list = true, .offset = WEB(trusted),
          .count_offset = WEB(trusted_count), .most = WEB_TRUSTED_MAX, .fallback = "", .at_first = "",
-         .help = "addresses that may read metrics and the status, beside this machine's own"},
+         .help = "remote addresses that may read metrics and the status"},
         {"web", "certificate", &type_path, .offset = WEB(certificate), .most = 256, .fallback = "",
-         .at_first = "", .help = "file with the certificate for TLS, and its chain"},
+         .at_first = "", .help = "path of the TLS certificate and its chain"},
         {"web", "key", &type_path, .offset = WEB(key), .most = 256, .fallback = "", .at_first = "",
-         .help = "file with the certificate's key, if that is not in its own file"},
+         .help = "path of the private key, if it is not in the certificate file"},
         {"web", "tls-port", &type_port, .offset = WEB(tls_port), .fallback = "6943", .at_first = "",
          .help = "TCP port for TLS"},
         {"web", "users", &type_path, .offset = WEB(users), .most = 256, .fallback = "", .at_first = "",
-         .help = "file of those who may log in to the page, and then order"},
+         .help = "path of the file of users who may log in and control the cluster"},
 
         {"node", "address", &type_ips, .list = true, .offset = NODE(address),
          .count_offset = NODE(address_count), .most = LINKS_MAX, .fallback = "",
-         .help = "one address for each link"},
+         .help = "one IP address for each heartbeat link"},
         {"node", "multicast", &type_ips, .list = true, .offset = NODE(multicast),
          .count_offset = NODE(multicast_count), .most = LINKS_MAX, .fallback = "",
-         .help = "its address where the multicast group is heard"},
+         .help = "local addresses for multicast heartbeats"},
         {"node", "broadcast", &type_broadcasts, .list = true, .most = LINKS_MAX, .fallback = "",
-         .help = "its address, with prefix, where all are told at once"},
+         .help = "local addresses, with prefix length, for broadcast heartbeats"},
         {"node", "serial", &type_serials, .list = true, .most = LINKS_MAX, .fallback = "",
-         .help = "its ends of serial lines"},
+         .help = "serial devices for heartbeats"},
 
         {"node", "capacity", &type_int, .offset = NODE(capacity), .least = 0, .most = 1000000,
-         .fallback = "0", .help = "load that it carries; 0 is without limit"},
+         .fallback = "0", .help = "maximum total load of the node's groups; 0 is unlimited"},
 
         {"arbiter ping", "target", &type_ips, .list = true, .required = true, .offset = ARBITER(target),
-         .count_offset = ARBITER(target_count), .most = TARGETS_MAX, .help = "addresses that must answer"},
+         .count_offset = ARBITER(target_count), .most = TARGETS_MAX, .help = "IP addresses to ping"},
 
         {"arbiter disk", "device", &type_path, .required = true, .offset = ARBITER(device), .most = 256,
-         .help = "the shared disk, prepared with haven disk init"},
+         .help = "the shared disk, prepared with 'haven disk init'"},
         {"arbiter disk", "dead", &type_span, .offset = ARBITER(disk_dead), .least = 0, .most = HOUR,
-         .fallback = "0s",
-         .help = "how long what a leader has on it binds the others; 0s: 5s, or the cluster's"},
+         .fallback = "0s", .help = "duration of a leader's lease on the disk; 0s selects it automatically"},
         {"arbiter disk", "link", &type_bool, .offset = ARBITER(disk_link), .fallback = "yes",
-         .help = "whether the nodes hear each other over it, too"},
+         .help = "whether the disk also carries heartbeats"},
 
         {"arbiter witness", "address", &type_ips, .list = true, .required = true, .offset = ARBITER(target),
-         .count_offset = ARBITER(target_count), .most = TARGETS_MAX, .help = "addresses of the one witness"},
+         .count_offset = ARBITER(target_count), .most = TARGETS_MAX, .help = "IP addresses of the witness"},
         {"arbiter witness", "port", &type_port, .offset = ARBITER(port), .fallback = "6941",
          .help = "UDP port of the witness"},
 
         {"arbiter etcd", "endpoint", &type_endpoints, .list = true, .required = true,
-         .offset = ARBITER(endpoint), .help = "URLs of the etcd cluster's members"},
+         .offset = ARBITER(endpoint), .help = "URLs of the etcd members"},
         {"arbiter etcd", "key-prefix", &type_path, .offset = ARBITER(key_prefix), .most = 128,
-         .fallback = "/haven/", .help = "what the key's name begins with; the cluster's name follows"},
+         .fallback = "/haven/", .help = "prefix of the etcd key, to which the cluster name is appended"},
         {"arbiter etcd", "ca", &type_path, .offset = ARBITER(ca), .most = 256, .fallback = "",
-         .help = "file with the certificates that may have signed the members'"},
+         .help = "CA file for verifying the etcd members"},
         {"arbiter etcd", "cert", &type_path, .offset = ARBITER(cert), .most = 256, .fallback = "",
-         .help = "file with this node's certificate"},
+         .help = "path of the client certificate"},
         {"arbiter etcd", "cert-key", &type_path, .offset = ARBITER(cert_key), .most = 256, .fallback = "",
-         .help = "file with its private key"},
+         .help = "path of the client's private key"},
 
         {"watchdog", "device", &type_path, .offset = WATCHDOG(device), .most = 256,
-         .fallback = "/dev/watchdog", .help = "the device"},
+         .fallback = "/dev/watchdog", .help = "path of the watchdog device"},
         {"watchdog", "timeout", &type_span, .offset = WATCHDOG(timeout), .least = SECOND, .most = HOUR,
-         .fallback = "10s", .help = "unfed for so long, it resets the machine"},
+         .fallback = "10s", .help = "time without a keepalive before the machine is reset"},
         {"watchdog", "reset", &type_span, .offset = WATCHDOG(reset), .least = 0, .most = HOUR,
-         .fallback = "5s", .help = "how long the reset itself may take"},
+         .fallback = "5s", .help = "maximum duration of the reset"},
 
         {"fence", "agent", &type_agent, .required = true, .offset = FENCE(agent), .most = 256,
-         .help = "the agent's program, such as fence_ipmilan"},
+         .help = "the fence agent program, such as fence_ipmilan"},
         {"fence", "node", &type_nodes, .list = true, .required = true, .offset = FENCE(node),
-         .count_offset = FENCE(node_count), .most = NODES_MAX, .help = "nodes whose power it switches"},
+         .count_offset = FENCE(node_count), .most = NODES_MAX, .help = "nodes that this device can fence"},
         {"fence", "level", &type_int, .offset = FENCE(level), .least = 1, .most = 9, .fallback = "1",
-         .help = "devices of one level are used together, the next level when they failed"},
+         .help = "devices of one level are used together; the next level is used if they fail"},
         {"fence", "option", &type_environment, .list = true, .offset = FENCE(option),
-         .help = "KEY=VALUE for the agent"},
+         .help = "KEY=VALUE options for the agent"},
         {"fence", "plug", &type_environment, .list = true, .offset = FENCE(plug),
-         .help = "NODE=PLUG: which of the device's plugs is the node's"},
+         .help = "NODE=PLUG pairs that map nodes to the device's outlets"},
         {"fence", "password-file", &type_path, .offset = FENCE(password_file), .most = 256, .fallback = "",
-         .help = "its first line is the agent's password"},
+         .help = "file whose first line is the agent's password"},
         {"fence", "user", &type_user, .offset = FENCE(user), .most = 32, .fallback = "",
-         .help = "the agent runs as; default: root"},
+         .help = "user that runs the agent; default: root"},
         {"fence", "timeout", &type_span, .offset = FENCE(timeout), .least = SECOND, .most = HOUR,
-         .fallback = "60s", .help = "of one call of the agent"},
+         .fallback = "60s", .help = "timeout for one call of the agent"},
         {"fence", "delay", &type_span, .offset = FENCE(delay), .least = 0, .most = HOUR, .fallback = "5s",
-         .help = "head start between two nodes that power each other off"},
+         .help = "delay that keeps two nodes from fencing each other at once"},
         {"fence", "action", &type_choice, .choices = fence_actions, .offset = FENCE(action),
-         .fallback = "reboot", .help = "whether the node is switched on again"},
+         .fallback = "reboot", .help = "whether the fenced node is rebooted or stays off"},
         {"fence", "confirm", &type_bool, .offset = FENCE(confirm), .fallback = "yes",
-         .help = "ask the device whether it is off"},
+         .help = "whether to confirm with the device that the node is off"},
 
         {"group", "nodes", &type_nodes, .list = true, .required = true, .offset = GROUP(node),
-         .count_offset = GROUP(node_count), .most = NODES_MAX, .help = "nodes in order of preference"},
+         .count_offset = GROUP(node_count), .most = NODES_MAX,
+         .help = "nodes that can run the group, in order of preference"},
         {"group", "preference", &type_preferences, .list = true, .offset = GROUP(preference),
          .count_offset = GROUP(preference_count), .least = 0, .most = 10000, .fallback = "",
-         .help = "by how much each of them is preferred, for 'penalty'", .at_first = ""},
+         .help = "score of each node, from which check penalties are subtracted", .at_first = ""},
         {"group", "failback", &type_failback, .fallback = "auto",
-         .help = "whether the group returns to a better node"},
-        {"group", "restart", &type_restart, .fallback = "3 in 5m", .help = "tries in place before it moves"},
+         .help = "whether the group returns to a preferred node"},
+        {"group", "restart", &type_restart, .fallback = "3 in 5m",
+         .help = "local restarts allowed before a failover"},
         {"group", "forgive", &type_span, .offset = GROUP(forgive_after), .least = 0, .most = 365 * DAY,
-         .fallback = "0s", .help = "when a failed node is good again; 0s is never"},
+         .fallback = "0s", .help = "time after which a recorded failure is cleared; 0s is never"},
         {"group", "exclusive", &type_choice, .choices = exclusive_kinds, .offset = GROUP(exclusive),
-         .fallback = "address", .help = "what must never be twice"},
+         .fallback = "address", .help = "what must never be active on two nodes"},
         {"group", "accept-split", &type_bool, .offset = GROUP(accept_split), .fallback = "no",
-         .help = "run exclusive data although a split can run both"},
+         .help = "whether to accept the risk of split brain"},
         {"group", "on-stop-failure", &type_choice, .choices = stop_failures, .offset = GROUP(on_stop_failure),
-         .fallback = "block", .help = "what follows when it cannot be stopped"},
+         .fallback = "block", .help = "action to take when the group cannot be stopped"},
         {"group", "load", &type_int, .offset = GROUP(load), .least = 0, .most = 65535, .fallback = "1",
-         .help = "what it takes of its node's capacity"},
+         .help = "share of a node's capacity that the group uses"},
         {"group", "priority", &type_int, .offset = GROUP(priority), .least = 0, .most = 1000, .fallback = "0",
-         .help = "who gets the room where it is scarce: the higher"},
+         .help = "groups with a higher priority are placed first"},
         {"group", "with", &type_groups, .list = true, .offset = GROUP(with),
-         .help = "groups that it shares a node with"},
+         .help = "groups that must run on the same node"},
         {"group", "apart", &type_groups, .list = true, .offset = GROUP(apart),
-         .help = "groups that it never shares a node with"},
+         .help = "groups that must run on a different node"},
         {"group", "after", &type_groups, .list = true, .offset = GROUP(after),
-         .help = "groups that it starts after and stops before"},
+         .help = "groups that must start before this one and stop after it"},
         {"group", "everywhere", &type_bool, .offset = GROUP(everywhere), .fallback = "no",
-         .help = "runs on all its nodes at once"},
+         .help = "whether the group runs on all of its nodes at once"},
         {"group", "notify", &type_command, .offset = GROUP(notify), .fallback = "",
-         .help = "called on each node when its part changes", .at_first = ""},
+         .help = "command to run on a node when its role changes", .at_first = ""},
         {"group", "reads", &type_name, .offset = GROUP(reads), .most = NAME_SIZE, .fallback = "",
-         .at_first = "", .help = "group whose database it reads: it runs where a copy can be read"},
+         .at_first = "", .help = "database group on whose replicas this group runs"},
         {"group", "lag", &type_lag, .offset = GROUP(lag), .least = 5 * SECOND, .most = HOUR,
-         .fallback = "10s", .at_first = "", .help = "by how much that copy may be behind"},
+         .fallback = "10s", .at_first = "", .help = "maximum replication lag of that replica"},
 
         {"address", "device", &type_device, .offset = RESOURCE(device), .most = 16, .fallback = "",
-         .help = "network interface; default: the one in the same network"},
+         .help = "network interface; default: the one in the same subnet"},
         {"address", "verify", &type_ips, .list = true, .offset = RESOURCE(verify),
          .count_offset = RESOURCE(verify_count), .most = TARGETS_MAX,
-         .help = "neighbours asked whether they learned of a move"},
+         .help = "hosts used to verify that the network has learned of a move"},
         {"address", "label", &type_label, .offset = RESOURCE(label), .most = 16, .fallback = "",
-         .at_first = "", .help = "IPv4: shown behind the interface's name"},
+         .at_first = "", .help = "IPv4 address label, appended to the interface name"},
         {"address", "route", &type_routes, .list = true, .offset = RESOURCE(route),
          .count_offset = RESOURCE(route_count), .most = ROUTES_MAX, .fallback = "", .at_first = "",
-         .help = "\"NETWORK via GATEWAY\": goes with it, and has it as source"},
+         .help = "\"NETWORK via GATEWAY\" routes that move with the address"},
         {"address", "table", &type_table, .offset = RESOURCE(table), .least = 1, .most = INT_MAX,
          .fallback = "", .at_first = "",
-         .help = "routing table of these, and of what comes from it; default: the main one"},
+         .help = "routing table for these routes and for traffic from the address; default: main"},
 
         {"process", "command", &type_command, .required = true, .offset = RESOURCE(argv),
-         .help = "program and its arguments"},
+         .help = "the program and its arguments"},
         {"process", "user", &type_user, .offset = RESOURCE(user), .most = 32, .fallback = "",
-         .help = "run as; default: root"},
+         .help = "user that runs the process; default: root"},
         {"process", "directory", &type_path, .offset = RESOURCE(directory), .most = 256, .fallback = "/",
          .help = "working directory"},
         {"process", "environment", &type_environment, .list = true, .offset = RESOURCE(environment),
-         .help = "NAME=VALUE for it"},
+         .help = "NAME=VALUE environment variables"},
         {"process", "stop-signal", &type_signal, .offset = RESOURCE(stop_signal), .fallback = "TERM",
-         .help = "what asks it to end"},
+         .help = "signal that stops the process"},
         {"process", "ready-after", &type_span, .offset = RESOURCE(ready_after), .least = 0, .most = HOUR,
-         .fallback = "100ms", .help = "counts as started when it has lived so long"},
+         .fallback = "100ms", .help = "time the process must run before it counts as started"},
 
         {"script", "command", &type_command, .required = true, .offset = RESOURCE(argv),
-         .help = "the script, and for heartbeat's style its leading arguments"},
+         .help = "the script, with its leading arguments if style = heartbeat"},
         {"script", "style", &type_choice, .choices = script_styles, .offset = RESOURCE(style),
-         .fallback = "lsb", .help = "how it is called and its status judged"},
+         .fallback = "lsb", .help = "calling convention of the script"},
         {"script", "status-interval", &type_span, .offset = RESOURCE(status_interval), .least = 0,
-         .most = DAY, .fallback = "10s", .help = "how often its status is asked; 0s is never"},
+         .most = DAY, .fallback = "10s", .help = "interval between status checks; 0s disables them"},
         {"script", "status-timeout", &type_span, .offset = RESOURCE(status_timeout), .least = 10 * MS,
-         .most = HOUR, .fallback = "20s", .help = "of one look at its status"},
+         .most = HOUR, .fallback = "20s", .help = "timeout for one status check"},
 
 #define TIMED(section, word, field, longest, normal, text)                                                   \
         {                                                                                                    \
@@ -263,167 +264,167 @@ static const struct word words[] = {
 #define RUNNABLE(section)                                                                                    \
         {section,          "warm",                                                                           \
          &type_bool,       .offset = RESOURCE(warm),                                                         \
-         .fallback = "no", .help = "may run on the target before the old owner has stopped it"},             \
+         .fallback = "no", .help = "whether it may start before the old owner has stopped it"},              \
                 {section,          "start-timeout", &type_span,        .offset = RESOURCE(start_timeout),    \
-                 .least = 10 * MS, .most = HOUR,    .fallback = "60s", .help = "of its start"},              \
+                 .least = 10 * MS, .most = HOUR,    .fallback = "60s", .help = "timeout for starting"},      \
         {                                                                                                    \
                 section, "stop-timeout", &type_span, .offset = RESOURCE(stop_timeout), .least = 10 * MS,     \
-                                                     .most = HOUR, .fallback = "60s", .help = "of its stop"  \
+                                                     .most = HOUR, .fallback = "60s",                        \
+                                                     .help = "timeout for stopping"                          \
         }
         RUNNABLE("service"),
         RUNNABLE("process"),
         RUNNABLE("script"),
 
         {"director", "backend", &type_choice, .choices = backends, .offset = DIRECTOR(backend),
-         .fallback = "ipvs", .help = "what spreads the connections"},
+         .fallback = "ipvs", .help = "kernel facility that balances the connections"},
         {"director", "masquerade", &type_bool, .offset = DIRECTOR(masquerade), .fallback = "no",
-         .help = "whether servers see the director as the client; with nft"},
+         .help = "whether to apply source NAT; requires backend = nft"},
         {"director", "sync-interface", &type_device, .offset = DIRECTOR(sync_interface), .most = 16,
-         .fallback = "",
-         .help = "network over which the standby is told of the connections; default: it is not"},
+         .fallback = "", .help = "interface for connection synchronization; default: none"},
         {"director", "sync-id", &type_int, .offset = DIRECTOR(sync_id), .least = 0, .most = 255,
-         .fallback = "0", .help = "tells several pairs of directors in one network apart"},
+         .fallback = "0", .help = "ID that distinguishes director pairs on one network"},
         {"director", "sweep", &type_bool, .offset = DIRECTOR(sweep), .fallback = "no",
-         .help = "whether virtual services that others have set up are removed"},
+         .help = "whether to remove virtual services that haven did not create"},
 
         {"director", "ldirectord", &type_texts, .list = true, .offset = DIRECTOR(ldirectord), .most = 256,
-         .help = "files of ldirectord, whose services are served too"},
+         .help = "ldirectord configuration files whose services are added"},
 
-#define COPY(section, owner)                                                                                 \
-        {section,                                                                                            \
-         "data",                                                                                             \
-         &type_path,                                                                                         \
-         .required = true,                                                                                   \
-         .offset = RESOURCE(data),                                                                           \
-         .most = 256,                                                                                        \
-         .help = "directory of its data, on every node"},                                                    \
-                {section,                                                                                    \
-                 "port",                                                                                     \
-                 &type_int,                                                                                  \
-                 .offset = RESOURCE(port),                                                                   \
-                 .least = 0,                                                                                 \
-                 .most = 65535,                                                                              \
-                 .fallback = "0",                                                                            \
-                 .at_first = "",                                                                             \
-                 .help = "TCP port; 0 is what its configuration says"},                                      \
-                {section,        "config",                                                                   \
-                 &type_path,     .offset = RESOURCE(settings),                                               \
-                 .most = 256,    .fallback = "",                                                             \
-                 .at_first = "", .help = "its configuration file; default: found by data"},                  \
-                {section,                                                                                    \
-                 "programs",                                                                                 \
-                 &type_path,                                                                                 \
-                 .offset = RESOURCE(programs),                                                               \
-                 .most = 256,                                                                                \
-                 .fallback = "",                                                                             \
-                 .at_first = "",                                                                             \
-                 .help = "directory of the server's programs; default: found by the data's version"},        \
-                {section,        "user",                                                                     \
-                 &type_user,     .offset = RESOURCE(user),                                                   \
-                 .most = 32,     .fallback = (owner),                                                        \
-                 .at_first = "", .help = "the server runs as"},                                              \
-                TIMED(section, "start-timeout", start_timeout, HOUR, "1m", "until it can be written"),       \
-                TIMED(section, "stop-timeout", stop_timeout, HOUR, "1m", "of its stop")
+#define COPY(section, owner)                                                                                  \
+        {section,                                                                                             \
+         "data",                                                                                              \
+         &type_path,                                                                                          \
+         .required = true,                                                                                    \
+         .offset = RESOURCE(data),                                                                            \
+         .most = 256,                                                                                         \
+         .help = "the data directory, which is the same on every node"},                                      \
+                {section,                                                                                     \
+                 "port",                                                                                      \
+                 &type_int,                                                                                   \
+                 .offset = RESOURCE(port),                                                                    \
+                 .least = 0,                                                                                  \
+                 .most = 65535,                                                                               \
+                 .fallback = "0",                                                                             \
+                 .at_first = "",                                                                              \
+                 .help = "TCP port; 0 uses the server's own configuration"},                                  \
+                {section,        "config",                                                                    \
+                 &type_path,     .offset = RESOURCE(settings),                                                \
+                 .most = 256,    .fallback = "",                                                              \
+                 .at_first = "", .help = "server configuration file; default: derived from data"},            \
+                {section,        "programs",                                                                  \
+                 &type_path,     .offset = RESOURCE(programs),                                                \
+                 .most = 256,    .fallback = "",                                                              \
+                 .at_first = "", .help = "directory of the server programs; default: by the data's version"}, \
+                {section,        "user",                                                                      \
+                 &type_user,     .offset = RESOURCE(user),                                                    \
+                 .most = 32,     .fallback = (owner),                                                         \
+                 .at_first = "", .help = "user that runs the server"},                                        \
+                TIMED(section, "start-timeout", start_timeout, HOUR, "1m", "timeout for becoming writable"),  \
+                TIMED(section, "stop-timeout", stop_timeout, HOUR, "1m", "timeout for stopping")
         COPY("postgresql", "postgres"),
         COPY("mariadb", "mysql"),
 
         {"drbd", "disk", &type_path, .required = true, .offset = RESOURCE(disk), .most = 256,
-         .help = "partition or volume that holds the data, on every node"},
+         .help = "the backing partition or volume, which is the same on every node"},
         {"drbd", "device", &type_path, .offset = RESOURCE(data), .most = 256, .fallback = "/dev/drbd0",
-         .at_first = "", .help = "what file systems and programs use instead of it"},
+         .at_first = "", .help = "DRBD device that file systems and applications use"},
         {"drbd", "port", &type_int, .offset = RESOURCE(port), .least = 1, .most = 65535, .fallback = "7789",
-         .at_first = "", .help = "TCP port over which it is copied"},
+         .at_first = "", .help = "TCP port for replication"},
         {"drbd", "link", &type_int, .offset = RESOURCE(link), .least = 1, .most = LINKS_MAX, .fallback = "1",
-         .at_first = "", .help = "which of the nodes' addresses it is copied over: the first, second..."},
+         .at_first = "", .help = "position of the node address used for replication"},
         {"drbd", "keep", &type_bool, .offset = RESOURCE(keep), .fallback = "yes", .at_first = "",
-         .help = "a snapshot of what only this node has, before it is overwritten"},
-        TIMED("drbd", "start-timeout", start_timeout, HOUR, "1m", "until it can be written"),
-        TIMED("drbd", "stop-timeout", stop_timeout, HOUR, "1m", "of its stop"),
+         .help = "whether to snapshot diverged data before it is overwritten"},
+        TIMED("drbd", "start-timeout", start_timeout, HOUR, "1m", "timeout for becoming writable"),
+        TIMED("drbd", "stop-timeout", stop_timeout, HOUR, "1m", "timeout for stopping"),
 
         {"ocf", "agent", &type_ocf_agent, .required = true, .offset = RESOURCE(agent), .most = 96,
          .help = "PROVIDER:TYPE, such as heartbeat:Filesystem"},
         {"ocf", "monitor-interval", &type_span, .offset = RESOURCE(status_interval), .least = 0, .most = DAY,
-         .fallback = "0s", .at_first = "", .help = "how often it is looked at; 0s: as the agent recommends"},
+         .fallback = "0s", .at_first = "",
+         .help = "interval between monitor actions; 0s: as the agent recommends"},
         {"ocf", "monitor-timeout", &type_span, .offset = RESOURCE(status_timeout), .least = 0, .most = HOUR,
-         .fallback = "0s", .at_first = "", .help = "of one look; 0s: as the agent recommends"},
+         .fallback = "0s", .at_first = "",
+         .help = "timeout for one monitor action; 0s: as the agent recommends"},
         {"ocf", "check-level", &type_int, .offset = RESOURCE(check_level), .least = 0, .most = 100,
-         .fallback = "0", .at_first = "", .help = "how thorough a look is; agents know 0, 10 and 20"},
+         .fallback = "0", .at_first = "", .help = "depth of the monitor action, usually 0, 10 or 20"},
         {"ocf", "promotable", &type_bool, .offset = RESOURCE(promotable), .fallback = "no", .at_first = "",
-         .help = "runs on all nodes of the group, and is promoted on the one that has it"},
+         .help = "whether it runs on all nodes and is promoted on the group's owner"},
         {"ocf", "warm", &type_bool, .offset = RESOURCE(warm), .fallback = "no", .at_first = "",
-         .help = "may run on the target before the old owner has stopped it"},
+         .help = "whether it may start before the old owner has stopped it"},
         {"ocf", "start-timeout", &type_span, .offset = RESOURCE(start_timeout), .least = 0, .most = HOUR,
-         .fallback = "0s", .at_first = "", .help = "of its start; 0s: as the agent recommends"},
+         .fallback = "0s", .at_first = "", .help = "timeout for starting; 0s: as the agent recommends"},
         {"ocf", "stop-timeout", &type_span, .offset = RESOURCE(stop_timeout), .least = 0, .most = HOUR,
-         .fallback = "0s", .at_first = "", .help = "of its stop; 0s: as the agent recommends"},
+         .fallback = "0s", .at_first = "", .help = "timeout for stopping; 0s: as the agent recommends"},
 
         {"filesystem", "device", &type_path, .required = true, .offset = RESOURCE(disk), .most = 256,
-         .help = "the disk that all nodes see, such as /dev/disk/by-id/..."},
+         .help = "the shared disk, such as /dev/disk/by-id/..."},
         {"filesystem", "type", &type_text, .offset = RESOURCE(fstype), .most = 32, .fallback = "",
-         .at_first = "", .help = "ext4, xfs, btrfs; default: as it says itself"},
+         .at_first = "", .help = "file system type, such as ext4 or xfs; default: detected"},
         {"filesystem", "options", &type_text, .offset = RESOURCE(mount_options), .most = 256, .fallback = "",
-         .at_first = "", .help = "of mount, such as noatime,discard"},
+         .at_first = "", .help = "mount options, such as noatime,discard"},
         {"filesystem", "guard", &type_choice, .choices = disk_guards, .offset = RESOURCE(guard),
          .fallback = "cluster", .at_first = "",
-         .help = "what keeps a node that is thought dead from writing: reservation is the disk's own"},
+         .help = "mechanism that keeps a failed node from writing to the disk"},
         {"filesystem", "lease", &type_path, .offset = RESOURCE(lease), .most = 256, .fallback = "",
-         .at_first = "", .help = "with guard = lease: a partition of a megabyte or more that all nodes see"},
+         .at_first = "", .help = "shared partition of at least 1 MiB for guard = lease"},
         {"filesystem", "key", &type_path, .offset = RESOURCE(key), .most = 256, .fallback = "",
-         .at_first = "", .help = "of an encrypted disk: the file with its key"},
+         .at_first = "", .help = "key file of an encrypted disk"},
         {"filesystem", "key-command", &type_command, .offset = RESOURCE(argv), .fallback = "", .at_first = "",
-         .help = "of an encrypted disk: prints its passphrase"},
-        TIMED("filesystem", "monitor-interval", status_interval, DAY, "10s", "how often it is looked at"),
-        TIMED("filesystem", "monitor-timeout", status_timeout, HOUR, "20s", "of one look"),
-        TIMED("filesystem", "start-timeout", start_timeout, HOUR, "5m", "until it is mounted, a check apart"),
-        TIMED("filesystem", "stop-timeout", stop_timeout, HOUR, "1m", "until it is unmounted"),
+         .help = "command that prints the passphrase of an encrypted disk"},
+        TIMED("filesystem", "monitor-interval", status_interval, DAY, "10s",
+              "interval between health checks"),
+        TIMED("filesystem", "monitor-timeout", status_timeout, HOUR, "20s", "timeout for one health check"),
+        TIMED("filesystem", "start-timeout", start_timeout, HOUR, "5m",
+              "timeout for mounting, excluding fsck"),
+        TIMED("filesystem", "stop-timeout", stop_timeout, HOUR, "1m", "timeout for unmounting"),
 
         {"mirror", "loss", &type_span, .offset = RESOURCE(loss), .most = 30 * DAY, .fallback = "5s",
-         .at_first = "", .help = "by how much the files of a node may be behind that takes over"},
+         .at_first = "", .help = "maximum replication lag of a node that may take over"},
         {"mirror", "port", &type_int, .offset = RESOURCE(port), .least = 1, .most = 65535, .fallback = "6694",
-         .at_first = "", .help = "TCP port at which the owner is asked; all mirrors may have the same"},
+         .at_first = "", .help = "TCP port for replication; mirrors can share it"},
         {"mirror", "rate", &type_bytes, .offset = RESOURCE(rate), .fallback = "0", .at_first = "",
-         .help = "bytes a second that go to each other server at most, such as 2M; 0: no limit"},
+         .help = "limit in bytes per second to each server, such as 2M; 0 is unlimited"},
         {"mirror", "receivers", &type_names, .list = true, .offset = RESOURCE(argv), .most = 16,
-         .fallback = "", .at_first = "", .help = "servers that are no nodes, and have the files, too"},
-        TIMED("mirror", "start-timeout", start_timeout, HOUR, "30s", "until it can be written"),
-        TIMED("mirror", "stop-timeout", stop_timeout, HOUR, "30s", "until all others have everything"),
+         .fallback = "", .at_first = "", .help = "servers outside the cluster that also receive the files"},
+        TIMED("mirror", "start-timeout", start_timeout, HOUR, "30s", "timeout for becoming writable"),
+        TIMED("mirror", "stop-timeout", stop_timeout, HOUR, "30s", "timeout for the replicas to catch up"),
 
         {"gluster", "mount", &type_path, .offset = RESOURCE(directory), .most = 256, .fallback = "",
-         .at_first = "", .help = "where each node has it; default: /srv/ and its name"},
+         .at_first = "", .help = "mount point on each node; default: /srv/NAME"},
         {"gluster", "brick", &type_path, .offset = RESOURCE(disk), .most = 256, .fallback = "",
-         .at_first = "",
-         .help = "directory of each node's own disk for its copy; default: /var/lib/gluster/ and its name"},
+         .at_first = "", .help = "local directory for each node's replica; default: /var/lib/gluster/NAME"},
         {"gluster", "arbiter", &type_bool, .offset = RESOURCE(names_only), .fallback = "no", .at_first = "",
-         .help = "the third node has the names of the files and no contents"},
-        TIMED("gluster", "monitor-interval", status_interval, DAY, "30s", "how often it is looked at"),
-        TIMED("gluster", "monitor-timeout", status_timeout, HOUR, "2m", "of one look"),
-        TIMED("gluster", "start-timeout", start_timeout, HOUR, "5m", "until it can be used"),
+         .help = "whether the third node stores only metadata"},
+        TIMED("gluster", "monitor-interval", status_interval, DAY, "30s", "interval between health checks"),
+        TIMED("gluster", "monitor-timeout", status_timeout, HOUR, "2m", "timeout for one health check"),
+        TIMED("gluster", "start-timeout", start_timeout, HOUR, "5m", "timeout for becoming usable"),
         TIMED("gluster", "stop-timeout", stop_timeout, HOUR, "1m",
-              "until the other copies are healed, and it has ended"),
+              "timeout for healing the other replicas and stopping"),
 
         {"nfs", "export", &type_exports, .list = true, .required = true, .offset = RESOURCE(argv),
          .most = 512, .help = "directories that clients may mount"},
         {"nfs", "clients", &type_clients, .list = true, .offset = RESOURCE(environment), .most = 64,
-         .fallback = "", .at_first = "", .help = "addresses and networks that may; default: everybody"},
+         .fallback = "", .at_first = "",
+         .help = "addresses and networks that may mount the exports; default: all"},
         {"nfs", "read-only", &type_bool, .offset = RESOURCE(read_only), .fallback = "no", .at_first = "",
-         .help = "clients write nothing"},
+         .help = "whether the exports are read-only"},
         {"nfs", "squash", &type_choice, .choices = nfs_squashes, .offset = RESOURCE(squash),
-         .fallback = "root", .at_first = "", .help = "which users of clients count as nobody"},
+         .fallback = "root", .at_first = "", .help = "client users that are mapped to the user nobody"},
         {"nfs", "address", &type_ip, .offset = RESOURCE(ip), .fallback = "", .at_first = "",
-         .help = "listens there alone; default: everywhere"},
+         .help = "address to listen on; default: all"},
         {"nfs", "port", &type_port, .offset = RESOURCE(port), .fallback = "2049", .at_first = "",
-         .help = "where it listens"},
+         .help = "TCP port to listen on"},
         {"nfs", "state", &type_path, .offset = RESOURCE(data), .most = 256, .fallback = "", .at_first = "",
-         .help = "where it remembers its clients; default: .nfs-NAME on the group's first file system"},
+         .help = "directory for client recovery state; default: .nfs-NAME on the first file system"},
         {"nfs", "lease", &type_span, .offset = RESOURCE(client_lease), .least = 5 * SECOND, .most = HOUR,
-         .fallback = "30s", .at_first = "", .help = "how long a silent client keeps its locks"},
-        TIMED("nfs", "monitor-interval", status_interval, DAY, "10s", "how often it is asked"),
-        TIMED("nfs", "monitor-timeout", status_timeout, HOUR, "20s", "until it has to answer"),
-        TIMED("nfs", "start-timeout", start_timeout, HOUR, "1m", "until it answers"),
-        TIMED("nfs", "stop-timeout", stop_timeout, HOUR, "1m", "until it has ended"),
+         .fallback = "30s", .at_first = "", .help = "time for which an unresponsive client keeps its locks"},
+        TIMED("nfs", "monitor-interval", status_interval, DAY, "10s", "interval between health checks"),
+        TIMED("nfs", "monitor-timeout", status_timeout, HOUR, "20s", "timeout for one health check"),
+        TIMED("nfs", "start-timeout", start_timeout, HOUR, "1m", "timeout for starting"),
+        TIMED("nfs", "stop-timeout", stop_timeout, HOUR, "1m", "timeout for stopping"),
 
         {"realserver", "device", &type_device, .offset = RESOURCE(device), .most = 16, .fallback = "",
-         .help = "network interface that does not answer for the address; default: none does"},
+         .help = "interface on which ARP replies for the address are suppressed; default: all"},
 
 #define SERVER_WORDS(section)                                                                                \
         {section,                                                                                            \
@@ -432,14 +433,14 @@ static const struct word words[] = {
          .choices = forwards,                                                                                \
          .offset = REAL(forward),                                                                            \
          .fallback = "masq",                                                                                 \
-         .help = "how packets reach the server"},                                                            \
+         .help = "packet forwarding method"},                                                                \
                 {section,                                                                                    \
                  "tunnel",                                                                                   \
                  &type_choice,                                                                               \
                  .choices = tunnels,                                                                         \
                  .offset = REAL(tunnel),                                                                     \
                  .fallback = "ipip",                                                                         \
-                 .help = "how packets are wrapped, with forward = tunnel"},                                  \
+                 .help = "encapsulation for forward = tunnel"},                                              \
                 {section,    "tunnel-port", &type_int,       .offset = REAL(tunnel_port),                    \
                  .least = 0, .most = 65535, .fallback = "0", .help = "UDP port of a gue tunnel"},            \
                 {section,                                                                                    \
@@ -448,122 +449,125 @@ static const struct word words[] = {
                  .choices = tunnel_checksums,                                                                \
                  .offset = REAL(checksum),                                                                   \
                  .fallback = "none",                                                                         \
-                 .help = "of gue and gre tunnels"},                                                          \
+                 .help = "checksum mode of gue and gre tunnels"},                                            \
                 {section,    "weight",      &type_int,       .offset = REAL(weight),                         \
                  .least = 0, .most = 65535, .fallback = "1", .help = "share of the new connections"},        \
                 {section,         "connections",                                                             \
                  &type_int,       .offset = REAL(upper),                                                     \
                  .least = 0,      .most = 1000000000,                                                        \
-                 .fallback = "0", .help = "connections at which it gets no more; 0 is without limit"},       \
+                 .fallback = "0", .help = "upper connection threshold; 0 is unlimited"},                     \
         {                                                                                                    \
                 section, "connections-again", &type_int,                                                     \
                         .offset = REAL(lower), .least = 0, .most = 1000000000, .fallback = "0",              \
-                        .help = "connections at which it gets some again; 0 is three quarters of these"      \
+                        .help = "lower connection threshold; 0 is three quarters of the upper one"           \
         }
         SERVER_WORDS("pool"),
         SERVER_WORDS("real"),
 
         {"virtual", "protocol", &type_choice, .choices = transports, .offset = VIRTUAL(transport),
-         .fallback = "tcp", .help = "of an address and port"},
+         .fallback = "tcp", .help = "transport protocol of an address and port"},
         {"virtual", "family", &type_choice, .choices = ip_versions, .offset = VIRTUAL(version),
-         .fallback = "ipv4", .help = "of a firewall mark"},
+         .fallback = "ipv4", .help = "IP version of a firewall mark"},
         {"virtual", "pool", &type_texts, .list = true, .required = true, .offset = VIRTUAL(pool),
-         .most = NAME_SIZE, .help = "pools whose servers stand behind it"},
+         .most = NAME_SIZE, .help = "the pools of real servers that receive the connections"},
         {"virtual", "scheduler", &type_name, .offset = VIRTUAL(scheduler), .most = SCHEDULER_SIZE,
-         .fallback = "<wlc; wrr with backend = nft>", .help = "how the next server is found"},
+         .fallback = "<wlc; wrr with backend = nft>", .help = "scheduling algorithm"},
         {"virtual", "scheduler-flags", &type_events, .list = true, .offset = VIRTUAL(flags),
-         .choices = scheduler_flags, .help = "of sh and mh"},
+         .choices = scheduler_flags, .help = "flags for the sh and mh schedulers"},
         {"virtual", "one-packet", &type_bool, .offset = VIRTUAL(one_packet), .fallback = "no",
-         .help = "whether each UDP packet finds its own server"},
+         .help = "whether each UDP packet is scheduled separately"},
         {"virtual", "persistence", &type_span, .offset = VIRTUAL(persistence), .least = 0, .most = 31 * DAY,
-         .fallback = "0s", .help = "how long a client stays with its server; 0s is not at all"},
+         .fallback = "0s", .help = "time for which a client stays with its server; 0s disables it"},
         {"virtual", "persistence-mask", &type_int, .offset = VIRTUAL(mask_bits), .least = 0, .most = 128,
-         .fallback = "0", .help = "bits of the network whose clients are one; 0: each by itself"},
+         .fallback = "0", .help = "prefix length that groups clients for persistence; 0: no grouping"},
         {"virtual", "persistence-engine", &type_text, .offset = VIRTUAL(retriever), .most = SCHEDULER_SIZE,
-         .fallback = "", .help = "what tells clients apart, such as sip; default: their address"},
+         .fallback = "", .help = "how clients are identified, such as sip; default: by address"},
         {"virtual", "fallback", &type_endpoint, .offset = VIRTUAL(fallback),
-         .help = "server for when too few work"},
+         .help = "server to use when too few real servers are healthy"},
         {"virtual", "fallback-forward", &type_choice, .choices = forwards,
-         .offset = VIRTUAL(fallback.forward), .fallback = "masq", .help = "how packets reach that"},
+         .offset = VIRTUAL(fallback.forward), .fallback = "masq",
+         .help = "forwarding method for the fallback server"},
         {"virtual", "failed", &type_choice, .choices = failed_servers, .offset = VIRTUAL(failed),
-         .fallback = "remove", .help = "what becomes of a server that does not work"},
+         .fallback = "remove", .help = "whether a failed server is removed or quiesced"},
         {"virtual", "slow-start", &type_span, .offset = VIRTUAL(slow_start), .least = 0, .most = HOUR,
-         .fallback = "0s", .help = "how long the weight of a server rises that works again"},
+         .fallback = "0s", .help = "time over which a recovered server regains its weight"},
         {"virtual", "quorum", &type_int, .offset = VIRTUAL(quorum), .least = 1, .most = SERVERS_MAX,
-         .fallback = "1", .help = "so many working servers make it up"},
+         .fallback = "1", .help = "healthy servers required for the service to come up"},
         {"virtual", "quorum-down", &type_int, .offset = VIRTUAL(quorum_down), .least = 0, .most = SERVERS_MAX,
-         .fallback = "0", .help = "fewer than so many make it down; 0: fewer than quorum"},
+         .fallback = "0", .help = "the service goes down below this many healthy servers; 0: same as quorum"},
 
         {"watch", "hosts", &type_hosts, .list = true, .required = true, .offset = WATCH(host),
-         .most = HOSTS_MAX, .help = "addresses or names of the machines"},
-        {"watch", "on", &type_where, .fallback = "leader", .help = "which node runs the checks"},
+         .most = HOSTS_MAX, .help = "IP addresses or names of the hosts to monitor"},
+        {"watch", "on", &type_where, .fallback = "leader", .help = "node that runs the checks"},
         {"watch", "depends", &type_watched, .list = true, .offset = WATCH(depends),
-         .help = "what it is reached through: while that fails, nothing of this watch is told"},
+         .help = "services whose failure suppresses the alerts of this watch"},
 
         {"watch service", "period", &type_periods, .list = true, .offset = SERVICE(period),
-         .count_offset = SERVICE(period_count), .help = "when failures are told"},
+         .count_offset = SERVICE(period_count), .help = "time periods in which failures are reported"},
         {"watch service", "depends", &type_watched, .list = true, .offset = SERVICE(depends),
-         .help = "what it needs: while that fails, nothing of this service is told"},
+         .help = "services whose failure suppresses the alerts of this service"},
         {"watch service", "flapping", &type_rate, .offset = SERVICE(flap_max),
          .count_offset = SERVICE(flap_window), .most = 16, .fallback = "6 in 10m",
-         .help = "changes that count as flapping"},
+         .help = "rate of state changes that counts as flapping"},
 
-        {"alert", "name", &type_name, .offset = ALERT(name), .most = NAME_SIZE, .fallback = "<its kind>",
-         .help = "tells alerts apart"},
+        {"alert", "name", &type_name, .offset = ALERT(name), .most = NAME_SIZE, .fallback = "<its type>",
+         .help = "unique name of the alert"},
         {"alert", "on", &type_events, .list = true, .offset = ALERT(on), .choices = alert_events,
-         .fallback = "<all>", .help = "what is told",
+         .fallback = "<all>", .help = "events to report",
          .at_first = "{down, up, moved, split, blocked, failing, flapping, fenced, quorum, acknowledged}"},
         {"alert", "for", &type_texts, .list = true, .offset = ALERT(about), .most = 128,
-         .help = "watches, their services, groups and nodes that it is about"},
+         .help = "watches, services, groups and nodes to report on"},
         {"alert", "period", &type_periods, .list = true, .offset = ALERT(period),
-         .count_offset = ALERT(period_count), .help = "when failures are told"},
-        {"alert", "after", &type_after, .fallback = "1", .help = "failures, or time, before it is told"},
+         .count_offset = ALERT(period_count), .help = "time periods in which failures are reported"},
+        {"alert", "after", &type_after, .fallback = "1",
+         .help = "number of failures, or time, before an alert is sent"},
         {"alert", "every", &type_span, .offset = ALERT(every), .least = 0, .most = 365 * DAY,
-         .fallback = "0s", .help = "how often a failure that lasts is told again; 0s is once"},
+         .fallback = "0s", .help = "interval between reminders of a lasting failure; 0s disables them"},
         {"alert", "unacknowledged", &type_span, .offset = ALERT(unacknowledged), .least = 0,
-         .most = 365 * DAY, .fallback = "0s", .help = "told only what nobody has acknowledged for so long"},
+         .most = 365 * DAY, .fallback = "0s",
+         .help = "report only failures that stay unacknowledged for this long"},
         {"alert", "most", &type_rate, .offset = ALERT(most), .count_offset = ALERT(most_window), .most = 1000,
-         .fallback = "60 in 1h", .help = "messages; more become one"},
+         .fallback = "60 in 1h", .help = "rate limit, above which messages are combined"},
         {"alert", "timeout", &type_span, .offset = ALERT(timeout), .least = 100 * MS, .most = HOUR,
-         .fallback = "30s", .help = "of one delivery"},
+         .fallback = "30s", .help = "timeout for one delivery"},
 
         {"alert exec", "command", &type_command, .required = true, .offset = ALERT(argv),
-         .help = "program and its arguments"},
+         .help = "the program and its arguments"},
 
         {"alert mon", "command", &type_command, .required = true, .offset = ALERT(argv),
-         .help = "mon's alert script and its own arguments"},
+         .help = "the mon alert script and its arguments"},
 
         {"alert mail", "to", &type_mails, .list = true, .required = true, .offset = ALERT(to), .most = 128,
-         .help = "addresses"},
+         .help = "email addresses of the recipients"},
         {"alert mail", "from", &type_mail, .offset = ALERT(from), .most = 128, .fallback = "",
-         .help = "the sender"},
+         .help = "email address of the sender"},
         {"alert mail", "server", &type_mail_server, .offset = ALERT(server), .most = 256,
-         .fallback = "smtp://localhost", .help = "who takes the mail"},
+         .fallback = "smtp://localhost", .help = "URL of the SMTP server"},
         {"alert mail", "tls", &type_choice, .choices = mail_tls, .offset = ALERT(tls), .fallback = "try",
          .help = "whether STARTTLS is used"},
         {"alert mail", "user", &type_text, .offset = ALERT(user), .most = 64, .fallback = "",
-         .help = "name for the login"},
+         .help = "user name for SMTP authentication"},
         {"alert mail", "password-file", &type_path, .offset = ALERT(secret_file), .most = 256, .fallback = "",
-         .help = "its first line is the password"},
+         .help = "file whose first line is the password"},
         {"alert mail", "ca", &type_path, .offset = ALERT(ca), .most = 256, .fallback = "",
-         .help = "file with the certificates that may have signed the server's"},
+         .help = "CA file for verifying the server"},
         {"alert mail", "gather", &type_span, .offset = ALERT(gather), .least = 0, .most = HOUR,
-         .fallback = "5s", .help = "what comes within this time is one mail"},
+         .fallback = "5s", .help = "alerts within this time are combined into one email"},
 
         {"alert webhook", "url", &type_url, .required = true, .offset = ALERT(url), .most = 512,
-         .help = "where the JSON is posted"},
+         .help = "URL to which the JSON is posted"},
         {"alert webhook", "style", &type_choice, .choices = webhook_styles, .offset = ALERT(style),
-         .fallback = "haven", .help = "what reads the JSON", .at_first = ""},
+         .fallback = "haven", .help = "format of the JSON payload", .at_first = ""},
         {"alert webhook", "header", &type_headers, .list = true, .offset = ALERT(header), .most = 64,
-         .help = "headers to add"},
+         .help = "additional HTTP headers"},
         {"alert webhook", "proxy", &type_url, .offset = ALERT(proxy), .most = 256, .fallback = "",
-         .help = "what the request goes through", .at_first = ""},
+         .help = "URL of the HTTP proxy", .at_first = ""},
         {"alert webhook", "token-file", &type_path, .offset = ALERT(secret_file), .most = 256, .fallback = "",
-         .help = "its first line is the bearer token"},
+         .help = "file whose first line is the bearer token"},
         {"alert webhook", "ca", &type_path, .offset = ALERT(ca), .most = 256, .fallback = "",
-         .help = "file with the certificates that may have signed the server's"},
+         .help = "CA file for verifying the server"},
         {"alert webhook", "gather", &type_span, .offset = ALERT(gather), .least = 0, .most = HOUR,
-         .fallback = "1s", .help = "what comes within this time is one request"},
+         .fallback = "1s", .help = "alerts within this time are combined into one request"},
 };
 
 const struct word *word_at(size_t i)

@@ -68,7 +68,7 @@ def test_what_cannot_change_live_is_refused_with_the_way_to_do_it(pair):
     c.configure("alpha", c.text.replace("cluster lab {\n", "cluster lab {\n    port = 7000\n", 1))
     refused = c["alpha"].haven("reload", check=False)
     assert refused.returncode == 1
-    assert "the port cannot change while the cluster runs" in refused.stderr
+    assert "the cluster port cannot be changed while the cluster is running" in refused.stderr
     c.configure("alpha", c.text.replace("node beta", "node gamma").replace("beta}", "gamma}"))
     refused = c["alpha"].haven("reload", check=False)
     assert refused.returncode == 1

@@ -65,7 +65,7 @@ def test_a_new_cluster_whose_file_names_no_times_finds_them(pair):
 
     # one node that names them has its way, as one of an earlier release has
     c.configure("beta", no_times.replace("cluster lab {\n", "cluster lab {\n    dead = 500ms\n", 1))
-    assert "heartbeat and dead are named now" in c["beta"].haven("reload").stdout
+    assert "heartbeat and dead are now set explicitly" in c["beta"].haven("reload").stdout
     wait_chosen(False)
     wait_for(lambda: {s.get("dead_us") for s in speeds(c).values()} == {500000}, 15, lambda: "500 ms; now: %s" % speeds(c))
     c.configure("beta", no_times)

@@ -31,12 +31,12 @@ def large_director(services, servers, wrong=0, weight=1):
 def test_a_large_file_with_mistakes_changes_nothing(pair):
     c = pair()
     before = state(c)
-    for more, said in ((many_groups(5000), "more than 64 groups"),
+    for more, said in ((many_groups(5000), "too many group sections; the maximum is 64"),
                        ("group lb { nodes = alpha\n%s}\n" % large_director(1000, 10, wrong=20),
-                        "director front has no setting 'wrod19'"),
+                        "director front: unknown setting 'wrod19'"),
                        ("group x { nodes = alpha\n%s}\n"
                         % "".join("address 10.%d.%d.1/32 { }\n" % (a // 200, a % 200) for a in range(50000)),
-                        "more than 32 resources")):
+                        "too many resources; the maximum is 32")):
         c.configure("alpha", c.text + more)
         refused = c["alpha"].haven("reload", check=False)
         assert refused.returncode == 1, refused

@@ -479,7 +479,7 @@ def test_check_reads_standard_input_and_what_haven_config_names(good):
     fine = haven("check", "-", input=good.read_text())
     assert fine.returncode == 0 and fine.stdout.startswith("standard input is good: cluster shop"), fine
     bad = haven("check", "-", input="group web { }\n")
-    assert bad.returncode == 1 and "standard input:1: group web needs nodes" in bad.stderr, bad
+    assert bad.returncode == 1 and "standard input:1: group web: the required setting 'nodes' is missing" in bad.stderr, bad
     for command in ("check", "prove"):
         environment = {"PATH": os.environ["PATH"], "HAVEN_CONFIG": str(good)}
         named = subprocess.run([HAVEN, command], capture_output=True, text=True, timeout=60, env=environment, check=False)
@@ -498,17 +498,17 @@ def test_check_says_what_may_be_meant_otherwise(good):
     good.write_text(good.read_text() + "watch w { hosts = 10.0.0.9  service s { check http { url = http://%h/\n"
                     "expect = Ticket#42\n} } }\n")
     checked = haven("check", str(good))
-    assert checked.returncode == 0 and 'haven.conf:10: \'#\' begins a comment within a word' in checked.stdout, checked
+    assert checked.returncode == 0 and 'haven.conf:10: \'#\' starts a comment even within a word' in checked.stdout, checked
     good.write_text(good.read_text().replace("Ticket#42\n}", "Ticket#42 }\n"))
     checked = haven("check", str(good))
-    assert checked.returncode == 1 and "on line 10 a '#' begins a comment, and the '}' behind it" in checked.stderr, checked
+    assert checked.returncode == 1 and "the '}' on line 10 is ignored because the '#' before it" in checked.stderr, checked
 
 
 def test_check_names_the_node_whose_page_nobody_could_ask(good):
     good.write_text(good.read_text() + "web { address = {127.0.0.1, 10.0.0.1} }\n")
-    assert "haven.conf:9: address: none of them is one of node beta" in haven("check", str(good)).stdout
+    assert "haven.conf:9: address: the list contains no address of node beta" in haven("check", str(good)).stdout
     good.write_text(good.read_text().replace("127.0.0.1, 10.0.0.1", "10.0.0.1, fd00::2"))
-    assert "none of them" not in haven("check", str(good)).stdout
+    assert "contains no address" not in haven("check", str(good)).stdout
 
 
 def test_check_says_when_a_reload_takes_too_long(good):

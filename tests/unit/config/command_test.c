@@ -56,23 +56,23 @@ static void what_only_a_shell_could_do_is_refused(void **state)
                 const char *text;
                 const char *why; /* part of it */
         } rows[] = {
-                {"", "is no command"},
-                {" \t ", "is no command"},
+                {"", "is an empty command"},
+                {" \t ", "is an empty command"},
                 {"nginx", "absolute path"},
                 {"./nginx", "absolute path"},
                 {"'' /bin/a", "absolute path"},
-                {"/bin/a 'b", "has a ' that is never closed"},
-                {"/bin/a \"b", "has a \" that is never closed"},
-                {"/bin/a \"b\\", "has a \" that is never closed"},
-                {"/bin/a b\\", "ends in a backslash"},
-                {"/bin/a $HOME", "holds '$'"},
-                {"/bin/a \"$HOME\"", "holds '$'"},
-                {"/bin/a \"`b`\"", "holds '`'"},
-                {"/bin/a | /bin/b", "holds '|'"},
-                {"/bin/a && /bin/b", "holds '&'"},
-                {"/bin/a; /bin/b", "holds ';'"},
-                {"/bin/a <b", "holds '<'"},
-                {"/bin/a 2>b", "holds '>'"},
+                {"/bin/a 'b", "has an unterminated single quote"},
+                {"/bin/a \"b", "has an unterminated double quote"},
+                {"/bin/a \"b\\", "has an unterminated double quote"},
+                {"/bin/a b\\", "ends with a backslash"},
+                {"/bin/a $HOME", "contains '$'"},
+                {"/bin/a \"$HOME\"", "contains '$'"},
+                {"/bin/a \"`b`\"", "contains '`'"},
+                {"/bin/a | /bin/b", "contains '|'"},
+                {"/bin/a && /bin/b", "contains '&'"},
+                {"/bin/a; /bin/b", "contains ';'"},
+                {"/bin/a <b", "contains '<'"},
+                {"/bin/a 2>b", "contains '>'"},
         };
         char why[128];
 

@@ -32,8 +32,9 @@ static const struct row {
         {"cluster c { start-wait = 5s }" NODES GROUP CHECK "}" ALERT, "cluster: start-wait 10s -> 5s\n",
          NULL},
         {"cluster c { key = /k }" NODES GROUP CHECK "}" ALERT, "cluster: key /etc/haven/key -> /k\n", NULL},
-        {"cluster d { }" NODES GROUP CHECK "}" ALERT, "cluster: name c -> d\n", "the cluster's name"},
-        {"cluster c { port = 7000 }" NODES GROUP CHECK "}" ALERT, "cluster: port 694 -> 7000\n", "the port"},
+        {"cluster d { }" NODES GROUP CHECK "}" ALERT, "cluster: name c -> d\n", "the cluster name"},
+        {"cluster c { port = 7000 }" NODES GROUP CHECK "}" ALERT, "cluster: port 694 -> 7000\n",
+         "the cluster port"},
         {"cluster c { profile = fast }" NODES GROUP CHECK "}" ALERT,
          "cluster: heartbeat 100ms -> 20ms\ncluster: dead 500ms -> 100ms\ncluster: warn 300ms -> 60ms\n",
          NULL},
@@ -46,11 +47,10 @@ static const struct row {
         {CLUSTER NODES "group g {\nnodes = {b, a}\naddress 10.0.0.9/24 { }\nservice s { }\n" CHECK "}" ALERT,
          "group g: nodes {a, b} -> {b, a}\n", NULL},
         {CLUSTER NODES "group g {\nnodes = {a, b}\nservice s { }\naddress 10.0.0.9/24 { }\n" CHECK "}" ALERT,
-         "group g: address 10.0.0.9/24 has another place in the order\n", NULL},
+         "group g: address 10.0.0.9/24 moved in the start order\n", NULL},
         {CLUSTER NODES "group g {\nnodes = {a, b}\nservice s { warm = yes }\naddress 10.0.0.9/24 { }\n" CHECK
                        "}" ALERT,
-         "group g, service s: warm no -> yes\ngroup g: address 10.0.0.9/24 has another place in the order\n",
-         NULL},
+         "group g, service s: warm no -> yes\ngroup g: address 10.0.0.9/24 moved in the start order\n", NULL},
         {CLUSTER NODES "group g {\nnodes = {a, b}\naddress 10.0.0.8/24 { }\nservice s { }\n" CHECK "}" ALERT,
          "group g: address 10.0.0.9/24 removed\ngroup g: address 10.0.0.8/24 added\n", NULL},
         {CLUSTER NODES GROUP "check http {\nurl = http://10.0.0.9/\nfall = 5\n} }" ALERT,
@@ -213,8 +213,8 @@ static void naming_the_default_times_is_a_change(void **state)
                 assert_int_equal(config_difference(old, fresh, to), 1);
                 assert_int_equal(config_difference(fresh, old, to), 1);
                 fclose(to);
-                assert_string_equal(told, "cluster: heartbeat and dead are named now\n"
-                                          "cluster: heartbeat and dead are no longer named\n");
+                assert_string_equal(told, "cluster: heartbeat and dead are now set explicitly\ncluster: "
+                                          "heartbeat and dead are no longer set explicitly\n");
                 assert_true(fresh->digest == old->digest);
                 free(told);
                 config_free(fresh);

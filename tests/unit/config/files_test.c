@@ -41,7 +41,7 @@ static void is_refused_with_these_words(void **state)
         assert_null(c);
         char *expected = out_of(path);
         if (strstr(path, "sql-") && !check_kind_is_built(CHECK_POSTGRESQL))
-                assert_non_null(strstr(said, "check postgresql: this haven was built without libpq"));
+                assert_non_null(strstr(said, "check postgresql: haven was built without libpq"));
         else
                 assert_string_equal(said, expected);
         free(said);
@@ -172,7 +172,7 @@ static void a_command_gets_its_host_once(void **state)
 static void what_may_be_meant_otherwise_is_told(void **state)
 {
         static const char *const cases[][2] = {
-                {"check smtp { address = 10.0.0.9 }", "greets later than 1s"},
+                {"check smtp { address = 10.0.0.9 }", "greeting takes longer than 1s"},
                 {"check smtp { address = 10.0.0.9  interval = 30s  timeout = 10s }", NULL},
                 {"check tls { address = 10.0.0.9  verify = yes }", "server-name"},
                 {"check tls { address = 10.0.0.9  verify = yes  server-name = a.example }", NULL},
@@ -183,7 +183,8 @@ static void what_may_be_meant_otherwise_is_told(void **state)
                 {"check command { command = /p  style = nagios }", NULL},
                 {"address 10.0.0.8/24 { route = \"default via 10.1.0.1\" }", "gateway"},
                 {"address 10.0.0.8/24 { route = \"default via 10.0.0.1\" }", NULL},
-                {"filesystem /a { device = /dev/shop/a } }\ngroup h { nodes = a  filesystem /b { device = /dev/shop/b }",
+                {"filesystem /a { device = /dev/shop/a } }\ngroup h { nodes = a  filesystem /b { device = "
+                 "/dev/shop/b }",
                  "LVM wants one machine"},
                 {"filesystem /a { device = /dev/mapper/san-a } }\n"
                  "group h { nodes = a  filesystem /b { device = /dev/mapper/san-b }",
@@ -323,11 +324,11 @@ static void a_node_gets_no_more_addresses_than_the_ledger_holds(void **state)
         assert_null(config_parse(bad, "bad", mistakes_to, to));
         assert_null(config_parse(unbounded, "unbounded", mistakes_to, to));
         fclose(to);
-#define TOO_MANY                                                                                               \
-        "1056 floating addresses may come to it when others fail, and a node holds 1024 at most: take it out " \
-        "of the nodes of some groups, or let its capacity bound what it gets\n"
-        assert_string_equal(said, "bad:2: node a: " TOO_MANY "bad:3: node b: " TOO_MANY
-                                  "unbounded:3: node b: " TOO_MANY);
+#define TOO_MANY                                                                                             \
+        "could receive 1056 virtual IPs when other nodes fail, but the maximum per node is 1024; remove it " \
+        "from the nodes of some groups, or limit it with capacity\n"
+        assert_string_equal(said, "bad:2: node a " TOO_MANY "bad:3: node b " TOO_MANY
+                                  "unbounded:3: node b " TOO_MANY);
         free(said);
         free(good);
         free(bad);
@@ -484,7 +485,7 @@ static void a_blank_that_only_looks_like_one_is_named_with_its_line(void **state
                 fclose(to);
                 snprintf(place, sizeof(place), "spoilt:%d: ", line);
                 const char *told = strstr(other ? other->notes ? other->notes : "" : said, place);
-                if (!told || !strstr(told, "U+00A0 is a blank of another kind"))
+                if (!told || !strstr(told, "U+00A0 is a non-ASCII space"))
                         fail_msg("%s:%d: silent: %s", (char *)*state, line, said);
                 config_free(other);
                 free(said);

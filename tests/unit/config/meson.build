@@ -7,6 +7,7 @@ test('config-files', executable('test-config-files', 'files_test.c', link_with: 
 test('config-command', executable('test-config-command', 'command_test.c', dependencies: [config, cmocka]))
 test('config-period', executable('test-config-period', 'period_test.c', dependencies: [config, cmocka]))
 test('config-pool', executable('test-config-pool', 'pool_test.c', link_with: config_files, dependencies: [config, cmocka]))
+test('config-split', executable('test-config-split', 'split_test.c', link_with: config_files, dependencies: [config, cmocka]))
 test('config-difference', executable('test-config-difference', 'difference_test.c', link_with: config_files, c_args: config_paths,
                                      dependencies: [config, cmocka]))
 test('config-witness', executable('test-config-witness', 'witness_test.c', link_with: config_files, dependencies: [config, cmocka]))

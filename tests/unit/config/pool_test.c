@@ -28,10 +28,10 @@ static void an_odd_rhythm_is_told(void **state)
 {
         static const char *const cases[][2] = {
                 {"tcp { interval = 2s  timeout = 5s  fall = 3 }",
-                 "f:4: check tcp: timeout 5s is longer than interval 2s: a server that hangs is looked at "
-                 "every 5s only, and stays in for 15s\n"},
+                 "f:4: check tcp: timeout 5s is longer than interval 2s, so an unresponsive server is "
+                 "checked only every 5s and stays in the pool for 15s\n"},
                 {"tcp { interval = 2s  quick = 5s }",
-                 "f:4: check tcp: quick 5s is longer than interval 2s, and so does nothing\n"},
+                 "f:4: check tcp: quick 5s has no effect, because it is longer than interval 2s\n"},
                 {"tcp { interval = 5s  timeout = 5s  quick = 1s }", NULL},
         };
 
@@ -55,8 +55,7 @@ static void a_contradiction_is_refused_to_who_writes_it(void **state)
 
         assert_null(config_parse(text, "f", mistakes_to, to));
         fclose(to);
-        assert_string_equal(said, "f:4: check smtp: verify, but no certificate is asked for: write tls = "
-                                  "starttls, too\n");
+        assert_string_equal(said, "f:4: check smtp: verify requires TLS; add tls = starttls\n");
         free(said);
         strict_set(false);
         struct config *c = parsed(text);
@@ -64,11 +63,73 @@ static void a_contradiction_is_refused_to_who_writes_it(void **state)
         config_free(c);
 }
 
+/* The errors for a director with `count` real servers in two pools. The caller frees them. */
+static char *errors_of_director(const char *backend, const char *settings, int count)
+{
+        char *text = NULL, *errors = NULL;
+        size_t size = 0;
+        FILE *to = open_memstream(&text, &size);
+
+        fprintf(to,
+                "cluster c { }\nnode a { address = 10.0.0.1 }\ngroup g { nodes = a  director d { backend = %s\n"
+                "virtual 10.0.0.8:80 { pool = {p, q}  %s }\npool p { real 10.2.0.1:80 { } }\npool q {\n",
+                backend, settings);
+        for (int i = 1; i < count; i++)
+                fprintf(to, "real 10.1.%d.%d:80 { }\n", i / 250, i % 250 + 1);
+        fputs("} } }\n", to);
+        fclose(to);
+        to = open_memstream(&errors, &size);
+        config_free(config_parse(text, "f", mistakes_to, to));
+        fclose(to);
+        free(text);
+        return errors;
+}
+
+static void nft_limits_the_servers_of_a_service(void **state)
+{
+        static const struct {
+                const char *backend, *settings;
+                int count;
+                const char *error;
+        } cases[] = {
+                {"nft", "scheduler = mh", 508, NULL},
+                {"nft", "scheduler = mh", 509,
+                 "f:4: virtual 10.0.0.8:80 has 509 real servers, but backend = nft supports at most 508 with "
+                 "scheduler = mh; remove servers or use backend = ipvs\n"},
+                {"nft", "scheduler = sh  fallback = 127.0.0.1:80", 507, NULL},
+                {"nft", "scheduler = sh  fallback = 127.0.0.1:80", 508,
+                 "509 real servers including the fallback"},
+                {"nft", "", 1023, NULL},
+                {"nft", "", 1024, "at most 1023 with scheduler = wrr"},
+                {"ipvs", "scheduler = mh", 1024, NULL},
+                {"auto", "scheduler = mh", 1024, NULL},
+        };
+
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+                char *errors = errors_of_director(cases[i].backend, cases[i].settings, cases[i].count);
+                if (cases[i].error ? !strstr(errors, cases[i].error) : errors[0] != '\0')
+                        fail_msg("case %zu: '%s'", i, errors);
+                free(errors);
+        }
+}
+
+/* Earlier releases accepted such a file, so havend must still start with it. */
+static void the_nft_limit_does_not_prevent_a_start(void **state)
+{
+        strict_set(false);
+        char *errors = errors_of_director("nft", "scheduler = mh", 509);
+        strict_set(true);
+        assert_string_equal(errors, "");
+        free(errors);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(an_odd_rhythm_is_told),
                 cmocka_unit_test(a_contradiction_is_refused_to_who_writes_it),
+                cmocka_unit_test(nft_limits_the_servers_of_a_service),
+                cmocka_unit_test(the_nft_limit_does_not_prevent_a_start),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

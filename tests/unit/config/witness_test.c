@@ -64,20 +64,21 @@ static void each_mistake_has_its_line(void **state)
         } cases[] = {
                 {"# one\n# two\n\ncluster shop { key = /etc/haven/shop.key }\ncluster mail { kye = "
                  "/etc/m.key }\n",
-                 NAME ":5: a cluster has no setting 'kye' here, only 'key'\n" NAME
-                      ":5: cluster mail needs key: the absolute path of a file with the cluster's key, mode "
-                      "0600\n"},
+                 NAME ":5: unknown setting 'kye'; the cluster section of a witness accepts only 'key'\n" NAME
+                      ":5: cluster mail: key must be set to the absolute path of the cluster's key file "
+                      "(mode 0600)\n"},
                 {"port = 010\ncluster a { key = /k }\nport = 1\n",
-                 NAME ":1: port: '010' is none, 1 to 65535 are\n" NAME ":3: port is set twice\n"},
+                 NAME ":1: port: '010' is not a valid port; use a number from 1 to 65535\n" NAME
+                      ":3: port is set twice; remove one of the two settings\n"},
                 {"cluster a {\n key = /k\n", NAME ":1: this '{' is never closed\n"},
                 {"address = {10.0.0.9,\n witness}\ncluster a { key = /k }\ncluster a { key = /k }\n",
-                 NAME ":2: address: 'witness' is no numeric address, such as 10.0.0.9\n" NAME
-                      ":4: cluster a is there twice\n"},
-                {"port 6941\n", NAME ":1: 'port' is unknown here, and so is what follows; a value of several "
-                                     "words needs quotes\n"},
-                {"listen = 10.0.0.9\n",
-                 NAME ":1: 'listen' is unknown here: a witness has address, port and cluster\n"},
-                {"", NAME ":0: there is no cluster to serve: cluster NAME { key = /etc/haven/NAME.key }\n"},
+                 NAME ":2: address: 'witness' is not a valid IP address; write, for example, 10.0.0.9\n" NAME
+                      ":4: cluster a is defined twice; remove one of the sections\n"},
+                {"port 6941\n", NAME ":1: syntax error at 'port'; write a setting as NAME = VALUE, and quote "
+                                     "a value that contains spaces\n"},
+                {"listen = 10.0.0.9\n", NAME ":1: unknown keyword 'listen'; a witness configuration accepts "
+                                             "only address, port and cluster\n"},
+                {"", NAME ":0: no clusters are defined; add cluster NAME { key = /etc/haven/NAME.key }\n"},
         };
         struct witness_config c;
 

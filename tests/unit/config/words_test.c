@@ -2,6 +2,7 @@
 #include "config/words.h"
 
 #include "base/text.h"
+#include "config/difference.h"
 #include "files.h"
 
 #include <setjmp.h>
@@ -115,9 +116,9 @@ static void range_text(const struct word *w, char *text, size_t size)
 
         outside.offset = 0;
         assert_int_not_equal(w->type->set(&outside, &to, "9000d", why, sizeof(why)), 0);
-        const char *range = strstr(why, "write ");
+        const char *range = strstr(why, "the valid range is ");
         assert_non_null(range);
-        text_copy(text, size, range + strlen("write "));
+        text_copy(text, size, range + strlen("the valid range is "));
 }
 
 static void the_manual_says_what_the_table_says(void **state)
@@ -174,6 +175,28 @@ static void the_manual_says_what_the_table_says(void **state)
                 free(pages[i]);
 }
 
+/* Omitting a setting must mean the same as writing the default that the table states. */
+static void stated_cluster_defaults_change_nothing(void **state)
+{
+        struct config *omitted = parsed("cluster c { }\nnode a { address = 10.0.0.1 }\n");
+        const struct word *w;
+        char text[256];
+
+        for (size_t i = 0; (w = word_next("cluster", NULL, &i));) {
+                /* The table has their initial values, and setting them disables automatic tuning. */
+                bool tuned = strcmp(w->name, "heartbeat") == 0 || strcmp(w->name, "dead") == 0;
+                if (tuned || !w->fallback || !w->fallback[0] || w->fallback[0] == '<')
+                        continue;
+                snprintf(text, sizeof(text), "cluster c { %s = %s }\nnode a { address = 10.0.0.1 }\n",
+                         w->name, w->fallback);
+                struct config *stated = parsed(text);
+                if (config_difference(omitted, stated, stderr) != 0)
+                        fail_msg("%s = %s is not the default", w->name, w->fallback);
+                config_free(stated);
+        }
+        config_free(omitted);
+}
+
 /* And no word that does not exist. */
 static void knows_no_other_words(const char *manual)
 {
@@ -215,6 +238,7 @@ int main(void)
                 cmocka_unit_test(a_slip_is_recognised_and_another_word_is_not),
                 cmocka_unit_test(all_words_of_a_section_are_found),
                 cmocka_unit_test(the_manual_says_what_the_table_says),
+                cmocka_unit_test(stated_cluster_defaults_change_nothing),
                 cmocka_unit_test(the_manual_knows_no_other_words),
         };
 

@@ -215,7 +215,7 @@ def test_what_editors_do_to_a_file_changes_nothing(tmp_path):
 
 
 @pytest.mark.parametrize("content, said", [
-    (b"vrrp_instance a {\nstate\0 x\n}\n", "it holds a NUL byte in line 2"),
+    (b"vrrp_instance a {\nstate\0 x\n}\n", "it contains a NUL byte on line 2"),
     (b"\xff\xfev\0r\0", "UTF-16"),
     (None, "No such file"),
 ], ids=["nul", "utf-16", "missing"])
