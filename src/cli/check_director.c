@@ -16,6 +16,8 @@ static bool files_are_right(const struct config_director *d)
         struct plan plan;
         int error = plan_from_config(d, &plan, why);
 
+        if (!error && d->backend == BACKEND_NFT && !plan_fits_nft(&plan, why))
+                error = -EINVAL;
         if (error == -ENOENT)
                 fprintf(stderr, "%s, on this machine\n", why);
         else if (error)

@@ -148,9 +148,9 @@ const char *change_format(const struct change *c, char text[static CHANGE_TEXT])
 {
         char key[VIRTUAL_TEXT], server[SERVER_TEXT] = "", how[80] = "";
         static const char *const verb[] = {
-                [CHANGE_SERVICE_ADD] = "added",        [CHANGE_SERVICE_SET] = "changed",
-                [CHANGE_SERVER_ADD] = "adding",        [CHANGE_SERVER_SET] = "setting",
-                [CHANGE_SERVER_REMOVE] = "taking out", [CHANGE_SERVICE_REMOVE] = "removed",
+                [CHANGE_SERVICE_ADD] = "added",      [CHANGE_SERVICE_SET] = "changed",
+                [CHANGE_SERVER_ADD] = "adding",      [CHANGE_SERVER_SET] = "setting",
+                [CHANGE_SERVER_REMOVE] = "removing", [CHANGE_SERVICE_REMOVE] = "removed",
         };
 
         virtual_key_format(&c->service->key, key);

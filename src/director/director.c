@@ -63,7 +63,7 @@ void director_failed(struct director *d, const char *text)
         case TASK_LOOK: director_end(d, DIRECTOR_EV_ABSENT, d->trouble); break;
         case TASK_VERIFY:
                 if (d->active)
-                        log_warning("director: %s, trying again in 3 s", text);
+                        log_warning("director: %s; retrying in 3 s", text);
                 else if (!known)
                         log_warning("director: not ready to take over: %s", text);
                 director_begin(d, TASK_NONE);
@@ -113,7 +113,7 @@ void director_tell(const struct director *d, const struct changes *c)
                         d->setup.on_change(d->setup.user, &c->change[i]);
         }
         if (c->count > TOLD_MOST)
-                log_info("director: and %zu changes more", c->count - TOLD_MOST);
+                log_info("director: %zu more changes are not shown", c->count - TOLD_MOST);
 }
 
 bool director_tends(const struct director *d)
@@ -405,9 +405,9 @@ size_t director_drain(struct director *d, const struct ip *ip, uint16_t port, bo
                 error = keep_drain(director_file(d, "drained", path), &d->drains,
                                    &(struct drained){*ip, port}, drain);
         if (error)
-                log_warning(
-                        "director: drained servers cannot be kept: %s: the next daemon does not know of them",
-                        strerror(-error));
+                log_warning("director: cannot save the list of drained servers to %s: %s; they will be back "
+                            "in service after havend restarts",
+                            director_file(d, "drained", path), strerror(-error));
         director_look_soon(d);
         return places;
 }

@@ -97,7 +97,7 @@ void director_start_checks(struct director *d)
                 }
         }
         if (error)
-                log_error("director: %s: checks cannot be started: %s", d->keep_path, strerror(-error));
+                log_error("director %s: cannot start the health checks: %s", d->name, strerror(-error));
 }
 
 /* A check keeps its number across plans and restarts by what it is called; of two, one gives way. */

@@ -90,8 +90,8 @@ struct director {
         bool renewed;        /* the plan is another since the table was set up */
         struct table wanted; /* what the task leads to */
         struct table actual; /* the kernel's, as far as we know; ours only, while active */
-        char trouble[CHANGE_TEXT + IPVS_WHY + 64];
-        char shut[64 + IP_TEXT]; /* the table stands, and the kernel forwards nothing; "" */
+        char trouble[CHANGE_TEXT + IPVS_WHY + 96];
+        char shut[96 + IP_TEXT]; /* the table stands, and the kernel forwards nothing; "" */
         instant look_again;
         instant counted; /* when the counters that are known were read */
 

@@ -186,8 +186,8 @@ static int note(struct kept *k, const struct loopback *l, char *why)
                 if (!error && k->found_count == FOUND_MAX)
                         error = -ENOSPC;
                 if (error) {
-                        snprintf(why, LOOPBACK_WHY, "net.ipv4.conf.%s.%s: %s", scope, quiet[i].name,
-                                 strerror(-error));
+                        snprintf(why, LOOPBACK_WHY, "cannot read net.ipv4.conf.%s.%s: %s", scope,
+                                 quiet[i].name, strerror(-error));
                         return error;
                 }
                 text_copy(f.scope, sizeof(f.scope), scope);
@@ -212,7 +212,7 @@ static int silence(const struct loopback *l, char *why)
                         changed = 1;
                 }
                 if (error) {
-                        snprintf(why, LOOPBACK_WHY, "net.ipv4.conf.%s.%s cannot be set to %ld: %s", scope,
+                        snprintf(why, LOOPBACK_WHY, "cannot set net.ipv4.conf.%s.%s to %ld: %s", scope,
                                  quiet[i].name, quiet[i].least, strerror(-error));
                         return error;
                 }
@@ -236,8 +236,8 @@ static int restore(struct kept *k, char *why)
                 if (failed == -EBUSY)
                         continue;
                 error = failed;
-                snprintf(why, LOOPBACK_WHY, "net.ipv4.conf.%s.%s cannot be set back to %ld: %s", f->scope,
-                         f->name, f->value, strerror(-failed));
+                snprintf(why, LOOPBACK_WHY, "cannot reset net.ipv4.conf.%s.%s to %ld: %s", f->scope, f->name,
+                         f->value, strerror(-failed));
         }
         k->found_count = left;
         return error;
@@ -321,11 +321,11 @@ int loopback_set(const struct loopback *l, char why[static LOOPBACK_WHY])
                 return silenced;
         int added = address_ensure(&l->ip);
         if (added < 0) {
-                snprintf(why, LOOPBACK_WHY, "cannot be added to lo: %s", strerror(-added));
+                snprintf(why, LOOPBACK_WHY, "cannot add the address to lo: %s", strerror(-added));
                 return added;
         }
         if (added)
-                snprintf(why, LOOPBACK_WHY, "it was not on lo");
+                snprintf(why, LOOPBACK_WHY, "the address was missing from lo");
         else if (silenced)
                 snprintf(why, LOOPBACK_WHY, "arp_ignore or arp_announce had been lowered");
         return added || silenced;
@@ -343,7 +343,7 @@ int loopback_clear(const struct loopback *l, char why[static LOOPBACK_WHY])
         if (!error)
                 error = address_drop(&l->ip);
         if (error) {
-                snprintf(why, LOOPBACK_WHY, "it cannot be taken off lo: %s", strerror(-error));
+                snprintf(why, LOOPBACK_WHY, "cannot remove the address from lo: %s", strerror(-error));
                 return error;
         }
         *u = k.user[--k.user_count];

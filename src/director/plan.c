@@ -1,6 +1,7 @@
 #include "director/plan.h"
 
 #include "base/text.h"
+#include "director/nft/text.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -188,7 +189,7 @@ static const char *place_of(const struct plan *p, const struct plan_service *s,
                             char text[static PLAN_WHY / 4])
 {
         if (s->file == SIZE_MAX)
-                snprintf(text, PLAN_WHY / 4, "the configuration's line %d", s->line);
+                snprintf(text, PLAN_WHY / 4, "line %d of the haven configuration", s->line);
         else
                 snprintf(text, PLAN_WHY / 4, "%s:%d", p->file[s->file].path, s->line);
         return text;
@@ -206,9 +207,41 @@ static int find_twins(struct plan *p, char why[static PLAN_WHY])
                 other = one;
                 one++;
         }
-        snprintf(why, PLAN_WHY, "%s: %s is in %s, too", place_of(p, other, here),
+        snprintf(why, PLAN_WHY, "%s: virtual service %s is already defined in %s", place_of(p, other, here),
                  virtual_key_format(&one->service.key, key), place_of(p, one, there));
         return -EEXIST;
+}
+
+static bool service_fits_nft(const struct plan_service *p, char why[static NFT_WHY])
+{
+        struct virtual_service s = p->service;
+
+        s.count = 0;
+        s.server = calloc(p->server_count + 1, sizeof(*s.server));
+        if (!s.server) {
+                text_copy(why, NFT_WHY, strerror(ENOMEM));
+                return false;
+        }
+        for (size_t i = 0; i < p->server_count; i++)
+                if (p->server[i].use != USE_NEVER || p->failed == FAILED_QUIESCE)
+                        s.server[s.count++] = p->server[i].real;
+        if (p->has_fallback)
+                s.server[s.count++] = p->fallback;
+        bool fits = nft_can(&s, why);
+        free(s.server);
+        return fits;
+}
+
+bool plan_fits_nft(const struct plan *p, char why[static PLAN_WHY])
+{
+        char reason[NFT_WHY], place[PLAN_WHY / 4];
+
+        for (size_t i = 0; i < p->service_count; i++)
+                if (!service_fits_nft(&p->service[i], reason)) {
+                        snprintf(why, PLAN_WHY, "%s: %s", place_of(p, &p->service[i], place), reason);
+                        return false;
+                }
+        return true;
 }
 
 /* The checks get other numbers. */

@@ -106,6 +106,8 @@ int plan_from_config(const struct config_director *d, struct plan *ret_plan, cha
 /* The same where plan_put_files() has read the files before, with this `error` and `why`: reads nothing. `plan` is what
  * it has made of them, and becomes the whole. */
 int plan_join(const struct config_director *d, struct plan *plan, int error, char why[static PLAN_WHY]);
+/* Whether the nftables backend supports every service with all of its servers; if not, `why` names the first. */
+bool plan_fits_nft(const struct plan *p, char why[static PLAN_WHY]);
 /* A plan that has nothing but the names of the files: they are to be read later. The answer is always this one. */
 #define PLAN_UNREAD (-EAGAIN)
 int plan_unread(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY]);

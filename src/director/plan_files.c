@@ -29,7 +29,7 @@ static int open_regular(const char *path, struct stat *ret_stat, struct ldirecto
         if (error)
                 snprintf(text, sizeof(ret_mistake->text), "%s", strerror(-error));
         else if (!S_ISREG(ret_stat->st_mode))
-                snprintf(text, sizeof(ret_mistake->text), "it is no regular file");
+                snprintf(text, sizeof(ret_mistake->text), "it is not a regular file");
         else if (ret_stat->st_size > PLAN_FILE_MAX)
                 snprintf(text, sizeof(ret_mistake->text), "it is larger than %d MiB", PLAN_FILE_MAX >> 20);
         else
@@ -286,7 +286,7 @@ int plan_put_files(struct plan *to, char *const *paths, char why[static PLAN_WHY
 int plan_unread(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY])
 {
         *ret_plan = (struct plan){0};
-        snprintf(why, PLAN_WHY, "its files are being read");
+        snprintf(why, PLAN_WHY, "the ldirectord files are still being read");
         for (char **path = d->ldirectord; path && *path; path++)
                 if (!add_file(ret_plan, *path))
                         return -ENOMEM;

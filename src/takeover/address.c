@@ -280,7 +280,7 @@ void address_lapse(struct address *a)
         if (address_is_held(a))
                 takeover_gate_guard(a->takeover, &a->ip, a->prefix, false);
         else if (a->state == ADDRESS_PROBING)
-                address_gone(a, ADDRESS_ABSENT, "not here, its lease is over");
+                address_gone(a, ADDRESS_ABSENT, "not assigned: the cluster lease expired");
 }
 
 void address_announce(struct address *a)
@@ -289,7 +289,7 @@ void address_announce(struct address *a)
 
         if (!address_is_held(a) || lease_over(a, now))
                 return;
-        address_set_state(a, ADDRESS_HELD, "held on %s, announced again, not yet proven", a->device);
+        address_set_state(a, ADDRESS_HELD, "assigned to %s, announced again, not yet verified", a->device);
         announce_again(a, now);
 }
 
@@ -349,10 +349,10 @@ int address_release(struct address *a)
         interfaces_note(&a->takeover->interfaces, &local, false);
         address_leave_gate(a);
         if (a->ifindex)
-                address_set_state(a, ADDRESS_ABSENT, "not here, released");
+                address_set_state(a, ADDRESS_ABSENT, "not assigned: released");
         else
                 address_set_state(a, ADDRESS_WAITING, "%s", a->carrier_text);
-        address_emit(a, ADDRESS_EV_RELEASED, "%s is off %s", ip_format(&a->ip, ip),
+        address_emit(a, ADDRESS_EV_RELEASED, "%s was removed from %s", ip_format(&a->ip, ip),
                      a->ifindex ? a->device : "this host");
         return 0;
 }

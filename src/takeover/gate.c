@@ -239,28 +239,31 @@ int gate_new(uint32_t instance, struct gate **ret_gate, char reason[static GATE_
         libbpf_set_print(on_libbpf);
         g->bpf = bpf_object__open_mem(object_file, sizeof(object_file), &options);
         if (!g->bpf)
-                return refuse(g, reason, "bpf: cannot read the program", -errno, "");
+                return refuse(g, reason, "bpf: cannot open the eBPF program", -errno, "");
         int r = bpf_object__load(g->bpf);
         if (r == -EPERM || r == -EACCES)
-                return refuse(
-                        g, reason, "bpf", r,
-                        privilege_in_user_namespace()
-                                ? " (CAP_BPF has no effect in a user namespace; use a privileged container, or set gate = off)"
-                                : " (the eBPF lease filter requires CAP_BPF, CAP_PERFMON and CAP_NET_ADMIN; use --cap-add BPF --cap-add PERFMON --cap-add NET_ADMIN, or set gate = off)");
+                return refuse(g, reason, "bpf", r,
+                              privilege_in_user_namespace()
+                                      ? " (CAP_BPF has no effect in a user namespace; use a privileged "
+                                        "container, or set gate = off)"
+                                      : " (the eBPF lease filter requires CAP_BPF, CAP_PERFMON and "
+                                        "CAP_NET_ADMIN; use --cap-add BPF --cap-add PERFMON --cap-add "
+                                        "NET_ADMIN, or set gate = off)");
         if (r == -ENOSYS || r == -EINVAL)
-                return refuse(g, reason, "bpf", r, " (needs Linux 5.8 or later with CONFIG_BPF_SYSCALL)");
+                return refuse(g, reason, "bpf", r, " (requires Linux 5.8 or later with CONFIG_BPF_SYSCALL)");
         if (r < 0)
-                return refuse(g, reason, "bpf: the kernel refuses the program", r, "");
+                return refuse(g, reason, "bpf: the kernel rejected the eBPF program", r, "");
         r = find_parts(g);
         if (!g->shared)
-                return refuse(g, reason, "bpf: its memory cannot be shared", r, "");
+                return refuse(g, reason, "bpf: cannot map the memory of the eBPF program", r, "");
         g->shared->instance = instance;
         r = prove(g);
         if (r < 0)
-                return refuse(g, reason, "bpf: cannot be tried", r, "");
+                return refuse(g, reason, "bpf: cannot run the self-test of the eBPF program", r, "");
         if (r == 0)
-                return refuse(g, reason, "bpf: the gate does not shut by this machine's clock", -ETIME,
-                              " (a time namespace?)");
+                return refuse(g, reason,
+                              "bpf: the self-test failed because haven and the kernel use different clocks",
+                              -ETIME, " (is havend running in a time namespace?)");
         *ret_gate = g;
         return 0;
 }
@@ -292,10 +295,13 @@ const char *gate_hang_error(int error)
 {
         switch (error) {
         case -EMEDIUMTYPE:
-                return "it has an ingress qdisc, where clsact is needed (tc qdisc replace ... clsact)";
-        case -EINVAL: return "a filter of another kind stands at priority 1 of its clsact";
-        case -ENOENT: return "the kernel has no clsact or no bpf classifier (modules sch_ingress, cls_bpf)";
-        case -EPERM: return "not permitted: needs CAP_NET_ADMIN";
+                return "the interface has an ingress qdisc, but clsact is required (tc qdisc replace ... "
+                       "clsact)";
+        case -EINVAL: return "another type of tc filter already uses priority 1 of the clsact qdisc";
+        case -ENOENT:
+                return "the kernel lacks the clsact qdisc or the bpf classifier (modules sch_ingress, "
+                       "cls_bpf)";
+        case -EPERM: return "permission denied; CAP_NET_ADMIN is required";
         default: return strerror(-error);
         }
 }

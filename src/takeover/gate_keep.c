@@ -21,10 +21,11 @@ static void hang(struct takeover *t, struct link *link)
         if (r == -ENODEV) /* gone already: the message of it is on its way */
                 link->hook_error = 0;
         else if (r < 0)
-                log_error("gate: it cannot guard %s: %s; nothing stops traffic there when the lease ends",
+                log_error("gate: cannot attach the lease gate to %s: %s; traffic on this interface will not "
+                          "be blocked when the lease expires",
                           link->name, gate_hang_error(r));
         else if (again)
-                log_info("gate: it guards %s now", link->name);
+                log_info("gate: the lease gate is now attached to %s", link->name);
 }
 
 static void keep_ahead(struct takeover *t)
@@ -105,7 +106,7 @@ static void begin_ahead(struct takeover *t, uint32_t instance)
         gate_programs(t->gate, program);
         int r = gate_ahead_new(instance, program, &t->ahead);
         if (r < 0)
-                log_warning("gate: haven cannot see whether another program (TCX) comes before it: %s",
+                log_warning("gate: cannot monitor whether another TCX program runs before the lease gate: %s",
                             strerror(-r));
 }
 
@@ -126,7 +127,7 @@ void takeover_gate_close(struct takeover *t, uint32_t instance)
         t->ahead = NULL;
         int r = gate_sweep(instance);
         if (r < 0)
-                log_warning("gate: cannot be taken off every interface: %s", strerror(-r));
+                log_warning("gate: cannot detach the lease gate from all interfaces: %s", strerror(-r));
         gate_free(t->gate);
         t->gate = NULL;
         gate_keep(t);
@@ -138,7 +139,7 @@ static void remove_left(void *user, const struct ip *ip, uint8_t prefix)
         int r = removal_do(user, ip, prefix, 0);
 
         if (r < 0)
-                log_warning("address %s: an earlier havend left it here, and it cannot be removed: %s",
+                log_warning("address %s: cannot remove this address, which a previous havend left behind: %s",
                             ip_format(ip, text), strerror(-r));
 }
 
@@ -149,8 +150,8 @@ void takeover_gate_clear_left(struct takeover *t, uint32_t instance)
 
         removal_end(&removal);
         if (r < 0)
-                log_warning("gate: which addresses an earlier run left cannot be read: %s; those of the "
-                            "configuration are removed",
+                log_warning("gate: cannot list the addresses that a previous havend left behind: %s; "
+                            "removing only the configured addresses",
                             strerror(-r));
 }
 
@@ -174,14 +175,14 @@ bool takeover_gate_text(const struct takeover *t, char text[static TAKEOVER_REAS
 
         if (t->ahead && gate_ahead_beaten(t->ahead, &ifindex, beaten)) {
                 const struct link *link = interfaces_by_index(&t->interfaces, ifindex);
-                snprintf(text, TAKEOVER_REASON, "not first on %s: %s", link ? link->name : "an interface",
-                         beaten);
+                snprintf(text, TAKEOVER_REASON, "can be bypassed on %s: %s",
+                         link ? link->name : "an interface", beaten);
                 return false;
         }
         for (size_t i = 0; i < t->interfaces.link_count; i++) {
                 const struct link *link = &t->interfaces.links[i];
                 if (t->gate && link->hook_error) {
-                        snprintf(text, TAKEOVER_REASON, "not on %s: %s", link->name,
+                        snprintf(text, TAKEOVER_REASON, "not attached to %s: %s", link->name,
                                  gate_hang_error(link->hook_error));
                         return false;
                 }

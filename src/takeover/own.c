@@ -104,6 +104,6 @@ void own_first(struct address *a)
         if (r == 0)
                 r = lease_write(a, now);
         if (r < 0) /* the watch tells, and it is restored */
-                log_warning("%s: the floating address cannot be put behind its own: %s", a->device,
+                log_warning("%s: cannot reorder the virtual IP after the node's own address: %s", a->device,
                             strerror(-r));
 }

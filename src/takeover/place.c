@@ -33,7 +33,8 @@ static bool promote_secondaries(const struct link *link)
                 return false;
         if (read(fd, &value, 1) == 1 && value == '0' && pwrite(fd, "1", 1, 0) == 1) {
                 value = '1';
-                log_info("%s: promote_secondaries set, so that removing a floating address leaves the others",
+                log_info("%s: enabled promote_secondaries, so that removing a virtual IP does not remove "
+                         "other addresses",
                          link->name);
         }
         close(fd);
@@ -86,8 +87,9 @@ static void enter(struct address *a, const struct link *link)
                              address_on_heard, a, &a->wire);
         if (r < 0) {
                 a->wire = NULL;
-                log_warning("%s: cannot listen: %s; tried again at the next change of interfaces", link->name,
-                            strerror(-r));
+                log_warning("%s: cannot listen for ARP or neighbor discovery: %s; retrying when the "
+                            "interfaces change",
+                            link->name, strerror(-r));
                 return;
         }
         a->ifindex = link->index;
@@ -102,17 +104,17 @@ static void set_carrier(struct address *a, const struct link *link)
         if (link && a->ifindex)
                 snprintf(a->carrier_text, sizeof(a->carrier_text), "%s has no carrier", a->device);
         else if (a->wanted_device[0])
-                snprintf(a->carrier_text, sizeof(a->carrier_text), "waiting for %s", a->wanted_device);
+                snprintf(a->carrier_text, sizeof(a->carrier_text), "waiting for interface %s",
+                         a->wanted_device);
         else
                 snprintf(a->carrier_text, sizeof(a->carrier_text),
-                         "waiting for an interface whose network covers %s/%u", ip_format(&a->ip, ip),
-                         a->prefix);
+                         "waiting for an interface in the subnet of %s/%u", ip_format(&a->ip, ip), a->prefix);
         if (carrier == a->carrier)
                 return;
         a->carrier = carrier;
         a->told = false;
         if (address_is_held(a)) {
-                address_set_state(a, ADDRESS_HELD, "held on %s, not yet proven", a->device);
+                address_set_state(a, ADDRESS_HELD, "assigned to %s, not yet verified", a->device);
                 if (carrier)
                         announce_begin(a, instant_now(), false);
                 else
@@ -120,10 +122,10 @@ static void set_carrier(struct address *a, const struct link *link)
         }
         if (a->state == ADDRESS_PROBING && !carrier) { /* the silence that follows is no answer */
                 a->probe_early = false;
-                address_gone(a, a->taking ? ADDRESS_WAITING : ADDRESS_ABSENT, "not here");
+                address_gone(a, a->taking ? ADDRESS_WAITING : ADDRESS_ABSENT, "not assigned");
         }
         if (carrier)
-                address_emit(a, ADDRESS_EV_CARRIER_BACK, "%s has carrier", a->device);
+                address_emit(a, ADDRESS_EV_CARRIER_BACK, "%s has a carrier", a->device);
         else
                 address_emit(a, ADDRESS_EV_CARRIER_LOST, "%s", a->carrier_text);
 }
@@ -145,7 +147,7 @@ static void settle(struct address *a)
         if (!link)
                 a->state = ADDRESS_WAITING;
         else if (a->state == ADDRESS_WAITING && (link->carrier || !a->taking))
-                address_set_state(a, ADDRESS_ABSENT, "not here");
+                address_set_state(a, ADDRESS_ABSENT, "not assigned");
         set_carrier(a, link);
         if (a->freed)
                 return;
@@ -165,7 +167,7 @@ static void vanished(struct address *a)
         }
         a->probe_early = false;
         leave(a);
-        address_gone(a, ADDRESS_WAITING, "its interface vanished");
+        address_gone(a, ADDRESS_WAITING, "the interface has disappeared");
         settle(a);
 }
 

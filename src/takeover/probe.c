@@ -25,7 +25,7 @@ static void begin(struct address *a, instant now)
         a->probes_sent = 0;
         a->probe_error = 0;
         a->probe_until = instant_add(now, PROBE_PATIENCE);
-        address_set_state(a, ADDRESS_PROBING, "asking on %s whether somebody holds it", a->device);
+        address_set_state(a, ADDRESS_PROBING, "checking on %s for a duplicate IP address", a->device);
         wire_listen(a->wire, WIRE_ALL);
 }
 
@@ -61,12 +61,12 @@ void probe_step(struct address *a, instant now)
         if (a->probe_early) {
                 a->probe_early = false;
                 a->probed_at = a->probe_error < 0 ? INSTANT_LONG_AGO : now;
-                address_gone(a, ADDRESS_ABSENT, "not here; nobody else answers for it");
+                address_gone(a, ADDRESS_ABSENT, "not assigned; no other host uses the address");
         } else if (a->probe_error == -ENETDOWN || a->probe_error == -ENXIO || a->probe_error == -ENODEV)
-                take_wait(a, now, "not here: its interface is down");
+                take_wait(a, now, "not assigned: the interface is down");
         else if (a->probe_error < 0) /* a question not put is not a no */
-                address_refuse(a, ADDRESS_ABSENT, "cannot ask on %s whether somebody holds it: %s", a->device,
-                               strerror(-a->probe_error));
+                address_refuse(a, ADDRESS_ABSENT, "cannot check on %s for a duplicate IP address: %s",
+                               a->device, strerror(-a->probe_error));
         else
                 take_now(a, now);
 }
@@ -75,15 +75,15 @@ void probe_heard(struct address *a, const struct heard *heard)
 {
         char mac[MAC_TEXT], ip[IP_TEXT], text[ADDRESS_TEXT - 16];
         instant now = instant_now();
-        const char *who = heard->has_mac ? mac_format(heard->mac, mac) : "a station that hides its MAC";
+        const char *who = heard->has_mac ? mac_format(heard->mac, mac) : "a host with an unknown MAC address";
 
         /* Two ask at once: the lower one may have it, else neither would. */
         if (heard->kind == HEARD_PROBE && heard->has_mac && mac_before(a->mac, heard->mac))
                 return;
-        snprintf(text, sizeof(text), "%s on %s is %s by %s", ip_format(&a->ip, ip), a->device,
-                 heard->kind == HEARD_PROBE ? "being taken" : "held", who);
+        snprintf(text, sizeof(text), "duplicate IP address: %s on %s is %s by %s", ip_format(&a->ip, ip),
+                 a->device, heard->kind == HEARD_PROBE ? "being claimed" : "in use", who);
         if (!instant_reached(now, a->probe_until)) {
-                address_set_state(a, ADDRESS_PROBING, "%s: asking again", text);
+                address_set_state(a, ADDRESS_PROBING, "%s; checking again", text);
                 a->probes_sent = 0;
                 address_due(a, DUE_PROBE, instant_add(now, PROBE_AGAIN));
                 return;
@@ -94,7 +94,7 @@ void probe_heard(struct address *a, const struct heard *heard)
                 address_gone(a, ADDRESS_FOREIGN, text);
                 return;
         }
-        address_refuse(a, ADDRESS_FOREIGN, "%s: not taken", text);
+        address_refuse(a, ADDRESS_FOREIGN, "%s; not assigned", text);
 }
 
 /* The network may have changed since; a taking that was prepared is at hand within this. */

@@ -60,16 +60,17 @@ static void removed_by_others(struct address *a, instant now)
         }
         if (is_fight(a, now)) {
                 snprintf(why, sizeof(why),
-                         "%s was removed from %s by somebody else more than %d times in %ds: given up", ip,
+                         "another program removed %s from %s more than %d times in %d s; giving up", ip,
                          a->device, LIMIT, WINDOW_S);
                 lost(a, why);
                 return;
         }
         a->burst_at = now;
         if (put_back(a, now))
-                address_emit(a, ADDRESS_EV_REMOVED,
-                             "%s was removed from %s by somebody else; restored, %u times since it was taken",
-                             ip, a->device, a->removals);
+                address_emit(
+                        a, ADDRESS_EV_REMOVED,
+                        "another program removed %s from %s; restored it (%u times since it was assigned)",
+                        ip, a->device, a->removals);
 }
 
 void restore_removed(struct address *a)
@@ -80,16 +81,17 @@ void restore_removed(struct address *a)
         if (a->due[DUE_RESTORE].us != INSTANT_NEVER.us)
                 return;
         if (lease_over(a, now)) {
-                address_gone(a, ADDRESS_ABSENT, "not here, its lease is over");
-                address_emit(a, ADDRESS_EV_RELEASED, "the lease of %s is over; the kernel removed it",
+                address_gone(a, ADDRESS_ABSENT, "not assigned: the cluster lease expired");
+                address_emit(a, ADDRESS_EV_RELEASED,
+                             "the lease for %s expired, and the kernel removed the address",
                              ip_format(&a->ip, ip));
         } else if (instant_before(now, a->kernel_end)) {
                 removed_by_others(a, now);
         } else if (put_back(a, now)) {
-                address_emit(
-                        a, ADDRESS_EV_REMOVED,
-                        "%s expired on %s before this process came to renew it; restored, its lease goes on",
-                        ip_format(&a->ip, ip), a->device);
+                address_emit(a, ADDRESS_EV_REMOVED,
+                             "%s expired on %s because haven renewed it too late; restored it, as the "
+                             "cluster lease is still valid",
+                             ip_format(&a->ip, ip), a->device);
         }
 }
 

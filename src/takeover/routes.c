@@ -26,9 +26,9 @@ static const char *error_text(int error)
         case 0: return "set";
         case -ENETUNREACH:
         case -EHOSTUNREACH:
-        case -EINVAL: return "the gateway is in no network of this interface";
+        case -EINVAL: return "the gateway is not in a subnet of this interface";
         case -EOPNOTSUPP:
-        case -EAFNOSUPPORT: return "this kernel has no routing tables but its own";
+        case -EAFNOSUPPORT: return "the kernel does not support multiple routing tables";
         default: return strerror(-error);
         }
 }
@@ -48,10 +48,10 @@ void routes_tell(struct address *a)
         char ip[IP_TEXT];
 
         if (a->route_error < 0)
-                address_emit(a, ADDRESS_EV_ROUTES, "%s: %s cannot be set: %s; tried again",
-                             ip_format(&a->ip, ip), a->route_text, error_text(a->route_error));
+                address_emit(a, ADDRESS_EV_ROUTES, "%s: cannot add %s: %s; retrying", ip_format(&a->ip, ip),
+                             a->route_text, error_text(a->route_error));
         else
-                address_emit(a, ADDRESS_EV_ROUTES, "%s: its routes are set", ip_format(&a->ip, ip));
+                address_emit(a, ADDRESS_EV_ROUTES, "%s: all routes have been added", ip_format(&a->ip, ip));
 }
 
 void routes_write(struct address *a, uint32_t valid_s)

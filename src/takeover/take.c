@@ -14,11 +14,12 @@
 static const char *error_text(const struct address *a, int error, char text[static PRIVILEGE_TEXT])
 {
         if (a->ip.family == AF_INET6 && error == -EACCES)
-                return "IPv6 is disabled there (sysctl net.ipv6.conf.*.disable_ipv6)";
+                return "IPv6 is disabled on this interface (sysctl net.ipv6.conf.*.disable_ipv6)";
         if (error == -EPERM)
                 return privilege_explain(CAP_NET_ADMIN, error, text);
         if (error == -ENOTRECOVERABLE)
-                return "gate = require, and it is not in force here (haven status)";
+                return "gate = require is set, but the lease gate is not active on this node; see 'haven "
+                       "status'";
         return strerror(-error);
 }
 
@@ -53,12 +54,12 @@ void take_now(struct address *a, instant now)
         /* it may have been renewed while somebody was asked, or an interface waited for */
         a->lease_end = instant_max(a->lease_end, a->takeover->lease_end);
         if (lease_over(a, now)) {
-                take_wait(a, now, "not here: its lease is over, and it waits for another");
+                take_wait(a, now, "not assigned: waiting for the cluster lease to be renewed");
                 return;
         }
         int r = put_in_kernel(a, now);
         if (r == -ENODEV) {
-                take_wait(a, now, "not here: its interface is gone");
+                take_wait(a, now, "not assigned: the interface no longer exists");
                 return;
         }
         if (r < 0) {
@@ -70,9 +71,9 @@ void take_now(struct address *a, instant now)
         }
         a->taking = a->told = a->foreign = false;
         a->removals = 0;
-        address_set_state(a, ADDRESS_HELD, "held on %s, not yet proven", a->device);
+        address_set_state(a, ADDRESS_HELD, "assigned to %s, not yet verified", a->device);
         announce_begin(a, now, false);
-        address_emit(a, ADDRESS_EV_TAKEN, "%s is on %s", ip_format(&a->ip, ip), a->device);
+        address_emit(a, ADDRESS_EV_TAKEN, "%s was added to %s", ip_format(&a->ip, ip), a->device);
 }
 
 void take_go_on(struct address *a)
@@ -130,7 +131,7 @@ void address_ask_no_more(struct address *a)
         a->probed_at = INSTANT_LONG_AGO;
         if ((a->state == ADDRESS_PROBING && a->probe_early) || refused_early) {
                 a->probe_early = false;
-                address_gone(a, ADDRESS_ABSENT, "not here");
+                address_gone(a, ADDRESS_ABSENT, "not assigned");
         }
 }
 
@@ -165,11 +166,14 @@ void address_adopt(struct address *a, instant lease_end)
                 char cause[PRIVILEGE_TEXT];
 
                 address_refuse(a, ADDRESS_ABSENT, "cannot keep %s on %s: %s", ip_format(&a->ip, ip),
-                               a->device, r == -ETIME ? "its lease is over" : error_text(a, r, cause));
+                               a->device,
+                               r == -ETIME ? "the cluster lease has expired" : error_text(a, r, cause));
                 return;
         }
         a->told = false;
-        address_set_state(a, ADDRESS_HELD, "held on %s, adopted, not yet proven", a->device);
+        address_set_state(a, ADDRESS_HELD, "assigned to %s, adopted after a restart, not yet verified",
+                          a->device);
         announce_begin(a, now, true);
-        address_emit(a, ADDRESS_EV_TAKEN, "%s is on %s: adopted", ip_format(&a->ip, ip), a->device);
+        address_emit(a, ADDRESS_EV_TAKEN, "%s was already on %s and has been adopted", ip_format(&a->ip, ip),
+                     a->device);
 }

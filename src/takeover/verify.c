@@ -76,7 +76,8 @@ void verify_ask(struct address *a)
         for (size_t i = 0; i < a->asked_count; i++)
                 wire_ask(a->wire, &a->asked[i]);
         if (a->asked_count == 0)
-                address_set_state(a, a->state, "held on %s, no neighbour to ask", a->device);
+                address_set_state(a, a->state, "assigned to %s, not verified: no known neighbor to query",
+                                  a->device);
 }
 
 void verify_alarm(struct address *a)
@@ -91,9 +92,10 @@ void verify_alarm(struct address *a)
         for (size_t i = 0; i < a->asked_count && at < sizeof(text); i++)
                 at += (size_t)snprintf(text + at, sizeof(text) - at, "%s%s", i ? ", " : "",
                                        ip_format(&a->asked[i], ip));
-        address_set_state(a, ADDRESS_HELD, "held on %s, not proven: no answer from %s", a->device, text);
+        address_set_state(a, ADDRESS_HELD, "assigned to %s, not verified: no reply from %s", a->device, text);
         address_emit(a, ADDRESS_EV_UNVERIFIED,
-                     "no answer within %ds from %s: they may still send to the old place; announcing goes on",
+                     "no reply within %d s from the neighbors %s, which may still send to the old owner; "
+                     "announcements continue",
                      VERIFY_ALARM_S, text);
 }
 

@@ -67,8 +67,8 @@ static void read_lost(struct watch *w)
         int r = read_all(w);
 
         if (r < 0)
-                log_warning("takeover: cannot read the interfaces again after lost messages: %s; "
-                            "carrier and removals may go unnoticed; tried again in 1 s",
+                log_warning("takeover: cannot reload the interface list after lost netlink messages: %s; "
+                            "carrier loss and address removal may go unnoticed; retrying in 1 s",
                             strerror(-r));
 }
 

@@ -158,7 +158,7 @@ def test_an_interface_that_is_not_there_yet_is_waited_for(cluster):
     c.start(wait=False)
     c.wait_status(lambda s: all(n["state"] == "online" for n in s["nodes"]), "the nodes are online all the same")
     alpha = c["alpha"]
-    wait_for(lambda: any("waiting for late" in e["text"] for e in alpha.events()), 10, "it says what it waits for")
+    wait_for(lambda: any("waiting for interface late" in e["text"] for e in alpha.events()), 10, "it says what it waits for")
     for number, machine in enumerate(c.machines(), 1):
         add_late(machine, number)
     c.wait_group("web", "alpha")

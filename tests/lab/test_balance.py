@@ -264,7 +264,7 @@ def test_nftables_spreads_connections_over_who_works(farm):
     # somebody changes the table: it is restored; another's stays
     alpha = c.machine("alpha")
     alpha.run("nft", "add table inet other; flush map inet haven.lb.front services4")
-    wait_for(lambda: "was not as it was left" in c["alpha"].log(), 60, "it is noticed")
+    wait_for(lambda: "was modified outside haven" in c["alpha"].log(), 60, "it is noticed")
     f.wait_share({"one": 6, "two": 2})
     # the next core goes on with what is there
     before = f.server("two")["traffic"]["connections"]

@@ -33,7 +33,7 @@ def test_without_ipvs_a_group_fails_on_each_node_and_is_stuck_on_none(cluster, l
         pytest.skip("this kernel has IPVS")
     assert "blocked" not in seen, "what was never set up need not be taken away"
     for node in c.nodes.values():
-        assert "this kernel has no IPVS" in node.haven("lvs").stdout
+        assert "the kernel does not support IPVS" in node.haven("lvs").stdout
     c.wait_group("web", "alpha")
 
 
@@ -194,7 +194,7 @@ def test_a_wrong_file_of_ldirectord_stops_its_director_alone_until_it_is_mended(
     wait_for(lambda: "tcp 10.77.0.112:80" in node.haven("lvs").stdout, 30, lambda: "it is read: " + node.haven("lvs").stdout)
     # a power cut leaves zeros in the place of what was saved last: the table stays, and the good file is read when it is back
     write(www, bytes(len(good)))
-    wait_for(lambda: "www.cf:1: there is a NUL byte" in node.haven("events").stdout, 30, lambda: "it is said: " + node.haven("events").stdout)
+    wait_for(lambda: "www.cf:1: the file contains a NUL byte" in node.haven("events").stdout, 30, lambda: "it is said: " + node.haven("events").stdout)
     assert "tcp 10.77.0.112:80" in node.haven("lvs").stdout
     good = good.replace("10.77.0.201:80", "10.77.0.202:80")
     write(www, good)
@@ -251,7 +251,7 @@ def test_a_kernel_that_forwards_nothing_is_told(cluster, lab):
     c = cluster(groups=[group_text("lb", ["alpha"], "10.77.0.112", first=DIRECTOR.replace("{", "{\nbackend = nft", 1))], nodes=1, arbiter="none")
     c.machine("alpha").run("sysctl", "-qw", "net.ipv4.ip_forward=0")
     c.start()
-    words = "net.ipv4.ip_forward is 0: clients get no answer from 10.77.0.201"
+    words = "net.ipv4.ip_forward is 0, so clients cannot reach 10.77.0.201"
     wait_for(lambda: words in c["alpha"].haven("lvs").stdout, 30, "haven lvs says so")
     assert words in c["alpha"].haven("status").stdout
     assert [e for e in c["alpha"].events() if words in e["text"]]

@@ -81,10 +81,11 @@ static void failed_by(struct director *d, const char *what, int error)
 
 static void tell_restored(struct director *d)
 {
-        char change[CHANGE_TEXT], text[CHANGE_TEXT + 120];
+        char change[CHANGE_TEXT], text[CHANGE_TEXT + 160];
 
         snprintf(text, sizeof(text),
-                 "the kernel's table was not as it was left: %zu changes restored it, first %s",
+                 "the IPVS table was modified outside haven and has been restored (%zu changes; the first "
+                 "was %s)",
                  d->ipvs.changes.count, change_format(&d->ipvs.changes.change[0], change));
         d->setup.on_event(d->setup.user, DIRECTOR_EV_NOTE, text);
 }
@@ -110,7 +111,8 @@ static void settle(struct director *d)
         disclaim(d);
         bool stands = !d->active && d->actual.count > 0;
         if (stands && !d->standing)
-                log_info("director: ready to take over: %zu services are in the kernel's table",
+                log_info("director: ready to take over; %zu virtual services are preloaded into the IPVS "
+                         "table",
                          d->actual.count);
         d->standing = stands;
 }
@@ -125,7 +127,7 @@ static void made(struct director *d)
                 return;
         }
         if (d->ipvs.refused) {
-                snprintf(text, sizeof(text), "the kernel refused %zu of %zu changes, first %s",
+                snprintf(text, sizeof(text), "the kernel rejected %zu of %zu IPVS changes; the first was %s",
                          d->ipvs.refused, d->ipvs.changes.count, d->ipvs.refusal);
                 director_failed(d, text);
                 return;
@@ -178,7 +180,7 @@ static void compare(struct director *d)
                 leave_what_stays(d);
         d->ipvs.phase = PHASE_MAKE;
         if (error)
-                failed_by(d, "the table cannot be compared", error);
+                failed_by(d, "cannot compare the IPVS table with the configuration", error);
         else if (d->ipvs.changes.count == 0)
                 made(d);
 }
@@ -195,7 +197,7 @@ static bool plan_is_there(const struct director *d)
 static void looked(struct director *d)
 {
         if (!plan_is_there(d)) {
-                director_end(d, DIRECTOR_EV_ABSENT, "its services are not in the kernel's table");
+                director_end(d, DIRECTOR_EV_ABSENT, "the virtual services are not in the IPVS table");
                 return;
         }
         d->active = d->renewed = true;
@@ -233,16 +235,15 @@ static void read_services(struct director *d)
                 if (d->task == TASK_STOP) /* nothing of ours is in a table that is not there */
                         director_end(d, DIRECTOR_EV_STOPPED, "");
                 else
-                        director_failed(
-                                d,
-                                "this kernel has no IPVS: its module ip_vs is missing; backend = nft does without");
+                        director_failed(d, "the kernel does not support IPVS; load the ip_vs module, or set "
+                                           "backend = nft");
                 return;
         }
         if (!error)
                 error = ipvs_read_services(&d->ipvs.kernel, &d->actual);
         d->ipvs.phase = PHASE_SERVERS;
         if (error)
-                failed_by(d, "the kernel's table cannot be read", error);
+                failed_by(d, "cannot read the IPVS table", error);
         else if (d->task == TASK_LOOK)
                 looked(d);
         else if (d->task == TASK_STOP && !d->ready)
@@ -261,7 +262,7 @@ static void read_servers(struct director *d)
                 n++;
         }
         if (error)
-                failed_by(d, "the kernel's table cannot be read", error);
+                failed_by(d, "cannot read the IPVS table", error);
         else if (d->ipvs.read == d->actual.count)
                 d->ipvs.phase = PHASE_COMPARE;
 }
@@ -273,7 +274,7 @@ static void make_changes(struct director *d)
 
         d->ipvs.made += n;
         if (error)
-                failed_by(d, "the kernel's table cannot be changed", error);
+                failed_by(d, "cannot update the IPVS table", error);
         else if (d->ipvs.made == d->ipvs.changes.count)
                 made(d);
 }
@@ -372,7 +373,7 @@ static void tend(struct director *d)
         if (!error)
                 error = ipvs_make(&d->ipvs.kernel, s.changes.change, s.changes.count, on_refused, d);
         if (error != -ENOENT && (error || d->ipvs.refused))
-                log_warning("director: a change was not made: %s",
+                log_warning("director: cannot update the IPVS table: %s",
                             error ? strerror(-error) : d->ipvs.refusal);
         end_step(d, &s, !error && !d->ipvs.refused);
         d->ipvs.refused = 0;
@@ -473,7 +474,8 @@ static void withdraw(struct director *d)
         if (!error)
                 error = ipvs_make(&d->ipvs.kernel, c.change, c.count, on_refused, d);
         if (error)
-                log_warning("director: its services are still in the kernel's table: %s", strerror(-error));
+                log_warning("director: cannot remove the virtual services from the IPVS table: %s",
+                            strerror(-error));
         else
                 disclaim_all(d);
         changes_free(&c);

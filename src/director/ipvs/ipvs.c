@@ -292,16 +292,17 @@ const char *ipvs_why(const struct change *c, int error, char text[static IPVS_WH
         bool service = c->kind == CHANGE_SERVICE_ADD || c->kind == CHANGE_SERVICE_SET;
 
         if (service && error == -ENOENT)
-                snprintf(text, IPVS_WHY, "this kernel has no scheduler '%s' (module ip_vs_%s)",
+                snprintf(text, IPVS_WHY,
+                         "the kernel has no scheduler '%s'; check the name, or install the module ip_vs_%s",
                          c->service->scheduler, c->service->scheduler);
         else if (error == -EEXIST)
-                snprintf(text, IPVS_WHY, "somebody else has added it meanwhile");
+                snprintf(text, IPVS_WHY, "another program has already added it");
         else if (error == -ESRCH || error == -ENOENT)
-                snprintf(text, IPVS_WHY, "somebody else has removed it meanwhile");
+                snprintf(text, IPVS_WHY, "another program has removed it");
         else if (error == -EAFNOSUPPORT)
-                snprintf(text, IPVS_WHY, "this kernel has no IPv6 in IPVS");
+                snprintf(text, IPVS_WHY, "the kernel's IPVS does not support IPv6 (CONFIG_IP_VS_IPV6)");
         else if (error == -EPERM)
-                snprintf(text, IPVS_WHY, "not permitted: IPVS needs root (CAP_NET_ADMIN)");
+                snprintf(text, IPVS_WHY, "permission denied; IPVS requires root (CAP_NET_ADMIN)");
         else
                 snprintf(text, IPVS_WHY, "%s", strerror(-error));
         return text;

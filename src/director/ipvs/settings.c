@@ -16,7 +16,7 @@ void ipvs_set(const char *name, const char *value)
         snprintf(path, sizeof(path), "/proc/sys/net/ipv4/vs/%s", name);
         FILE *file = fopen(path, "we");
         if (!file || fputs(value, file) == EOF || fclose(file) == EOF)
-                log_warning("director: %s cannot be set to %s: %s", path, value, strerror(errno));
+                log_warning("director: cannot set %s to %s: %s", path, value, strerror(errno));
 }
 
 /* By a hash of the client, who takes over finds the server that the client has, told of it or not; if only
@@ -42,7 +42,9 @@ static void name_settings(char text[static 64])
         struct stat module = {0}, space = {0};
 
         if (stat("/sys/module/ip_vs", &module) == -1 || stat("/proc/self/ns/net", &space) == -1)
-                log_warning("director: whose settings of IPVS these are is not known: %s", strerror(errno));
+                log_warning("director: cannot determine whether the IPVS sysctl settings have already been "
+                            "applied: %s",
+                            strerror(errno));
         snprintf(text, 64, "%llu %llu\n", (unsigned long long)module.st_ino,
                  (unsigned long long)space.st_ino);
 }
@@ -64,7 +66,7 @@ static void let_go_of_clients(const struct director *d)
         ipvs_set("expire_quiescent_template", "1");
         FILE *file = fopen(path, "we");
         if (!file || fputs(now, file) == EOF || fclose(file) == EOF)
-                log_warning("director: %s cannot be written: %s", path, strerror(errno));
+                log_warning("director: cannot write %s: %s", path, strerror(errno));
 }
 
 void director_set_ipvs(const struct director *d)

@@ -46,7 +46,7 @@ static const struct {
         {"radius", CHECK_RADIUS, make_radius},
         {"mysql", CHECK_MYSQL, make_sql},
         {"pgsql", CHECK_POSTGRESQL, make_sql},
-        {"oracle", CHECK_TCP, NULL, .lack = "the server is connected to, and no query is made"},
+        {"oracle", CHECK_TCP, NULL, .lack = "the check only connects to the server and runs no query"},
 };
 
 struct making {
@@ -119,7 +119,7 @@ static int set_pattern(const struct making *m, char **field, const char *frame, 
         perl_free(p);
         if (p)
                 return 0;
-        text_format(text, sizeof(text), "receive is no expression of Perl's: %s", why);
+        text_format(text, sizeof(text), "receive is not a valid Perl regular expression: %s", why);
         return wrong(m, m->s->receive ? 0 : m->f->receive_line, text);
 }
 
@@ -370,12 +370,12 @@ static void begin_connect(const struct making *m, unsigned interval_s, struct co
 static const char *not_asked(const struct ldirectord_service *f, const char *request, size_t row)
 {
         if (services[row].make == make_dns && (!request || !request[0] || !request[1]))
-                return "without a request the server is only pinged, or connected to";
+                return "request is not set, so the check only pings or connects to the server";
         if (services[row].make == make_sql &&
             (!f->login || !f->request || !check_kind_is_built(services[row].kind)))
-                return "the server is connected to, and no query is made";
+                return "the check only connects to the server and runs no query";
         if (services[row].make == make_radius && (!f->login || !f->secret))
-                return "without a login and a secret the server is pinged, and nobody logs in";
+                return "login or secret is not set, so the check only pings the server and does not log in";
         return services[row].make ? NULL : services[row].lack;
 }
 
@@ -412,17 +412,17 @@ static int finish(const struct making *m, size_t i, struct config_check *c)
         if (c->kind != CHECK_HTTP && c->kind != CHECK_COMMAND && c->kind != CHECK_ICMP) {
                 c->port = check_port(m);
                 if (c->port == 0)
-                        return wrong(m, 0, "real server without a port, and no checkport");
+                        return wrong(m, 0,
+                                     "the real server has no port to check; add a port or set checkport");
         }
         text_copy(c->name, sizeof(c->name), check_kind_name(c->kind));
         if (alike && url <= m->tried->url[i])
                 return 0;
         int n = check_encode(c, bytes, &rhythm);
         if (n < 0 || check_decode(bytes, (size_t)n, &taken) < 0)
-                return wrong(
-                        m, m->s->request ? 0 : m->f->request_line,
-                        "its check cannot be made: a number or text of it is too large, or has a character "
-                        "that it cannot have");
+                return wrong(m, m->s->request ? 0 : m->f->request_line,
+                             "cannot create the health check: a value is too large or too long, or contains "
+                             "an invalid character");
         check_done(&taken);
         if (alike)
                 m->tried->url[i] = url;

@@ -179,8 +179,8 @@ static int file_line(struct reading *r, const char *line)
         bool indented = line[0] == ' ' || line[0] == '\t';
         const char *why = !indented ? ""
                           : strspn(line, " ") < 4 && line[0] != '\t'
-                                  ? " (a line of a section begins with a tab or four blanks)"
-                                  : " (it stands in no section: an empty line ends one)";
+                                  ? " (indent the lines of a section with a tab or four spaces)"
+                                  : " (this line is outside any section; an empty line ends a section)";
         return ldirectord_wrong(r, "Unknown command %.100s%s", line, why);
 }
 
@@ -228,7 +228,7 @@ static int one_line(struct reading *r, char *line)
                 const struct word *w = find_word(text, IN_SERVICE, &value);
                 error = w         ? ldirectord_take(r, w, value)
                         : text[0] ? ldirectord_wrong(r, "Unknown command %.100s", text)
-                                  : ldirectord_wrong(r, "Unknown command: a line of blanks alone");
+                                  : ldirectord_wrong(r, "Unknown command: the line contains only spaces");
         } else {
                 int at = r->line;
                 error = close_service(r);
@@ -307,8 +307,8 @@ static void cut_return(struct reading *r, char *line)
                 end--;
         line[end] = '\0';
         if (end < n && !r->returns)
-                ldirectord_warn(r, "lines end with a carriage return: it is left out, ldirectord takes it "
-                                   "for a part of some words");
+                ldirectord_warn(r, "the file has CRLF line endings; haven ignores the carriage returns, but "
+                                   "ldirectord reads them as part of some values");
         r->returns |= end < n;
 }
 
@@ -355,8 +355,8 @@ int ldirectord_is_text(const char *bytes, size_t n, struct ldirectord_mistake *r
         for (const char *at = bytes; zero && at <= zero; at++)
                 ret_mistake->line += at == bytes || at[-1] == '\n';
         text_copy(ret_mistake->text, sizeof(ret_mistake->text),
-                  wide   ? "it is written in UTF-16: save it as UTF-8"
-                  : zero ? "there is a NUL byte: this is no text file, or has been damaged"
+                  wide   ? "the file is encoded in UTF-16; convert it to UTF-8"
+                  : zero ? "the file contains a NUL byte; it is damaged or not a text file"
                          : "the file is empty");
         return -EINVAL;
 }

@@ -133,7 +133,8 @@ static int make_server(const struct making *m, const struct ldirectord_server *s
 
         if (real.lower > real.upper) {
                 real.lower = 0; /* the kernel would refuse the server */
-                warn(m, s->line, "the lower threshold is above the upper one, and left out");
+                warn(m, s->line,
+                     "the lower connection threshold is ignored, because it is above the upper one");
         }
         if (!f->mark && (real.forward != FORWARD_MASQ || real.port == 0))
                 real.port = f->port; /* as the kernel has it */

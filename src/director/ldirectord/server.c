@@ -50,14 +50,20 @@ static int find_host(const struct ldirectord_place *at, const char *text, size_t
         char host[HOST_SIZE];
 
         if (n == 0 || n >= sizeof(host))
-                return wrong(at, "'%s' is no address", text);
+                return wrong(at, "'%s' is not a valid address", text);
         bool brackets = text[0] == '[';
         memcpy(host, text + brackets, n - 2 * brackets);
         host[n - 2 * brackets] = '\0';
         if (ip_parse(host, ret_ip) == 0)
-                return ret_ip->family == at->family ? 0 : wrong(at, "%s is of the other IP version", host);
+                return ret_ip->family == at->family ? 0
+                                                    : wrong(at,
+                                                            "%s has the wrong IP version; use virtual6, "
+                                                            "real6 and fallback6 for IPv6 only",
+                                                            host);
         if (host[strspn(host, "0123456789.")] == '\0') /* libc would take 011 for 9, and 10.1 for 10.0.0.1 */
-                return wrong(at, "%s is no address: four numbers from 0 to 255, none with a leading zero",
+                return wrong(at,
+                             "%s is not a valid IPv4 address; use four numbers from 0 to 255 without leading "
+                             "zeros",
                              host);
         if (brackets || !at->lookup || at->lookup->host(at->lookup->user, host, at->family, ret_ip) < 0)
                 return wrong(at, "unknown host %s", host);
@@ -71,7 +77,7 @@ int ldirectord_port(const struct ldirectord_place *at, const char *text, uint16_
         if (isdigit((unsigned char)text[0])) {
                 unsigned long port = strtoul(text, &rest, 10);
                 if (*rest || port > UINT16_MAX)
-                        return wrong(at, "'%s' is no port", text);
+                        return wrong(at, "'%s' is not a valid port", text);
                 *ret_port = (uint16_t)port;
                 return 0;
         }
@@ -101,13 +107,15 @@ int ldirectord_virtual(const struct ldirectord_place *at, const char *text, stru
         ret_port[0] = '\0';
         if (host && port) {
                 if (port >= 32)
-                        return wrong(at, "'%s' has too long a port", text);
+                        return wrong(at, "the port in '%s' is too long", text);
                 memcpy(ret_port, text + host + 1, port);
                 ret_port[port] = '\0';
                 return find_host(at, text, host, ret_ip);
         }
         if (text[0] == '[')
-                return wrong(at, "'%s' %s", text, at->family == AF_INET6 ? "has no port" : "needs virtual6");
+                return wrong(at, "'%s' %s", text,
+                             at->family == AF_INET6 ? "has no port"
+                                                    : "is an IPv6 address and requires virtual6");
         /* an address without a port is taken for the mark that it begins with: so does ldirectord */
         unsigned long mark = strtoul(text, NULL, 10);
         if (!isdigit((unsigned char)text[0]) || mark == 0 || mark > UINT32_MAX)
@@ -163,8 +171,10 @@ static int take_pair(const struct ldirectord_place *at, const char **text, struc
         const char *seam = find_seam(one, end, &two);
 
         if (!seam)
-                return wrong(at, "request and receive belong together: \"request\", \"receive\", around %s",
-                             *text);
+                return wrong(
+                        at,
+                        "request and receive must be given together as \"request\", \"receive\", around %s",
+                        *text);
         s->request = ldirectord_request(one, (size_t)(seam - one));
         s->receive = strndup(two, (size_t)(end - two));
         *text = end + 1;
@@ -219,9 +229,9 @@ static int take_endpoint(const struct ldirectord_place *at, const char **text, s
                 error = find_host(at, *text, n, &s->last);
                 *text += n;
                 if (!error && at->family == AF_INET6)
-                        return wrong(at, "ranges are for IPv4");
+                        return wrong(at, "address ranges are supported only for IPv4");
                 if (!error && memcmp(s->ip.bytes, s->last.bytes, 4) > 0)
-                        return wrong(at, "the range ends before it begins");
+                        return wrong(at, "the address range ends before it begins");
         }
         n = error ? 0 : port_length(*text);
         if (n == 0)
@@ -242,7 +252,7 @@ int ldirectord_real(const struct ldirectord_place *at, const char *text, struct 
                 return error;
         n = blanks(text);
         if (n == 0 || text[n] == '\0')
-                return wrong(at, "real server %s has no forward method: gate, masq or ipip", whole);
+                return wrong(at, "real server %s has no forward method; add gate, masq or ipip", whole);
         text += n + strspn(text + n, "\"'");
         for (n = 0; isalnum((unsigned char)text[n]) || text[n] == '_';)
                 n++;

@@ -143,7 +143,8 @@ static int take_text(struct reading *r, const struct word *w, char **field, cons
         bool quoted = !plain && ldirectord_in_quotes(value, &text, &n);
 
         if ((w->form == FORM_QUOTED || w->form == FORM_QUOTED_OR_EMPTY) && !quoted)
-                return ldirectord_wrong(r, "Unknown command: %s takes a text in quotes", w->name);
+                return ldirectord_wrong(r, "Unknown command: the value of %s must be in double quotes",
+                                        w->name);
         if (strcmp(w->name, "logfile") == 0 || (n && strcmp(w->name, "monitorfile") == 0))
                 return take_path(r, w, field, text, n);
         if (n == 0 && !may_be_empty(r, w))
@@ -176,7 +177,7 @@ static int take_smtp(struct reading *r, char **field, const char *value)
         if (n == 0)
                 return ldirectord_wrong(r, "smtp must be a mail server's name or address, not %s", value);
         if (value[n])
-                ldirectord_warn(r, "smtp: of '%s' only '%.*s' is taken", value, (int)n, value);
+                ldirectord_warn(r, "smtp: '%s' is read as '%.*s'", value, (int)n, value);
         return ldirectord_keep(field, value, n);
 }
 
@@ -210,7 +211,7 @@ static int take_yes(struct reading *r, const struct word *w, bool *field, const 
         if (strcmp(value, "yes") != 0 && strcmp(value, "no") != 0)
                 return ldirectord_wrong(r, "%s must be 'yes' or 'no', and not '%s'", w->name, value);
         if (r->blank_behind)
-                ldirectord_warn(r, "a blank at the line's end is left out: ldirectord would refuse it");
+                ldirectord_warn(r, "the trailing space on this line is ignored; ldirectord would reject it");
         *field = value[0] == 'y';
         return 0;
 }
@@ -233,7 +234,7 @@ static int take_status(struct reading *r, char **field, const char *value)
                 at += n + strspn(at + n, ", \t");
         }
         if (none && count > 1)
-                return ldirectord_wrong(r, "emailalertstatus: none stands alone");
+                return ldirectord_wrong(r, "emailalertstatus: none cannot be combined with other values");
         return ldirectord_keep(field, count ? value : "none", count ? strlen(value) : 4);
 }
 
@@ -252,7 +253,7 @@ int ldirectord_right_family(struct reading *r, const struct word *w)
 
         if (!r->service || six == section6)
                 return 0;
-        return ldirectord_wrong(r, "%s cannot be used in virtual%s: write %.*s%s", w->name,
+        return ldirectord_wrong(r, "%s cannot be used in virtual%s; write %.*s%s", w->name,
                                 section6 ? "6" : "", (int)(strlen(w->name) - six), w->name,
                                 section6 ? "6" : "");
 }
@@ -306,7 +307,8 @@ static int take_execute(struct reading *r, const char *value)
                 if (strcmp(f->execute[i], value) == 0)
                         return 0;
         if (f->execute_count == LDIRECTORD_EXECUTE_MAX)
-                return ldirectord_wrong(r, "more than %d lines with execute", LDIRECTORD_EXECUTE_MAX);
+                return ldirectord_wrong(r, "too many execute lines; the maximum is %d",
+                                        LDIRECTORD_EXECUTE_MAX);
         char **grown = reallocarray(f->execute, f->execute_count + 1, sizeof(*grown));
         char *name = strdup(value);
         if (grown)
@@ -352,7 +354,7 @@ int ldirectord_take(struct reading *r, const struct word *w, const char *value)
         case FORM_TEXT_OR_EMPTY: return take_text(r, w, field, value);
         case FORM_OWN: return take_own(r, w, field, value);
         case FORM_WRONG:
-                return ldirectord_wrong(r, "%s is deprecated: write checktimeout and negotiatetimeout",
+                return ldirectord_wrong(r, "%s is deprecated; use checktimeout and negotiatetimeout",
                                         w->name);
         }
         return 0;

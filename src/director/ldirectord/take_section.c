@@ -81,7 +81,9 @@ static int take_service(struct reading *r, const char *value)
                 int error = s->login ? 0 : ldirectord_keep(&s->login, "anonymous", 9);
                 return error || s->passwd ? error : ldirectord_keep(&s->passwd, "ldirectord@", 11);
         }
-        return ldirectord_wrong(r, "service must be one of the known ones, not %s", value);
+        return ldirectord_wrong(
+                r, "unknown service type %s; use one that ldirectord supports, such as http, smtp or none",
+                value);
 }
 
 static int take_protocol(struct reading *r, const char *value)
@@ -149,7 +151,9 @@ static int take_real(struct reading *r, const struct word *w, const char *value)
         /* the rest of the range, each a server of its own */
         while (memcmp(s->ip.bytes, s->last.bytes, 4) < 0 && s->ip.family == AF_INET) {
                 if (r->service->server_count == RANGE_MOST)
-                        return ldirectord_wrong(r, "more than %d servers in one service", RANGE_MOST);
+                        return ldirectord_wrong(
+                                r, "too many real servers; the maximum is %d per virtual service",
+                                RANGE_MOST);
                 struct ldirectord_server next = *s;
                 for (size_t i = 4; i-- > 0 && ++next.ip.bytes[i] == 0;)
                         ;
@@ -224,5 +228,5 @@ int ldirectord_take_in_section(struct reading *r, const struct word *w, const ch
         /* was once used, and is still accepted */
         return ldirectord_in_quotes(value, &text, &n) && n
                        ? 0
-                       : ldirectord_wrong(r, "Unknown command: load takes a text in quotes");
+                       : ldirectord_wrong(r, "Unknown command: the value of load must be in double quotes");
 }

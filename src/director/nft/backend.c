@@ -85,7 +85,9 @@ static void keep(struct director *d)
                          digest_of_table(&d->actual));
 
         if (file_replace(director_file(d, "nft", path), text, (size_t)n, 0600) < 0)
-                log_warning("director: %s cannot be written: the next daemon sets up the table anew", path);
+                log_warning(
+                        "director: cannot write %s; the nftables table will be rebuilt when havend restarts",
+                        path);
 }
 
 bool backend_nft_was_used(const struct director *d)
@@ -111,7 +113,7 @@ static void call(struct director *d, enum nft_what what, const char *text, size_
         else if (error == -ENOENT && d->task == TASK_STOP && d->actual.count == 0)
                 director_end(d, DIRECTOR_EV_STOPPED, ""); /* it has never set up anything */
         else if (error == -ENOENT)
-                director_failed(d, PROGRAM " is missing: this haven was built without libnftables");
+                director_failed(d, PROGRAM " is missing; install it, or rebuild haven with libnftables");
         else if (error)
                 director_failed(d, strerror(-error));
 }
@@ -246,7 +248,7 @@ static void looked(struct director *d, const char *digest)
         bool known = d->nft.known && strcmp(digest, d->nft.digest) == 0;
 
         if (d->task == TASK_LOOK && !digest[0]) {
-                director_end(d, DIRECTOR_EV_ABSENT, "its table is not in nftables");
+                director_end(d, DIRECTOR_EV_ABSENT, "the nftables table does not exist");
                 return;
         }
         if (d->task == TASK_LOOK) {
@@ -264,8 +266,9 @@ static void looked(struct director *d, const char *digest)
                 make_changes(d);
         } else {
                 if (!d->renewed && d->nft.known)
-                        d->setup.on_event(d->setup.user, DIRECTOR_EV_NOTE,
-                                          "the table in nftables was not as it was left: it was restored");
+                        d->setup.on_event(
+                                d->setup.user, DIRECTOR_EV_NOTE,
+                                "the nftables table was modified outside haven and has been restored");
                 apply(d, "whole");
         }
 }

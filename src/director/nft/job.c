@@ -79,7 +79,7 @@ static void on_late(uv_timer_t *timer)
 
         child_forget(job->child, 0);
         done(job);
-        on_end(to, -ETIMEDOUT, "haven-nft takes longer than a minute, and was ended");
+        on_end(to, -ETIMEDOUT, "haven-nft did not finish within 60 s and was killed");
 }
 
 /* Memory that reads like a file: no pipe that could be full. */

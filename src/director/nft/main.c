@@ -61,7 +61,7 @@ static int look(const char *table)
         if (error == -ENOENT)
                 puts("none");
         else if (error)
-                return fail("the table cannot be read", strerror(-error));
+                return fail("cannot read the nftables table", strerror(-error));
         else
                 printf("digest %016" PRIx64 " %" PRIu32 "\n", digest, generation);
         return EXIT_SUCCESS;
@@ -141,7 +141,9 @@ static int apply(struct nft_ctx *nft, const char *table)
 {
         struct forgotten f = {0};
         char *text = commands(table);
-        int error = text && take_forgotten(text, &f) ? 0 : fail("the table", "it cannot be understood");
+        int error = text && take_forgotten(text, &f)
+                            ? 0
+                            : fail("cannot process the nftables table", "the input is invalid");
 
         if (!error)
                 error = run(nft, text, "nftables");
@@ -183,7 +185,7 @@ static int tell_counts(const json_t *all, const char *table)
         size_t room = json_array_size(all) + 1;
         struct nft_connections *list = calloc(room, sizeof(*list)), *sorted = calloc(room, sizeof(*sorted));
         unsigned long *made = calloc(room, sizeof(*made));
-        int error = list && sorted && made ? 0 : fail("the table", strerror(ENOMEM));
+        int error = list && sorted && made ? 0 : fail("cannot process the nftables table", strerror(ENOMEM));
 
         if (!error) {
                 size_t count = take_counters(all, table, list, made);
@@ -207,7 +209,7 @@ static int tell(struct nft_ctx *nft, const char *table)
         json_t *all;
 
         nft_ctx_output_set_flags(nft, NFT_CTX_OUTPUT_JSON);
-        int error = run(nft, "list counters", "the counters cannot be read");
+        int error = run(nft, "list counters", "cannot read the nftables counters");
         if (error)
                 return error;
         all = json_loads(nft_ctx_get_output_buffer(nft), 0, NULL);

@@ -1,15 +1,20 @@
 #include "director/nft/text.h"
 
 #include "base/text.h"
+#include "config/judge_director.h"
 #include "director/nft/name.h"
 #include "director/nft/slots.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* Any number, but the same one on every director: else a client's hash would lead elsewhere after a move. */
 #define HASH_SEED        "0x68617665"
 #define PERSISTENTS_MOST 65535 /* clients that are remembered for one server */
+
+static_assert(NFT_SERVERS_MAX == SLOTS_MAX - 1 && NFT_HASHED_SERVERS_MAX == HASH_SLOTS - 1,
+              "the configuration is validated against the same limits");
 
 static bool is_one_of(const char *name, const char *const *list, size_t count)
 {
@@ -37,29 +42,34 @@ static bool scheduler_is_known(const struct virtual_service *s)
 bool nft_can(const struct virtual_service *s, char why[static NFT_WHY])
 {
         char key[VIRTUAL_TEXT];
+        char limit[48], scheduler[SCHEDULER_SIZE + 16];
         const char *no = NULL;
+        size_t most = picks_by_hash(s) ? NFT_HASHED_SERVERS_MAX : NFT_SERVERS_MAX;
 
+        snprintf(scheduler, sizeof(scheduler), "the scheduler %s", s->scheduler);
         if (s->key.mark)
-                no = "a firewall mark";
+                no = "firewall marks";
         else if (s->key.port == 0)
-                no = "all ports at once";
+                no = "forwarding all ports";
         else if (s->flags & SERVICE_ONE_PACKET)
                 no = "one-packet";
         else if (s->retriever[0])
-                no = "a persistence-engine";
+                no = "persistence-engine";
         else if (!scheduler_is_known(s))
-                no = s->scheduler;
+                no = scheduler;
         for (size_t i = 0; i < s->count && !no; i++) {
                 const struct real_server *r = &s->server[i];
                 if (r->forward != FORWARD_MASQ)
                         no = r->forward == FORWARD_DIRECT ? "forward = direct" : "forward = tunnel";
                 else if (r->upper)
-                        no = "a limit of connections";
+                        no = "connection limits";
         }
-        if (s->count >= (picks_by_hash(s) ? HASH_SLOTS : SLOTS_MAX) && !no)
-                no = "so many servers";
+        if (s->count > most && !no) {
+                snprintf(limit, sizeof(limit), "more than %zu real servers", most);
+                no = limit;
+        }
         if (no)
-                snprintf(why, NFT_WHY, "%s: nftables cannot do %s, only IPVS can",
+                snprintf(why, NFT_WHY, "%s: the nftables backend does not support %s; use backend = ipvs",
                          virtual_key_format(&s->key, key), no);
         return !no;
 }

@@ -570,6 +570,17 @@ DIRECTORS = [  # failback, words of the director, of the first service; what bec
 ]
 
 
+def test_check_rejects_an_ldirectord_service_that_nftables_cannot_run(good, tmp_path):
+    plain = good.read_text()
+    services = tmp_path / "www.cf"
+    services.write_text("virtual=10.0.0.112:80\n    real=10.0.1.1:80 gate\n")
+    for backend, status in (("nft", 1), ("ipvs", 0), ("auto", 0)):
+        good.write_text(plain + "group lb { nodes = alpha  director d { backend = %s  ldirectord = %s } }\n" % (backend, services))
+        checked = haven("check", str(good))
+        assert checked.returncode == status, checked
+        assert ("www.cf:1: tcp 10.0.0.112:80: the nftables backend does not support forward = direct" in checked.stderr) == bool(status)
+
+
 def test_check_says_what_becomes_of_a_director_s_connections(good):
     plain = good.read_text()
     for failback, words, scheduler, text in DIRECTORS:

@@ -108,7 +108,7 @@ def is_refused(came):
 
 def same(ours, theirs):
     # a server of a mark that has no port, and is to be connected to: ldirectord takes it, and never finds it up
-    return ours == theirs or (is_refused(ours) and (is_refused(theirs) or ours[0].endswith("without a port, and no checkport")))
+    return ours == theirs or (is_refused(ours) and (is_refused(theirs) or ours[0].endswith("add a port or set checkport")))
 
 
 def main():

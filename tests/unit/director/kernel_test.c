@@ -219,8 +219,8 @@ static void test_what_is_refused_does_not_keep_the_rest_from_being_made(void **s
         assert_int_equal(ipvs_make(&kernel, changes, 5, note_refusal, &refusals), 0);
         assert_int_equal(refusals.count, 3);
         assert_int_equal(refusals.error[0], -ENOENT);
-        assert_string_equal(refusals.why[0],
-                            "this kernel has no scheduler 'nonsense' (module ip_vs_nonsense)");
+        assert_string_equal(refusals.why[0], "the kernel has no scheduler 'nonsense'; check the name, or "
+                                             "install the module ip_vs_nonsense");
         assert_int_equal(refusals.error[1], -ESRCH);
         assert_int_equal(refusals.error[2], -EEXIST);
         struct table actual;

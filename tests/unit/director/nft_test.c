@@ -107,12 +107,14 @@ static void test_what_it_cannot_do_is_said(void **state)
         s.flags = 0;
         strcpy(s.scheduler, "lblc");
         assert_false(nft_can(&s, why));
-        assert_string_equal(why, "tcp 10.0.0.1:80: nftables cannot do lblc, only IPVS can");
+        assert_string_equal(why, "tcp 10.0.0.1:80: the nftables backend does not support the scheduler lblc; "
+                                 "use backend = ipvs");
         strcpy(s.scheduler, "mh");
         r.forward = FORWARD_TUNNEL;
         assert_int_equal(service_add(&s, &r), 0);
         assert_false(nft_can(&s, why));
-        assert_string_equal(why, "tcp 10.0.0.1:80: nftables cannot do forward = tunnel, only IPVS can");
+        assert_string_equal(why, "tcp 10.0.0.1:80: the nftables backend does not support forward = tunnel; "
+                                 "use backend = ipvs");
         service_done(&s);
         s = (struct virtual_service){.key = {.family = AF_INET, .mark = 7}};
         assert_false(nft_can(&s, why));

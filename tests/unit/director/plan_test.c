@@ -111,7 +111,7 @@ static void test_ldirectords_services_stand_beside_ours(void **state)
 
 static void test_what_is_wrong_is_said_with_its_file_and_line(void **state)
 {
-        char why[PLAN_WHY], wanted[100];
+        char why[PLAN_WHY], wanted[200];
         struct plan p;
 
         assert_int_equal(plan_of(NATIVE, "quiescent=maybe\n", &p, why), -EINVAL);
@@ -124,12 +124,44 @@ static void test_what_is_wrong_is_said_with_its_file_and_line(void **state)
                                  "virtual=10.0.0.9:80\n    real=10.1.0.1:80 masq\n    receive=\"a(?=b\"\n",
                                  &p, why),
                          -EINVAL);
-        assert_non_null(strstr(why, ":3: receive is no expression of Perl's: missing closing parenthesis"));
+        assert_non_null(strstr(
+                why, ":3: receive is not a valid Perl regular expression: missing closing parenthesis"));
         plan_free(&p);
         assert_int_equal(plan_of(NATIVE, "virtual=10.0.0.1:80\n", &p, why), -EEXIST);
-        snprintf(wanted, sizeof(wanted), "%s:1: tcp 10.0.0.1:80 is in the configuration's line 8, too", path);
+        snprintf(wanted, sizeof(wanted),
+                 "%s:1: virtual service tcp 10.0.0.1:80 is already defined in line 8 of the haven "
+                 "configuration",
+                 path);
         assert_string_equal(why, wanted);
         plan_free(&p);
+}
+
+static void test_ldirectord_services_are_checked_against_nft(void **state)
+{
+        static const char *const cases[][2] = {
+                {"real=10.1.0.1:80 masq\n", NULL},
+                {"real=10.1.0.1:80 gate\n", "forward = direct"},
+                {"real=10.1.0.1:80 gate\n    checktype=off\n", NULL},
+                {"real=10.1.0.1:80 masq\n    fallback=127.0.0.1:80\n", "forward = direct"},
+                {"real=10.1.0.1->10.1.1.252:80 masq\n    scheduler=sh\n", NULL},
+                {"real=10.1.0.1->10.1.1.253:80 masq\n    scheduler=sh\n", "more than 508 real servers"},
+        };
+        char why[PLAN_WHY], text[200], wanted[200];
+        struct plan p;
+
+        for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+                snprintf(text, sizeof(text), "# web\nvirtual=10.0.0.9:80\n    %s", cases[i][0]);
+                assert_int_equal(plan_of(NATIVE "backend = nft\n", text, &p, why), 0);
+                assert_int_equal(plan_fits_nft(&p, why), !cases[i][1]);
+                plan_free(&p);
+                if (!cases[i][1])
+                        continue;
+                snprintf(
+                        wanted, sizeof(wanted),
+                        "%s:2: tcp 10.0.0.9:80: the nftables backend does not support %s; use backend = ipvs",
+                        path, cases[i][1]);
+                assert_string_equal(why, wanted);
+        }
 }
 
 /* Another file beside `path`, of these bytes. */
@@ -169,7 +201,8 @@ static void test_of_several_files_each_one_is_heard_of(void **state)
                  path, other);
         assert_string_equal(why, wanted);
         assert_int_equal(plan_of_both("virtual=10.0.0.1:80\n", "\nvirtual=10.0.0.1:80\n", why), -EEXIST);
-        snprintf(wanted, sizeof(wanted), "%s:2: tcp 10.0.0.1:80 is in %s:1, too", other, path);
+        snprintf(wanted, sizeof(wanted), "%s:2: virtual service tcp 10.0.0.1:80 is already defined in %s:1",
+                 other, path);
         assert_string_equal(why, wanted);
 }
 
@@ -189,12 +222,12 @@ static void test_what_is_no_file_of_text_is_refused_at_once(void **state)
 {
         static char large[PLAN_FILE_MAX + 1];
 
-        expect_refused("/dev/zero", "no regular file");
-        expect_refused("/tmp", "no regular file");
+        expect_refused("/dev/zero", "not a regular file");
+        expect_refused("/tmp", "not a regular file");
         expect_refused("/nonexistent/x.cf", "No such file");
         unlink(other);
         assert_int_equal(mkfifo(other, 0600), 0);
-        expect_refused(other, "no regular file");
+        expect_refused(other, "not a regular file");
         assert_int_equal(unlink(other), 0);
         write_other("virtual=10.0.0.1:80\n\0", 21);
         expect_refused(other, "NUL byte");
@@ -251,6 +284,7 @@ int main(void)
                 cmocka_unit_test(test_pools_are_shared_and_checked_once),
                 cmocka_unit_test(test_ldirectords_services_stand_beside_ours),
                 cmocka_unit_test(test_what_is_wrong_is_said_with_its_file_and_line),
+                cmocka_unit_test(test_ldirectord_services_are_checked_against_nft),
                 cmocka_unit_test(test_of_several_files_each_one_is_heard_of),
                 cmocka_unit_test(test_what_is_no_file_of_text_is_refused_at_once),
                 cmocka_unit_test(test_a_file_has_changed_once_it_is_the_same_twice),

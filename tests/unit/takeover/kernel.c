@@ -226,7 +226,7 @@ static void an_interface_that_comes_later_is_waited_for(void **state)
         want(lab, "10.8.0.111/24", "x0");
         assert_int_equal(lab->seen[ADDRESS_EV_CARRIER_LOST], 1); /* before address_new() returned */
         assert_int_equal(address_state(lab->address), ADDRESS_WAITING);
-        assert_string_equal(address_text(lab->address), "waiting for x0");
+        assert_string_equal(address_text(lab->address), "waiting for interface x0");
         address_take(lab->address, false, in_s(60));
         for (unsigned i = 1; i <= 2; i++) { /* and again, when it goes and comes back */
                 assert_int_equal(address_state(lab->address), ADDRESS_WAITING);
@@ -259,7 +259,7 @@ static void the_interface_is_found_and_followed_by_its_network(void **state)
         here("ip addr del 10.9.0.1/24 dev v0"); /* a bridge is made of it */
         await(lab, ADDRESS_EV_CARRIER_LOST, 1);
         assert_string_equal(address_text(lab->address),
-                            "waiting for an interface whose network covers 10.9.0.111/32");
+                            "waiting for an interface in the subnet of 10.9.0.111/32");
         here("ip link add name x0 type veth peer name x1 && ip link set x0 up && ip link set x1 up && "
              "ip addr add 10.9.0.1/24 dev x0");
         await(lab, ADDRESS_EV_CARRIER_BACK, 1);
@@ -401,7 +401,7 @@ static void silent_neighbours_are_an_alarm_and_none_is_not(void **state)
         want(lab, "10.9.0.111/24", "v0");
         address_take(lab->address, false, in_s(60));
         assert_false(awaited(lab, ADDRESS_EV_UNVERIFIED, 1, 3300));
-        assert_non_null(strstr(address_text(lab->address), "no neighbour to ask"));
+        assert_non_null(strstr(address_text(lab->address), "no known neighbor to query"));
         address_release(lab->address);
         address_free(lab->address);
         struct ip silent;
