@@ -52,7 +52,8 @@ The daemon keeps running if havend maintains no table on this node, because the 
 	afterwards. If the kernel rejects part of the table, the command also returns, and the daemon retries every 3 seconds.
 
 *stop*
-	Stop the daemon. Its virtual services are removed from the table, except those with *cleanstop = no*.
+	Stop the daemon. Its virtual services are removed from the table, except those with *cleanstop = no*. Unlike ldirectord,
+	this works even if the file is invalid; the error is only printed.
 
 *restart*, *try-restart*
 	Stop the daemon and start it again. *try-restart* does so only if the daemon is running.
@@ -74,7 +75,7 @@ The daemon keeps running if havend maintains no table on this node, because the 
 	the process named in _/run/ldirectord.NAME.pid_ is dead, or havend does not answer whether it has a director for the file.
 
 2
-	The file is invalid. "Error [PID] reading file FILE at line N: ..." is printed on standard error.
+	The file is invalid, and the command is not *stop*. "Error [PID] reading file FILE at line N: ..." is printed on standard error.
 
 3
 	For *status*, the daemon is not running.

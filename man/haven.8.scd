@@ -339,8 +339,9 @@ before you perform the third, because each node rewrites its data on the disk wi
 
 	Standard error lists, with file and line, what was converted to something different, what was omitted and why, and what you must still
 	add. Passwords are not imported. Node addresses that the files do not contain are taken from _/etc/hosts_ and from this machine's
-	interfaces. If an address is still unknown, *haven check* reports where it is missing. The exit status is 1 if the result is
-	incomplete or a file could not be read.
+	interfaces. If an address is still unknown, *haven check* reports where it is missing. The exit status is 1 if a file could
+	not be read, if the result is incomplete, or if it is less safe than the original. The result is less safe if a resource, a virtual
+	IP or a mandatory constraint is lost, or if fencing or quorum is weaker. An incomplete or less safe result is still written.
 
 *import* *heartbeat* [_DIR_] [*-o*|*--output* _NEW_]
 	Converts _ha.cf_ and _haresources_ in _DIR_ (default: _/etc/ha.d_) in the same way. Run the command on one of the nodes if possible,
@@ -358,6 +359,10 @@ before you perform the third, because each node rewrites its data on the disk wi
 	or a script of *crm configure* commands. Resource agents are kept (see *haven-agents*(5)), except that a DRBD disk becomes a *drbd*
 	section in the group that uses it. The node addresses are read from _corosync.conf_, and the disk from DRBD's _NAME.res_. This
 	machine's copies of these files are used unless you specify others.
+
+	A fenced two-node cluster gets *arbiter fence*. Secret parameters of fence agents are never printed: they are copied only with *-o*,
+	which then creates _NEW_ with mode 600. Finally, the result is compared with the input, and every resource, constraint and fencing
+	setting that is missing from it is reported. See _docs/from-pacemaker.md_.
 
 # SETTING UP NODES
 

@@ -35,7 +35,7 @@ static int usage(void)
               "start|stop|restart|try-restart|reload|force-reload|status\n"
               "       haven-ldirectord -h|-?|--help|-v|--version\n"
               "\n"
-              "Balances load as an ldirectord.cf says, without a cluster. haven-ldirectord(8)\n",
+              "Runs a load balancer from an ldirectord.cf, without a cluster. See haven-ldirectord(8).\n",
               stderr);
         return EXIT_NOT_DONE;
 }
@@ -283,9 +283,8 @@ static bool has_ipvs(void)
         if (!error)
                 ipvs_close(&kernel);
         else
-                fprintf(stderr, "haven-ldirectord: IPVS cannot be reached: %s\n",
-                        error == -ENOENT ? "this kernel has none: its module ip_vs is missing"
-                                         : strerror(-error));
+                fprintf(stderr, "haven-ldirectord: cannot access IPVS: %s\n",
+                        error == -ENOENT ? "the kernel module ip_vs is missing" : strerror(-error));
         return !error;
 }
 
@@ -316,7 +315,7 @@ static int start(struct standin *s)
         }
         leave_terminal();
         if (chdir("/") == -1)
-                log_warning("haven-ldirectord: cannot leave the working directory");
+                log_warning("haven-ldirectord: cannot change the working directory to /: %m");
         log_open("haven-ldirectord", false, LOG_LEVEL_WARNING);
         int status = standin_run(s, ready[1]);
         standin_leave(s);
@@ -356,8 +355,8 @@ static int obey_cluster(const struct standin *s, enum order order, enum cluster_
         bool active = answer == CLUSTER_ACTIVE;
 
         if (answer == CLUSTER_SILENT) {
-                fprintf(stderr, "nothing is done: havend does not say whether it balances by %s%s%s\n",
-                        s->config, who[0] ? ": " : "", who);
+                fprintf(stderr, "no action taken: cannot determine whether havend uses %s%s%s\n", s->config,
+                        who[0] ? ": " : "", who);
                 return EXIT_NOT_DONE;
         }
         switch (order) {
@@ -367,7 +366,7 @@ static int obey_cluster(const struct standin *s, enum order order, enum cluster_
                 return active ? EXIT_DONE : EXIT_STOPPED;
         case RELOAD:
         case FORCE_RELOAD:
-                fprintf(stderr, "%s is read by haven's %s: haven reload\n", s->config, who);
+                fprintf(stderr, "%s is used by haven's %s; run 'haven reload' instead\n", s->config, who);
                 return EXIT_NOT_DONE;
         case START:
                 if (active)
@@ -380,7 +379,9 @@ static int obey_cluster(const struct standin *s, enum order order, enum cluster_
         case RESTART:
         case TRY_RESTART: break;
         }
-        fprintf(stderr, "%s belongs to haven's %s: haven start, stop or move its group\n", s->config, who);
+        fprintf(stderr,
+                "%s is used by haven's %s; run 'haven start', 'haven stop' or 'haven move' for that group instead\n",
+                s->config, who);
         return EXIT_NOT_DONE;
 }
 
@@ -418,9 +419,11 @@ int main(int argc, char **argv)
         log_open("haven-ldirectord", true, LOG_LEVEL_WARNING);
         if (!find_config(&s, given))
                 return EXIT_NOT_DONE;
-        if (standin_read(&s, true) < 0)
+        /* Stopping needs only the pid file: the daemon removes the table from the configuration that it has in memory. */
+        if (standin_read(&s, true) == 0)
+                say_open(&s);
+        else if (order != STOP)
                 return EXIT_CONFIG;
-        say_open(&s);
         bool runs = find_daemon(&s) > 0;
         enum cluster_answer answer = runs ? CLUSTER_NONE : cluster_ask(s.config, who);
         int status = answer == CLUSTER_NONE ? obey(&s, order) : obey_cluster(&s, order, answer, who);

@@ -51,11 +51,11 @@ static void on_told(void *user, int status)
         post.child = NULL;
         uv_timer_stop(&post.limit);
         if (child_status_error(status))
-                say("a mail cannot be sent: %s", strerror(child_status_error(status)));
+                say("cannot send mail: %s", strerror(child_status_error(status)));
         else if (status != 0)
-                say("a mail was not taken");
+                say("cannot send mail: the mail program failed or timed out");
         if (status != 0 && post.ending && post.count > 0) {
-                say("%zu more are not sent", post.count);
+                say("discarding %zu queued mails, because the daemon is exiting", post.count);
                 while (post.first)
                         free(take_first());
         }
@@ -95,7 +95,7 @@ static void send_next(void)
                 int error = start(l);
                 free(l);
                 if (error)
-                        say("a mail cannot be sent: %s", strerror(-error));
+                        say("cannot send mail: %s", strerror(-error));
         }
         if (post.ending && !post.child && post.loop) {
                 uv_close((uv_handle_t *)&post.limit, NULL);
@@ -110,11 +110,11 @@ void post_send(uv_loop_t *loop, bool by_server, const char *text)
 
         assert(!post.ending);
         if (!l) {
-                say("a mail cannot be sent: %s", strerror(ENOMEM));
+                say("cannot send mail: %s", strerror(ENOMEM));
                 return;
         }
         if (post.count == WAITING_MOST) {
-                say("too many mails wait: the oldest is not sent");
+                say("the mail queue is full; discarding the oldest mail");
                 free(take_first());
         }
         l->next = NULL;

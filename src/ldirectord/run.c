@@ -44,7 +44,8 @@ static void tell_ready(struct run *r)
         if (r->ready == -1)
                 return;
         if (write(r->ready, "", 1) != 1)
-                log_warning("haven-ldirectord: who started this did not wait for it");
+                log_warning(
+                        "haven-ldirectord: cannot report readiness: the process that started the daemon has exited");
         close(r->ready);
         r->ready = -1;
 }
@@ -187,7 +188,7 @@ static void reload(struct run *r)
         plan = r->s->plan;
         r->s->plan = (struct plan){0};
         if (director_set_plan(r->director, &plan) < 0)
-                say("the new configuration does not fit into memory: the old one stands");
+                say("out of memory while applying the new configuration; the previous one stays in effect");
         follow_others(f, old, old_count);
         for (size_t i = 0; i < old_count; i++)
                 free(old[i]);
@@ -202,9 +203,9 @@ static void on_callback_end(void *user, int status)
         char text[CHILD_STATUS_TEXT];
 
         if (child_status_error(status))
-                say("the callback cannot be run: %s", strerror(child_status_error(status)));
+                say("cannot run the callback: %s", strerror(child_status_error(status)));
         else if (status != 0)
-                say("the callback ended with %s", child_status_format(status, text));
+                say("the callback failed with %s", child_status_format(status, text));
 }
 
 static void run_callback(struct run *r)
@@ -225,7 +226,7 @@ static void run_callback(struct run *r)
                 return;
         error = child_start(&setup, &child);
         if (error)
-                say("the callback %s cannot be run: %s", r->s->file.callback, strerror(-error));
+                say("cannot run the callback %s: %s", r->s->file.callback, strerror(-error));
 }
 
 /* All its checks have said something, and it does not work. */
@@ -276,7 +277,7 @@ static void on_answer(uv_work_t *question, int status)
         if (status < 0 || r->state == STANDIN_STOPPING ||
             (r->answer != CLUSTER_ACTIVE && r->answer != CLUSTER_STANDBY))
                 return;
-        say("%s belongs to haven's %s now: this daemon ends", r->s->config, r->who);
+        say("%s is now used by haven's %s; this daemon is exiting", r->s->config, r->who);
         if (r->answer == CLUSTER_STANDBY) {
                 stop(r);
                 return;
@@ -355,7 +356,8 @@ static int begin(struct run *r)
         if (error)
                 checker[0] = '\0';
         if (mkdir(RUN_DIRECTORY, 0755) == -1 && errno != EEXIST)
-                log_warning("haven-ldirectord: %s: %s", RUN_DIRECTORY, strerror(errno));
+                log_warning("haven-ldirectord: cannot create directory %s: %s", RUN_DIRECTORY,
+                            strerror(errno));
         snprintf(keep, sizeof(keep), "%s/%s", RUN_DIRECTORY, r->s->name);
         r->s->plan = (struct plan){0};
         return director_new(&setup, &plan, &r->director);
@@ -372,7 +374,7 @@ int standin_run(struct standin *s, int ready)
         if (!error)
                 error = begin(&r);
         if (error) {
-                say("cannot begin: %s", strerror(-error));
+                say("cannot start the load balancer: %s", strerror(-error));
                 say_all();
                 return 1;
         }

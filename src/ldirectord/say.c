@@ -65,7 +65,7 @@ static void write_lines(int fd, const char *lines, size_t n)
         for (; n > 0 && (r = write(fd, lines, n)) > 0; lines += r)
                 n -= (size_t)r;
         if (n > 0)
-                log_warning("%s cannot be written to: %m", log_to.path);
+                log_warning("cannot write to log file %s: %m", log_to.path);
 }
 
 /* The file is opened each time, so that its rotation needs no word to us; once for all that is said in one
@@ -76,7 +76,7 @@ void say_all(void)
                 return;
         int fd = open(log_to.path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0666);
         if (fd == -1) {
-                log_warning("%s cannot be written to: %m; it would say: %.*s", log_to.path,
+                log_warning("cannot write to log file %s: %m; the first lost line was: %.*s", log_to.path,
                             (int)strcspn(log_to.lines, "\n"), log_to.lines);
         } else {
                 write_lines(fd, log_to.lines, log_to.gathered);

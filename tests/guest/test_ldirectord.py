@@ -187,7 +187,7 @@ def test_a_line_of_haresources_goes_on_without_a_cluster(alpha):
     s.wait_table([line.replace("-w 2", "-w 7") for line in UP])
     s.write(WWW + "\tcolour=blue\n")
     s.wait_log(r"Error \[[0-9]+\] reading file /etc/ha.d/conf/www at line 12: Unknown command colour=blue")
-    assert s.ask("www", "stop").returncode == 2, "as the original: what cannot be read cannot be stopped"
+    assert s.ask("www", "restart").returncode == 2, "the daemon could not start again"
     s.wait_table([line.replace("-w 2", "-w 7") for line in UP])
     # another instance beside it, which leaves its table when it ends
     s.write("cleanstop=no\nvirtual=192.0.2.241:80\n\treal=192.0.2.12:80 gate\n\tchecktype=on\n", "mail")
@@ -200,8 +200,10 @@ def test_a_line_of_haresources_goes_on_without_a_cluster(alpha):
     s.wait_table(UP + other)
     assert s.ask("www", "restart").returncode == 0
     s.wait_table(UP + other)
-    assert s.ask("www", "stop").returncode == 0
+    s.write(WWW + "\tcolour=blue\n")
+    assert s.ask("www", "stop").returncode == 0, "an invalid file does not prevent a stop"
     s.wait_table(other)
+    s.write(WWW)
     wait_for(lambda: s.ask("www", "status").returncode == 3, 30, "it has ended")
     # havend takes the same file, and the command says so
     alpha.run("ipvsadm -C; cd /tmp && cat >h.conf <<END\n%sEND\n%s keygen key && mkdir -p state && %s init -n alpha --state-dir /tmp/state" % (
@@ -229,7 +231,7 @@ def test_a_line_of_haresources_goes_on_without_a_cluster(alpha):
     # and gives way to one that does
     order("start lb")
     wait_for(lambda: alpha.run("kill -0 " + daemon, check=False).returncode != 0, 60, s.log)
-    s.wait_log("www belongs to haven's director front of group lb now: this daemon ends")
+    s.wait_log("www is now used by haven's director front of group lb; this daemon is exiting")
     s.wait_table(UP)
     # the table is there on standby, too
     wait_for(lambda: "director front of group lb is active here" in s.ask("www", "status").stderr, 60, lambda: s.ask("www", "status"))

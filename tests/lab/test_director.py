@@ -243,7 +243,7 @@ def test_nothing_is_done_while_havend_does_not_say_whether_it_balances(tmp_path,
                 client.sendall(answer)
         threading.Thread(target=refuse, daemon=True).start()
         asked = ask_standin(havend, str(www), "status")
-    assert asked.returncode == 1 and asked.stderr.endswith("havend does not say whether it balances by %s%s\n" % (www, reason)), asked
+    assert asked.returncode == 1 and asked.stderr.endswith("cannot determine whether havend uses %s%s\n" % (www, reason)), asked
 
 
 def test_a_kernel_that_forwards_nothing_is_told(cluster, lab):
