@@ -23,13 +23,22 @@ static void on_fenced(void *user, int node, bool off, instant asked, const char 
                                                  .text = text});
 }
 
+static void on_outcome(void *user, int node, const char *text)
+{
+        struct core *core = user;
+
+        core_tell(core, "fence", core->config->node[node].name, 0, text);
+}
+
 int core_fence_open(struct core *core)
 {
         int error = fencer_new(core->loop, on_fenced, core, &core->fencer);
 
-        if (!error)
-                core_pill_tell(core);
-        return error;
+        if (error)
+                return error;
+        fencer_on_outcome(core->fencer, on_outcome);
+        core_pill_tell(core);
+        return 0;
 }
 
 void core_fence(struct core *core, int node)

@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "child/child.h"
 #include "fence/fencer.h"
+#include "fence/metadata.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -18,6 +19,7 @@
 
 #define AGENT_DIRECTORY "/usr/sbin"
 #define EXIT_IS_OFF     2
+#define METADATA_MAX    (256 << 10) /* the longest known metadata has 18 KB */
 
 struct agent_call {
         const struct agent *agent;
@@ -29,7 +31,7 @@ struct agent_call {
         void *user;
 };
 
-static const char *const action_names[] = {"off", "on", "status"};
+static const char *const action_names[] = {"off", "on", "status", "metadata"};
 
 const char *agent_action_name(enum agent_action action)
 {
@@ -196,6 +198,23 @@ static void end(struct agent_call *call, enum agent_result result, const char *t
                 on_end(user, result, text);
 }
 
+static void end_metadata(struct agent_call *call)
+{
+        char *xml = malloc(METADATA_MAX);
+        ssize_t n = xml ? pread(call->output, xml, METADATA_MAX - 1, 0) : -1;
+        enum fence_type type = FENCE_TYPE_UNKNOWN;
+
+        if (n > 0) {
+                xml[n] = '\0';
+                type = fence_type_from_metadata(xml);
+        }
+        free(xml);
+        if (type == FENCE_TYPE_UNKNOWN)
+                end(call, AGENT_FAILED, "the output is not agent metadata");
+        else
+                end(call, type == FENCE_TYPE_POWER ? AGENT_DONE : AGENT_NOT_POWER, "");
+}
+
 static void on_exit_status(void *user, int status)
 {
         struct agent_call *call = user;
@@ -207,6 +226,10 @@ static void on_exit_status(void *user, int status)
                 result = AGENT_DONE;
         else if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_IS_OFF && call->action == AGENT_STATUS)
                 result = AGENT_IS_OFF;
+        if (result == AGENT_DONE && call->action == AGENT_METADATA) {
+                end_metadata(call);
+                return;
+        }
         last_line(call->output, said, sizeof(said));
         snprintf(text, sizeof(text), "%s%s%s", child_status_format(status, how), said[0] ? ": " : "", said);
         end(call, result, text);
@@ -230,7 +253,8 @@ static int input_make(const struct agent *a, enum agent_action action)
 
         if (fd == -1)
                 return -errno;
-        if (dprintf(fd, "action=%s\n%s", agent_action_name(action), a->input) < 0 ||
+        if (dprintf(fd, "action=%s\n%s", agent_action_name(action),
+                    action == AGENT_METADATA ? "" : a->input) < 0 ||
             lseek(fd, 0, SEEK_SET) == -1) {
                 int error = errno;
                 close(fd);

@@ -9,10 +9,11 @@
 
 #include <uv.h>
 
-enum agent_action { AGENT_OFF, AGENT_ON, AGENT_STATUS };
+enum agent_action { AGENT_OFF, AGENT_ON, AGENT_STATUS, AGENT_METADATA };
 const char *agent_action_name(enum agent_action action);
 
-enum agent_result { AGENT_DONE, AGENT_IS_OFF, AGENT_FAILED };
+/* AGENT_METADATA is DONE if the agent switches power, and NOT_POWER if its metadata says that it does not. */
+enum agent_result { AGENT_DONE, AGENT_IS_OFF, AGENT_NOT_POWER, AGENT_FAILED };
 
 #define AGENT_TEXT  KNOWN_TEXT
 #define AGENT_INPUT 16384

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "fence/agent.h"
+#include "fence/metadata.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -16,7 +17,9 @@
 #define LOOK_EVERY   span_s(60)
 #define READ_MS      300 /* for a disk to say what it says now; then counts what it said before */
 
-enum phase { PHASE_OFF, PHASE_STATUS, PHASE_ON };
+enum phase { PHASE_OFF, PHASE_STATUS, PHASE_METADATA, PHASE_ON };
+
+static const enum agent_action action_of[] = {AGENT_OFF, AGENT_STATUS, AGENT_METADATA, AGENT_ON};
 
 struct device {
         struct job *job;
@@ -25,6 +28,7 @@ struct device {
         char text[AGENT_TEXT];
         struct agent_call *call;
         enum agent_result result;
+        bool power; /* the metadata shows that it switches power */
 };
 
 /* One node being powered off. */
@@ -47,6 +51,8 @@ struct job {
 struct fencer {
         uv_loop_t *loop;
         fencer_end_fn *on_end;
+        fencer_outcome_fn *on_outcome;  /* may be NULL */
+        const char *outcome[NODES_MAX]; /* NULL: none */
         void *user;
         struct job *job[NODES_MAX];
         struct fencer_pill pill;
@@ -85,7 +91,8 @@ static bool takes_part(const struct job *j, const struct device *d)
         switch (j->phase) {
         case PHASE_OFF: return true;
         case PHASE_STATUS: return d->agent.confirm;
-        case PHASE_ON: return d->agent.on_again;
+        case PHASE_METADATA: return d->agent.on_again && !fence_agent_is_fabric(d->agent.needs.program);
+        case PHASE_ON: return d->power;
         }
         return false;
 }
@@ -100,8 +107,8 @@ static void blame(struct job *j, const struct device *d, const char *what)
         size_t n = strlen(j->text);
 
         snprintf(j->text + n, sizeof(j->text) - n, "%sfence %s: %s", n ? "; " : "", d->agent.name, what);
-        log_warning("fence %s, node %s: %s: %s", d->agent.name, j->name,
-                    (const char *[]){"off", "status", "on"}[j->phase], what);
+        log_warning("fence %s, node %s: action '%s' failed: %s", d->agent.name, j->name,
+                    agent_action_name(action_of[j->phase]), what);
 }
 
 static bool next_level(struct job *j)
@@ -136,7 +143,7 @@ static void level_failed(struct job *j)
 static void is_off(struct job *j)
 {
         char text[FENCER_TEXT] = "";
-        bool again = false, confirmed = true, proven = false;
+        bool confirmed = true, proven = false;
 
         for (size_t i = 0; i < j->count; i++) {
                 const struct agent *a = &j->device[i].agent;
@@ -144,7 +151,6 @@ static void is_off(struct job *j)
                         continue;
                 size_t n = strlen(text);
                 snprintf(text + n, sizeof(text) - n, "%s%s", n ? " and " : "by fence ", a->name);
-                again |= a->on_again;
                 confirmed &= a->confirm || a->proves;
                 proven |= a->proves;
         }
@@ -154,11 +160,8 @@ static void is_off(struct job *j)
                  : proven   ? ", it took its pill and was reset"
                             : ", its status says off");
         tell(j, true, text);
-        j->phase = PHASE_ON;
-        if (again)
-                step_later(j, SPAN_ZERO);
-        else
-                job_end(j);
+        j->phase = PHASE_METADATA;
+        step_later(j, SPAN_ZERO);
 }
 
 static void after_off(struct job *j)
@@ -208,17 +211,75 @@ static void after_status(struct job *j)
         }
 }
 
+static void after_metadata(struct job *j)
+{
+        for (size_t i = 0; i < j->count; i++)
+                j->device[i].power = takes_part(j, &j->device[i]) && j->device[i].result == AGENT_DONE;
+        j->phase = PHASE_ON;
+        step_later(j, SPAN_ZERO);
+}
+
+/* Describes what one device of the successful level has done, and returns a summary of it. */
+static const char *describe_outcome(const struct device *d, char *text, size_t size)
+{
+        if (d->agent.proves) {
+                text_copy(text, size, "the node was reset by a poison pill");
+                return "reset by a poison pill";
+        }
+        if (d->power && d->result == AGENT_DONE) {
+                text_copy(text, size, "the node was powered off and on again");
+                return "powered off and on again";
+        }
+        if (d->power) {
+                text_format(text, size, "the node was powered off, but powering it on again failed: %s",
+                            d->text);
+                return "powered off; powering on again failed";
+        }
+        if (fence_agent_is_fabric(d->agent.needs.program) || d->result == AGENT_NOT_POWER) {
+                text_copy(
+                        text, size,
+                        "the agent does not cycle power, so the device stays off and the node may still be running; "
+                        "reboot the node before you switch the device on");
+                return "device left off; the node may still be running";
+        }
+        if (d->agent.on_again)
+                text_format(
+                        text, size,
+                        "the device stays off, because the agent's metadata is unavailable (%s) and "
+                        "the device may not be a power switch; switch it on manually once the node is down",
+                        d->text);
+        else
+                text_copy(text, size, "the device stays off (action = off)");
+        return "device left off";
+}
+
+static void after_on(struct job *j)
+{
+        struct fencer *f = j->fencer;
+        char text[2 * FENCER_TEXT], what[sizeof(text) - NAME_SIZE - 16];
+
+        for (size_t i = 0; i < j->count; i++) {
+                const struct device *d = &j->device[i];
+                if (d->agent.level != j->level)
+                        continue;
+                const char *summary = describe_outcome(d, what, sizeof(what));
+                if (!f->outcome[j->node] || !d->power ||
+                    d->result != AGENT_DONE) /* what stays off matters most */
+                        f->outcome[j->node] = summary;
+                text_format(text, sizeof(text), "fence %s: %s", d->agent.name, what);
+                if (f->on_outcome)
+                        f->on_outcome(f->user, j->node, text);
+        }
+        job_end(j);
+}
+
 static void after(struct job *j)
 {
         switch (j->phase) {
         case PHASE_OFF: after_off(j); break;
         case PHASE_STATUS: after_status(j); break;
-        case PHASE_ON:
-                for (size_t i = 0; i < j->count; i++)
-                        if (takes_part(j, &j->device[i]) && j->device[i].result != AGENT_DONE)
-                                blame(j, &j->device[i], j->device[i].text);
-                job_end(j);
-                break;
+        case PHASE_METADATA: after_metadata(j); break;
+        case PHASE_ON: after_on(j); break;
         }
 }
 
@@ -235,10 +296,9 @@ static void on_call_end(void *user, enum agent_result result, const char *text)
 
 static void step(uv_timer_t *timer)
 {
-        static const enum agent_action actions[] = {AGENT_OFF, AGENT_STATUS, AGENT_ON};
         struct job *j = timer->data;
 
-        if (j->phase != PHASE_ON)
+        if (j->phase <= PHASE_STATUS)
                 j->asked = instant_now();
         j->waiting = 1; /* ourselves, until all are started */
         for (size_t i = 0; i < j->count; i++) {
@@ -246,8 +306,8 @@ static void step(uv_timer_t *timer)
                 if (!takes_part(j, d))
                         continue;
                 d->result = AGENT_FAILED;
-                int error = d->good ? agent_start(j->fencer->loop, &d->agent, actions[j->phase], on_call_end,
-                                                  d, &d->call)
+                int error = d->good ? agent_start(j->fencer->loop, &d->agent, action_of[j->phase],
+                                                  on_call_end, d, &d->call)
                                     : 0;
                 if (error)
                         text_copy(d->text, sizeof(d->text), strerror(-error));
@@ -343,6 +403,16 @@ void fencer_set_pill(struct fencer *f, const struct fencer_pill *pill)
         f->has_pill = true;
 }
 
+void fencer_on_outcome(struct fencer *f, fencer_outcome_fn *on_outcome)
+{
+        f->on_outcome = on_outcome;
+}
+
+const char *fencer_outcome(const struct fencer *f, int node)
+{
+        return f->outcome[node] ? f->outcome[node] : "";
+}
+
 void fencer_free(struct fencer *f)
 {
         if (!f)
@@ -396,6 +466,7 @@ int fencer_off(struct fencer *f, const struct config *c, int node)
         uv_timer_init(f->loop, &j->timer);
         j->timer.data = j;
         f->job[node] = j;
+        f->outcome[node] = NULL;
         j->asked = instant_now();
         j->reading = true;
         uv_timer_start(&j->timer, on_read_late, READ_MS, READ_MS);

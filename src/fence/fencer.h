@@ -1,10 +1,10 @@
 /* fencer.h - powers nodes off, and makes sure.
  *
- *     all devices of a level: off -> all of them: status says off -> told "off" -> on, where that is wanted
+ *     all devices of a level: off -> all of them: status says off -> told "off" -> metadata -> on
  *                  |  one failed, or is still on: the next level; after the last one: told "could not"
  *
- * "Off" is told as soon as it is certain; switching on again comes after that and is nobody's business but
- * the log's. Whether a node is to be powered off is decided elsewhere. */
+ * "Off" is told as soon as it is certain. With action = reboot, a device is then switched on again if its agent's metadata
+ * shows that it switches power (metadata.h). Whether a node is to be powered off is decided elsewhere. */
 #pragma once
 
 #include "config/config.h"
@@ -37,5 +37,12 @@ void fencer_look(struct fencer *f, const struct config *c);
 /* Begins; the end is told by the callback, never during the call. 0, or a negative errno: -EALREADY it is
  * under way, -ENODEV no device. */
 int fencer_off(struct fencer *f, const struct config *c, int node);
+
+/* Called when the devices have done everything after a successful fencing; `text` says what that was. */
+typedef void fencer_outcome_fn(void *user, int node, const char *text);
+void fencer_on_outcome(struct fencer *f, fencer_outcome_fn *on_outcome);
+/* A summary of that for the node's status; "" if this fencer has not fenced the node or has not finished. */
+const char *fencer_outcome(const struct fencer *f, int node);
+
 /* Copied. Without it a pill cannot be given. */
 void fencer_set_pill(struct fencer *f, const struct fencer_pill *pill);

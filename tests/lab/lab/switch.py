@@ -10,6 +10,10 @@ cd "${0%/*}" || exit 1
 while IFS= read -r line; do
     case $line in action=*) action=${line#*=};; plug=*) plug=${line#*=};; esac
 done
+if [ "$action" = metadata ]; then
+    echo '<resource-agent name="switch"><actions><action name="on"/><action name="off"/><action name="reboot"/></actions></resource-agent>'
+    exit 0
+fi
 echo "$action $plug" >> calls
 [ -e broken ] && { echo "no answer from the switch" >&2; exit 1; }
 case $action in

@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "fence/agent.h"
 #include "fence/fencer.h"
+#include "fence/metadata.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -32,10 +33,16 @@ static const char script[] =
         "power=on; [ -f \"$name.off\" ] && power=off\n"
         "case $action in\n"
         "off) [ \"$lie\" ] || : > \"$name.off\"; exit 0;;\n"
+        "metadata) cat metadata; exit;;\n"
         "on) rm -f \"$name.off\"; exit 0;;\n"
         "status) [ $power = off ] && exit 2; exit 0;;\n"
         "esac\n"
         "exit 1\n";
+
+#define ACTIONS(list)                                                                                        \
+        "<?xml version=\"1.0\"?>\n<resource-agent name=\"x\"><actions>" list "</actions></resource-agent>\n"
+#define REBOOT "<action name=\"reboot\" />"
+#define ON     "<action name=\"on\" automatic=\"0\"/>"
 
 struct bench {
         uv_loop_t loop;
@@ -43,6 +50,7 @@ struct bench {
         struct fencer *fencer;
         bool told, off;
         char text[FENCER_TEXT];
+        char outcome[2 * FENCER_TEXT];
 };
 
 static void write_file(const char *dir, const char *name, const char *text, mode_t mode)
@@ -83,6 +91,13 @@ static void on_end(void *user, int node, bool off, instant asked, const char *te
         text_copy(b->text, sizeof(b->text), text);
 }
 
+static void on_outcome(void *user, int node, const char *text)
+{
+        struct bench *b = user;
+
+        text_copy(b->outcome, sizeof(b->outcome), text);
+}
+
 static int setup(void **state)
 {
         struct bench *b = calloc(1, sizeof(*b));
@@ -95,6 +110,8 @@ static int setup(void **state)
         write_file(b->dir, "two", script, 0755);
         uv_loop_init(&b->loop);
         assert_int_equal(fencer_new(&b->loop, on_end, b, &b->fencer), 0);
+        fencer_on_outcome(b->fencer, on_outcome);
+        write_file(b->dir, "metadata", ACTIONS(ON REBOOT), 0644);
         *state = b;
         return 0;
 }
@@ -157,7 +174,8 @@ static void off_is_confirmed_by_a_query_and_then_it_is_switched_on(void **state)
         fence_beta(b, "fence bmc { agent = @/one  node = beta }\n");
         assert_true(b->off);
         assert_string_equal(b->text, "by fence bmc, its status says off");
-        assert_string_equal(read_text(b, "calls"), "one off 0\none status 0\none on 0\n");
+        assert_string_equal(read_text(b, "calls"), "one off 0\none status 0\none metadata 0\none on 0\n");
+        assert_string_equal(fencer_outcome(b->fencer, 1), "powered off and on again");
 }
 
 static void with_action_off_it_stays_off(void **state)
@@ -313,6 +331,66 @@ static void a_real_agent_is_understood(void **state)
         assert_string_equal(read_text(b, "power"), "off");
 }
 
+static void only_metadata_with_a_reboot_action_describes_a_power_switch(void **state)
+{
+        static const struct {
+                const char *xml;
+                enum fence_type type;
+        } row[] = {
+                {ACTIONS(ON REBOOT), FENCE_TYPE_POWER},
+                {ACTIONS("<action\ttimeout='60s'\nname = 'reboot'/><action name='on'/>"), FENCE_TYPE_POWER},
+                {ACTIONS(ON), FENCE_TYPE_OTHER},
+                {ACTIONS(REBOOT), FENCE_TYPE_OTHER},
+                {ACTIONS(ON "<!-- " REBOOT " -->"), FENCE_TYPE_OTHER},
+                {ACTIONS(ON "<![CDATA[" REBOOT "]]>"), FENCE_TYPE_OTHER},
+                {ACTIONS(ON "<parameter name=\"reboot\"/><action name=\"off\" note=\"name='reboot'\"/>"),
+                 FENCE_TYPE_OTHER},
+                {ACTIONS(REBOOT "<action name=\"on\" automatic=\"1\"/>"), FENCE_TYPE_OTHER},
+                {ACTIONS(REBOOT "<action name=\"on\" on_target=\"1\"/>"), FENCE_TYPE_OTHER},
+                {"<resource-agent><actions>" ON REBOOT "<action name=\"", FENCE_TYPE_UNKNOWN},
+                {"", FENCE_TYPE_UNKNOWN},
+        };
+
+        for (size_t i = 0; i < COUNT(row); i++)
+                if (fence_type_from_metadata(row[i].xml) != row[i].type)
+                        fail_msg("%s", row[i].xml);
+}
+
+static void storage_fencing_is_not_undone(void **state)
+{
+        struct bench *b = *state;
+
+        write_file(b->dir, "metadata", ACTIONS(ON), 0644);
+        fence_beta(b, "fence san { agent = @/one  node = beta }\n");
+        assert_true(b->off);
+        assert_string_equal(read_text(b, "calls"), "one off 0\none status 0\none metadata 0\n");
+        assert_string_equal(fencer_outcome(b->fencer, 1), "device left off; the node may still be running");
+}
+
+static void an_agent_without_metadata_is_not_switched_on(void **state)
+{
+        struct bench *b = *state;
+
+        write_file(b->dir, "metadata", "usage: agent on|off\n", 0644);
+        fence_beta(b, "fence bmc { agent = @/one  node = beta }\n");
+        assert_true(b->off);
+        assert_null(strstr(read_text(b, "calls"), "one on"));
+        assert_non_null(strstr(b->outcome, "the agent's metadata is unavailable"));
+}
+
+static void a_known_storage_agent_stays_off_beside_a_power_switch(void **state)
+{
+        struct bench *b = *state;
+
+        write_file(b->dir, "fence_scsi", script, 0755);
+        fence_beta(
+                b,
+                "fence san { agent = @/fence_scsi  node = beta }\nfence bmc { agent = @/one  node = beta }\n");
+        assert_true(b->off);
+        assert_non_null(strstr(read_text(b, "calls"), "one on"));
+        assert_null(strstr(read_text(b, "calls"), "fence_scsi on"));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -331,6 +409,10 @@ int main(void)
                 TEST(a_node_without_a_device_cannot_be_switched),
                 TEST(a_fencer_can_be_ended_in_the_middle),
                 TEST(a_real_agent_is_understood),
+                TEST(only_metadata_with_a_reboot_action_describes_a_power_switch),
+                TEST(storage_fencing_is_not_undone),
+                TEST(an_agent_without_metadata_is_not_switched_on),
+                TEST(a_known_storage_agent_stays_off_beside_a_power_switch),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

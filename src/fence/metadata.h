@@ -1,0 +1,18 @@
+/* metadata.h - whether a fence agent switches power, or cuts a node off from its storage or network.
+ *
+ * The action "on" of a power device boots the node, which then holds nothing. The same action of any other device
+ * reconnects a node that may still have its file systems mounted. */
+#pragma once
+
+#include <stdbool.h>
+
+enum fence_type {
+        FENCE_TYPE_UNKNOWN, /* the agent has printed no metadata */
+        FENCE_TYPE_POWER,   /* it has the actions reboot and on, and does not ask for unfencing */
+        FENCE_TYPE_OTHER,   /* storage or fabric fencing, or power that cannot be switched on */
+};
+
+/* `xml` is the output of the agent's action "metadata". */
+enum fence_type fence_type_from_metadata(const char *xml);
+/* Whether this program is a known storage or fabric agent, whatever its metadata says. */
+bool fence_agent_is_fabric(const char *program);
