@@ -26,7 +26,8 @@ be powered off. The file system is never mounted on two nodes at once.
 ## filesystem
 
 *filesystem* _PATH_ in a group defines a file system that is mounted at _PATH_. haven creates the mount point if it does not exist.
-Remove the file system from _/etc/fstab_, or give it the *noauto* option there.
+Remove the file system from _/etc/fstab_, or give it the *noauto* option there. See *NESTED MOUNT POINTS* for paths that contain one
+another.
 
 *device* = _PATH_
 	The block device. Use a name that is the same on all nodes and after every boot, such as one in /dev/disk/by-id or
@@ -57,8 +58,8 @@ Remove the file system from _/etc/fstab_, or give it the *noauto* option there.
 	reads the output. Default: none.
 
 *monitor-interval* = _TIME_
-	The interval between health checks. A check verifies that the file system is mounted, that it is mounted read-write, and that
-	its disk responds. Range: 1s to 24h. Default: 10s.
+	The interval between health checks. A check verifies that the file system is mounted read-write, that no other mount hides it,
+	that the kernel has not shut it down, and that its disk responds. Range: 1s to 24h. Default: 10s.
 
 *monitor-timeout* = _TIME_
 	Timeout for one health check. The file system counts as failed after two consecutive checks that time out or give no clear
@@ -166,7 +167,8 @@ Before a node of this or another cluster mounts the file system, it watches that
 another machine is writing heartbeats.
 
 This mode is meant for disks without reservations and for file systems without multiple mount protection, such as xfs. It does not lock
-out any machine. Proof that an unresponsive node is off is required, as with *guard = cluster*.
+out any machine. Proof that an unresponsive node is off is required, as with *guard = cluster*. If the heartbeat cannot be written, the
+file system stays mounted, and an event reports it as degraded.
 
 ## Multiple mount protection in ext4
 
@@ -178,6 +180,24 @@ protection (MMP), run this command while the file system is unmounted:
 haven then watches the MMP block for two seconds and refuses a disk that another machine has mounted. If the block was left by a node
 that is confirmed to be off, haven clears it. The kernel on its own would wait ten times as long. *haven status* shows which protections
 are in effect.
+
+# NESTED MOUNT POINTS
+
+A mount hides everything below its mount point, including other mounts. Within a group, list _/srv/data_ before _/srv/data/db_.
+
+If two groups have a node in common, *haven check* reports an error when a mount point of one contains a mount point of the other. The
+rule covers *filesystem*, *gluster* and the agent heartbeat:Filesystem. There are two exceptions:
+
+- The group with the inner mount point names the other group in both *with* and *after*. If the other group runs *everywhere*, *after*
+  is sufficient.
+- The groups are *apart*.
+
+A mount point also must not contain a directory in which another group keeps data on each of its nodes: a *mirror*, the *data* directory
+of a database, or a Gluster brick.
+
+Symbolic links are resolved only on the node itself. haven therefore checks again at run time, and does not mount a *filesystem* above an
+existing mount. A *filesystem* that another mount hides counts as failed. It cannot be unmounted, so the group is blocked until you
+unmount the file system that hides it.
 
 # LVM AND ENCRYPTION
 
@@ -210,7 +230,8 @@ second or two to process a passphrase.
 
 ## File system errors
 
-haven never mounts a file system read-only. A file system that the kernel has made read-only after a disk error counts as failed.
+haven never mounts a file system read-only. A file system that the kernel has made read-only or has shut down after an error counts as
+failed.
 
 If the kernel continues despite errors (ext4), *haven events* reports the errors, and the next start repairs them. A file system that is
 marked as needing a check is checked with _e2fsck -p_ before it is mounted. *haven status* shows the progress. If the check cannot repair
@@ -227,7 +248,8 @@ If the file system remains busy, the group is *blocked*, and the reason shows wh
 ## Manual mounts
 
 If the disk is mounted manually on a node that does not run the group, *haven events* and *haven status* report it, but haven leaves the
-mount in place. A file system is destroyed if two machines write to it.
+mount in place. A file system is destroyed if two machines write to it. As long as such a mount is writable, no other node of the group
+starts or restarts a resource of the group. Manual mounts on standby nodes are unmounted when havend starts and when maintenance ends.
 
 # EXAMPLES
 

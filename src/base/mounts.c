@@ -74,6 +74,7 @@ static bool read_line(char *line, struct mount_entry *e)
         after += after == rest ? 2 : 3;
         char *type = strsep(&after, " "), *source = strsep(&after, " "), *super = strsep(&after, " ");
         *e = (struct mount_entry){.id = atoi(word[0]),
+                                  .parent = atoi(word[1]),
                                   .device = makedev(major, minor),
                                   .point = unescape(word[4]),
                                   .options = word[5],

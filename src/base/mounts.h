@@ -7,6 +7,7 @@
 
 struct mount_entry {
         int id;
+        int parent;        /* the ID of the mount that contains its mount point */
         dev_t device;      /* of the file system; 0:N for those that have none of their own, such as btrfs */
         const char *point; /* where, seen from the process's root */
         const char *options; /* of this mount, "rw,noatime" */

@@ -2,6 +2,8 @@
 
 #include "base/text.h"
 #include "config/judge_company.h"
+#include "config/judge_paths.h"
+#include "config/strict.h"
 
 #include <string.h>
 
@@ -113,12 +115,7 @@ static void judge_words(struct tree *t, const struct config_resource *r)
                                      wrong[i][1]);
 }
 
-static bool is_below(const char *path, const char *of)
-{
-        size_t n = strlen(of);
-
-        return strncmp(path, of, n) == 0 && path[n] == '/';
-}
+/* --- two file systems, by their devices --- */
 
 /* `o` stands before `r`. */
 static void judge_pair(struct tree *t, const struct config_group *og, const struct config_resource *o,
@@ -133,6 +130,11 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
         else if (r->lease[0] && (strcmp(o->lease, r->lease) == 0 || strcmp(o->disk, r->lease) == 0))
                 tree_mistake(t, r->place, "filesystem %s: lease %s is used by %s already, of group %s on %s",
                              r->name, r->lease, o->name, og->name, place);
+        else if (strict() && o->lease[0] && strcmp(o->lease, r->disk) == 0)
+                tree_mistake(
+                        t, r->place,
+                        "filesystem %s: device %s is already the lease partition of %s in group %s, on %s",
+                        r->name, r->disk, o->name, og->name, place);
         else if (g != og && config_volume_group(r->disk) &&
                  strncmp(r->disk, "/dev/mapper/", 12) != 0 && /* disks of multipath have such names as well */
                  strncmp(o->disk, r->disk, config_volume_group(r->disk)) == 0)
@@ -141,14 +143,6 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
                         "filesystem %s: its volume group is that of %s in group %s, too, and LVM wants one machine to have all of it: "
                         "give each group of haven its own",
                         r->name, o->name, og->name);
-        else if (g != og && strcmp(o->name, r->name) == 0 && judge_share_a_node(g, og))
-                tree_mistake(t, r->place,
-                             "filesystem %s stands in group %s, too, on %s, and both may come to one node",
-                             r->name, og->name, place);
-        else if (g == og && is_below(o->name, r->name))
-                tree_mistake(t, r->place,
-                             "filesystem %s would cover %s, which is mounted before it, on %s: put it first",
-                             r->name, o->name, place);
 }
 
 static void judge_pairs(struct tree *t, const struct config *c, size_t group, size_t resource)
@@ -173,4 +167,5 @@ void judge_filesystems(struct tree *t, const struct config *c)
                                 judge_pairs(t, c, g, i);
                         }
         }
+        judge_paths(t, c);
 }

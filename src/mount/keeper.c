@@ -95,8 +95,10 @@ static bool is_free(int lock)
 bool keeper_runs(const struct work *w)
 {
         int lock = open_lock(w);
-        bool runs = !is_free(lock);
 
+        if (lock == -1)
+                fail(AGENT_FAILED, "cannot open %s.keeper: %s", w->record, strerror(errno));
+        bool runs = !is_free(lock);
         close(lock);
         return runs;
 }

@@ -149,7 +149,9 @@ enum reservation_state lease_hold(const struct work *w, int *device, char who[st
                 claim_name(sign.claim, w->nodes, who, RESERVATION_WHO);
                 return RESERVATION_LOST;
         }
-        if (found != FOUND_ERROR && write_sign(*device, (struct sign){w->claim, sign.count + 1}) == 0)
+        bool foreign = found == FOUND_OTHER && !lease_is_blank(*device); /* never overwritten */
+        if (found != FOUND_ERROR && !foreign &&
+            write_sign(*device, (struct sign){w->claim, sign.count + 1}) == 0)
                 return RESERVATION_OURS;
         if (*device > 0)
                 close(*device);

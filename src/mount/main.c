@@ -9,6 +9,8 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "mount/claim.h"
+#include "mount/cover.h"
+#include "mount/holders.h"
 #include "mount/layers.h"
 #include "mount/mount.h"
 #include "mount/reservation.h"
@@ -24,6 +26,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/wait.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #define BLOCK  4096
@@ -143,20 +146,22 @@ static void read_disk(const struct work *w)
 }
 
 /* What was taken when it was mounted, whatever the settings say now. */
-static void look_at_reservation(struct work *w)
+static enum reservation_state look_at_reservation(struct work *w)
 {
         char text[RECORD], who[RESERVATION_WHO];
         struct held held = {0};
         dev_t device = read_record(text, file_read(w->record, text, sizeof(text) - 1), &w->claim);
 
         if (!device || !w->claim)
-                return;
+                return RESERVATION_OURS;
         w->number = device;
-        if (claim_hold(w, &held, who) == RESERVATION_LOST)
+        enum reservation_state state = claim_hold(w, &held, who);
+        if (state == RESERVATION_LOST)
                 fail(AGENT_FAILED, "%s was taken by %s, and this node may not write it any more", w->device,
                      who);
         if (!keeper_runs(w))
                 keeper_start(w);
+        return state;
 }
 
 /* With errors=continue, which ext4 has unless somebody says otherwise, the kernel goes on with one that it has found faults in. */
@@ -181,11 +186,24 @@ static void __attribute__((noreturn)) be_gone(const struct work *w)
 {
         char text[RECORD];
         uint64_t claim;
+        static struct holder list[HOLDERS_MAX];
+        bool recorded = read_record(text, file_read(w->record, text, sizeof(text) - 1), &claim);
 
-        if (read_record(text, file_read(w->record, text, sizeof(text) - 1), &claim) && !disk_is_free(w))
+        /* without a record, the disk may be busy for a harmless reason: it is a path of a multipath device, for example */
+        if (w->number && !disk_is_free(w) &&
+            (recorded || holders_left(w->number, list) > 0 || holders_apart(w->number, list) > 0))
                 fail(AGENT_FAILED, "%s is not mounted on %s any more, and still in use", w->device,
                      w->directory);
         exit(AGENT_NOT_RUNNING);
+}
+
+/* A file system that the kernel has shut down stays listed as "rw". Reading an attribute fails there, and writes nothing
+ * to one that is frozen for a snapshot. */
+static void look_at_shutdown(const struct work *w)
+{
+        if (getxattr(w->directory, "user.haven", NULL, 0) == -1 && errno == EIO)
+                fail(AGENT_FAILED, "the kernel has shut down the file system on %s after an error; see dmesg",
+                     w->directory);
 }
 
 static void monitor(struct work *w)
@@ -195,29 +213,55 @@ static void monitor(struct work *w)
 
         if (error)
                 fail(AGENT_FAILED, "cannot see what is mounted: %s", strerror(-error));
-        const struct mount_entry *e = mount_at(&t, w->directory);
+        const struct mount_entry *e = cover_visible_at(&t, w->directory);
+        e = e ? e : mount_at(&t, w->directory);
         bool is_here = e && (w->number ? mount_is_of(e, w->number) : strncmp(e->source, "/dev/", 5) == 0);
         const struct mount_entry *elsewhere = w->number ? mount_of(&t, w->number) : NULL;
+        const struct mount_entry *listed = is_here ? e : elsewhere,
+                                 *cover = listed ? cover_of(&t, listed) : NULL;
+        if (cover)
+                fail(AGENT_FAILED,
+                     "the mount of %s on %s is hidden by %s, which is mounted on %s; unmount that", w->device,
+                     listed->point, cover->source, cover->point);
         if (!is_here && elsewhere)
                 fail(AGENT_FAILED, "%s is mounted on %s, not on %s", w->device, elsewhere->point,
                      w->directory);
         if (!is_here)
                 be_gone(w);
-        if (text_has_word(e->super, "ro") || text_has_word(e->options, "ro"))
+        if (text_has_word(e->super, "ro") || text_has_word(e->options, "ro") ||
+            text_has_word(e->super, "emergency_ro"))
                 fail(AGENT_FAILED,
                      "%s cannot be written any more: the kernel has made it read-only, see dmesg",
                      w->directory);
         mount_table_free(&t);
-        look_at_reservation(w);
+        enum reservation_state guard = look_at_reservation(w);
         read_disk(w);
+        look_at_shutdown(w);
+        if (guard == RESERVATION_UNKNOWN && w->lease[0])
+                fail(AGENT_DEGRADED,
+                     "cannot write the disk heartbeat to %s, so a machine outside this cluster could mount %s",
+                     w->lease, w->device);
+        if (guard == RESERVATION_UNKNOWN)
+                fail(AGENT_DEGRADED,
+                     "cannot verify the SCSI reservation of %s: the disk does not answer the query",
+                     w->device);
         look_at_faults(w);
 }
 
 /* --- */
 
+/* The kernel lists mount points without symbolic links. A path that cannot be resolved stays as it is. */
+static void resolve(char directory[static PATH_MAX])
+{
+        char real[PATH_MAX];
+
+        if (realpath(directory, real))
+                text_copy(directory, PATH_MAX, real);
+}
+
 int main(int argc, char **argv)
 {
-        char directory[512];
+        char directory[PATH_MAX];
         struct stat st;
         struct work w = {.device = parameter("OCF_RESKEY_device"),
                          .directory = directory,
@@ -245,6 +289,10 @@ int main(int argc, char **argv)
         if (stat(w.device, &st) == 0 && S_ISBLK(st.st_mode))
                 w.number = st.st_rdev;
         layers_find(&w);
+        if (strcmp(action, "start") == 0)
+                (void)directory_make(directory);
+        if (strcmp(action, "start") == 0 || strcmp(action, "monitor") == 0)
+                resolve(directory);
         if (strcmp(action, "monitor") == 0) {
                 monitor(&w);
                 return 0;

@@ -21,6 +21,7 @@
 struct search {
         struct paths *paths;
         char wwid[WWID_SIZE]; /* of the disk that the first path leads to */
+        bool multipath;       /* the device is, or lies on, a multipath device */
         char *why;
 };
 
@@ -83,6 +84,9 @@ static int take_disk(struct search *s, const char *directory, const char *name)
         (void)file_read(path, wwid, sizeof(wwid) - 1);
         if (p->count > 0 && strcmp(wwid, s->wwid) != 0)
                 return refuse(s, -EMLINK, "it lies on several disks (%s is the second), not on one", name);
+        if (p->count > 0 && !wwid[0] && !s->multipath)
+                return refuse(s, -EMLINK, "%s and %s report no WWID, so they may be different disks",
+                              p->name[0], name);
         if (p->count == PATHS_MAX)
                 return refuse(s, -E2BIG, "there are more paths than can be watched; %s is one too many",
                               name);
@@ -107,6 +111,9 @@ static int descend(struct search *s, const char *directory, int depth)
         text_format(path, sizeof(path), "%s/partition", real);
         if (access(path, F_OK) == 0)
                 *strrchr(real, '/') = '\0';
+        text_format(path, sizeof(path), "%s/dm/uuid", real);
+        if (file_read(path, name, NAME_MAX) >= 6 && strncmp(name, "mpath-", 6) == 0)
+                s->multipath = true;
         entry_at(real, "slaves", 0, name);
         if (!name[0])
                 return take_disk(s, real, strrchr(real, '/') + 1);

@@ -1,6 +1,7 @@
 #include "agent/agent.h"
 #include "base/privilege.h"
 #include "base/text.h"
+#include "mount/cover.h"
 #include "mount/ext.h"
 #include "mount/layers.h"
 #include "mount/lease.h"
@@ -49,14 +50,19 @@ static bool is_there(const struct work *w)
 
         if (error)
                 fail(AGENT_FAILED, "cannot see what is mounted: %s", strerror(-error));
-        const struct mount_entry *at = mount_at(&t, w->directory), *of = mount_of(&t, w->number);
+        const struct mount_entry *at = cover_visible_at(&t, w->directory), *of = mount_of(&t, w->number);
         bool is = at && mount_is_of(at, w->number);
+        const struct mount_entry *below = is ? NULL : cover_visible_below(&t, w->directory);
         if (!is && of)
                 fail(AGENT_FAILED, "%s is mounted on %s by somebody: umount %s", w->device, of->point,
                      of->point);
         if (!is && at)
                 fail(AGENT_FAILED, "something else is mounted on %s: %s; umount %s", w->directory, at->source,
                      w->directory);
+        if (below)
+                fail(AGENT_FAILED,
+                     "mounting on %s would hide %s, which is mounted on %s; unmount that first, or choose another mount point",
+                     w->directory, below->source, below->point);
         if (is && (text_has_word(at->super, "ro") || text_has_word(at->options, "ro")))
                 fail(AGENT_FAILED, "%s is mounted read-only by somebody: umount %s", w->directory,
                      w->directory);
@@ -237,7 +243,6 @@ void start(struct work *w)
         struct volume volume = {0};
         struct ext e;
 
-        (void)directory_make(w->directory);
         wait_for_device(w, &volume);
         if (is_there(w)) {
                 go_on(w);
@@ -262,7 +267,8 @@ void start(struct work *w)
         close(fd);
         if (asks)
                 check(w);
-        mount_it(w);
+        if (!is_there(w)) /* asked again: another group may have mounted something during a long check */
+                mount_it(w);
         if (!is_there(w))
                 fail(AGENT_FAILED, "%s is not mounted, though mount says so", w->directory);
         if (w->claim)

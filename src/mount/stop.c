@@ -1,5 +1,6 @@
 #include "agent/agent.h"
 #include "base/text.h"
+#include "mount/cover.h"
 #include "mount/holders.h"
 #include "mount/layers.h"
 #include "mount/mount.h"
@@ -9,8 +10,11 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #define ASKED 5  /* seconds for those that hold it to end by themselves */
@@ -27,6 +31,12 @@ static bool unmount(const struct work *w, char *busy, size_t size)
                 if (error)
                         fail(AGENT_FAILED, "cannot see what is mounted: %s", strerror(-error));
                 const struct mount_entry *e = mount_of(&t, w->number);
+                const struct mount_entry *cover = e ? cover_of(&t, e) : NULL;
+                /* its path leads into the other file system, where it may even name another mount */
+                if (cover && strcmp(cover->point, e->point) != 0)
+                        fail(AGENT_FAILED,
+                             "cannot unmount %s: it is hidden by %s, which is mounted on %s; unmount that first",
+                             e->point, cover->source, cover->point);
                 if (e)
                         text_copy(busy, size, e->point);
                 mount_table_free(&t);
@@ -101,13 +111,34 @@ static void __attribute__((noreturn)) complain(const struct work *w, const char 
         fail(AGENT_FAILED, "%s is busy: %s", busy, text);
 }
 
+/* The configured name may be a link that udev has removed, or has given to another disk, while ours is still in use. */
+static const char *device_node(const struct work *w, char path[static PATH_MAX])
+{
+        char real[PATH_MAX];
+        struct stat st;
+
+        if (stat(w->source, &st) == 0 && st.st_rdev == w->number)
+                return w->source;
+        text_format(path, PATH_MAX, "/sys/dev/block/%u:%u", major(w->number), minor(w->number));
+        if (!realpath(path, real))
+                return w->source;
+        text_format(path, PATH_MAX, "/dev%s", strrchr(real, '/'));
+        return path;
+}
+
 bool disk_is_free(const struct work *w)
 {
-        int fd = open(w->source, O_RDONLY | O_EXCL | O_CLOEXEC);
+        char path[PATH_MAX];
+        int fd = open(device_node(w, path), O_RDONLY | O_EXCL | O_CLOEXEC);
 
-        if (fd != -1)
+        if (fd != -1) {
                 close(fd);
-        return fd != -1 || errno != EBUSY;
+                return true;
+        }
+        if (errno == EMFILE || errno == ENFILE || errno == ENOMEM)
+                fail(AGENT_FAILED, "cannot determine whether %s is still in use: %s", w->device,
+                     strerror(errno));
+        return errno != EBUSY;
 }
 
 /* Containers, and services with a view of their own, may have it still, and write. */

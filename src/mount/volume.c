@@ -36,7 +36,13 @@ bool volume_find(const char *device, struct volume *ret_volume)
         if (config_volume_group(device) == 0 || access(PROGRAM, X_OK) == -1 ||
             (stat(device, &st) == 0 && !layers_is_volume(st.st_rdev)))
                 return false;
-        return run_report(argv, said) == 0 && read_volume(said, ret_volume);
+        if (run_report(argv, said) == 0 && read_volume(said, ret_volume))
+                return true;
+        if (access(device, F_OK) == -1)
+                return false;
+        /* an active volume: its mapping may be older than what another node has written to the LVM metadata */
+        (void)run(argv, said);
+        fail(AGENT_FAILED, "cannot read the LVM metadata of %s: %s", device, said);
 }
 
 static const char *group_of(const struct volume *v, char group[static VOLUME_NAME])
@@ -127,8 +133,10 @@ void volume_open(const struct work *w, const struct volume *v)
                 take_over(w, v);
         if (run(activate, said) != 0)
                 fail(AGENT_FAILED, "%s cannot be activated: %s", w->device, said);
-        if (was_active) /* for somebody who uses it, too: what it is made of may have changed on another node */
-                (void)run(again, said);
+        /* for somebody who uses it, too: what it is made of may have changed on another node */
+        if (was_active && run(again, said) != 0)
+                fail(AGENT_FAILED, "cannot reload the mapping of the active logical volume %s: %s", w->device,
+                     said);
         if (access(w->device, F_OK) == -1) /* without udev nobody else does */
                 (void)run(make_names, said);
 }

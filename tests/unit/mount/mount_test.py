@@ -1,7 +1,9 @@
 """haven-mount on a real file system. One disk that two machines see is a file under two loop devices: each has a cache
 of its own, and the file system is mounted twice by whoever lets it."""
+import fcntl
 import os
 import shutil
+import struct
 import subprocess
 import time
 
@@ -276,3 +278,72 @@ def test_a_lease_beside_it_keeps_others_away(machines, tmp_path):
         for machine in (alpha, beta):
             machine.call("stop", **one)
         run("losetup", "-d", lease, check=False)
+
+
+def test_a_mount_below_the_mount_point_is_not_hidden(machines):
+    alpha, = machines("alpha")
+    below = alpha.point + "/db"
+    os.makedirs(below)
+    run("mount", "-t", "tmpfs", "other", below)
+    try:
+        done = alpha.call("start")
+        assert done.returncode == 1 and "would hide other, which is mounted on " + below in done.stderr
+        assert os.path.ismount(below)
+        assert alpha.call("stop").returncode == 0
+    finally:
+        run("umount", below)
+    alpha.start()
+
+
+def test_a_hidden_mount_has_failed_and_the_mount_in_its_place_is_left_alone(machines):
+    alpha, = machines("alpha")
+    alpha.start()
+    above = os.path.dirname(alpha.point)
+    run("mount", "-t", "tmpfs", "cover", above)
+    try:
+        os.mkdir(alpha.point)
+        run("mount", "-t", "tmpfs", "other", alpha.point)
+        for action in ("monitor", "stop"):
+            done = alpha.call(action)
+            assert done.returncode == 1 and "is hidden by cover, which is mounted on " + above in done.stderr
+        assert os.path.ismount(alpha.point)
+    finally:
+        run("umount", "-R", above)
+    assert alpha.call("monitor").returncode == 0
+    assert alpha.call("stop").returncode == 0
+
+
+def test_the_mount_point_may_be_a_symbolic_link(machines, tmp_path):
+    alpha, = machines("alpha")
+    os.makedirs(alpha.point)
+    link = tmp_path / "link"
+    link.symlink_to(alpha.point)
+    for action in ("start", "monitor", "stop"):
+        done = alpha.call(action, directory=str(link))
+        assert done.returncode == 0, done.stderr
+
+
+def test_a_file_system_that_the_kernel_has_shut_down_has_failed(machines):
+    alpha, = machines("alpha")
+    alpha.start()
+    directory = os.open(alpha.point, os.O_RDONLY)
+    fcntl.ioctl(directory, 0x8004587d, struct.pack("I", 2))  # EXT4_IOC_SHUTDOWN without flushing
+    os.close(directory)
+    done = alpha.call("monitor")
+    assert done.returncode == 1 and "has shut down" in done.stderr
+    assert alpha.call("stop").returncode == 0
+
+
+def test_a_disk_in_use_is_not_released_because_its_name_has_vanished(machines, tmp_path):
+    alpha, = machines("alpha")
+    name = tmp_path / "by-id"
+    name.symlink_to(alpha.device)
+    assert alpha.call("start", device=str(name)).returncode == 0
+    with subprocess.Popen(["sleep", "100"], cwd=alpha.point) as holder:
+        try:
+            run("umount", "-l", alpha.point)
+            name.unlink()
+            assert alpha.call("stop", device=str(name)).returncode == 0
+            assert holder.wait(30) < 0
+        finally:
+            holder.kill()

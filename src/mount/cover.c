@@ -1,0 +1,56 @@
+#include "mount/cover.h"
+
+#include <string.h>
+
+static const struct mount_entry *parent_of(const struct mount_table *t, const struct mount_entry *e)
+{
+        for (size_t i = 0; e->parent != e->id && i < t->count; i++)
+                if (t->entry[i].id == e->parent)
+                        return &t->entry[i];
+        return NULL;
+}
+
+/* A mount on `parent`, other than `except`, that path resolution enters on its way to `path`. Resolution starts at the
+ * root of the process and never enters a mount on top of that. */
+static const struct mount_entry *on_the_way(const struct mount_table *t, int parent, const char *path,
+                                            const struct mount_entry *except)
+{
+        for (size_t i = 0; i < t->count; i++) {
+                const struct mount_entry *m = &t->entry[i];
+                if (m != except && m->parent == parent && m->id != parent && strcmp(m->point, "/") != 0 &&
+                    mount_path_is_in(path, m->point) && (!except || strcmp(m->point, path) != 0))
+                        return m;
+        }
+        return NULL;
+}
+
+/* The order of the table says nothing here: a mount can be moved, and the root is often listed after /proc. */
+const struct mount_entry *cover_of(const struct mount_table *t, const struct mount_entry *e)
+{
+        const struct mount_entry *cover = on_the_way(t, e->id, e->point, NULL);
+
+        for (size_t depth = 0; !cover && e && depth < t->count; depth++) {
+                cover = on_the_way(t, e->parent, e->point, e);
+                e = parent_of(t, e);
+        }
+        return cover;
+}
+
+const struct mount_entry *cover_visible_at(const struct mount_table *t, const char *path)
+{
+        for (size_t i = t->count; i-- > 0;)
+                if (strcmp(t->entry[i].point, path) == 0 && !cover_of(t, &t->entry[i]))
+                        return &t->entry[i];
+        return NULL;
+}
+
+const struct mount_entry *cover_visible_below(const struct mount_table *t, const char *directory)
+{
+        for (size_t i = 0; i < t->count; i++) {
+                const struct mount_entry *e = &t->entry[i];
+                if (mount_path_is_in(e->point, directory) && strcmp(e->point, directory) != 0 &&
+                    !cover_of(t, e))
+                        return e;
+        }
+        return NULL;
+}
