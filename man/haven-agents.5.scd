@@ -79,6 +79,7 @@ explicitly.
 With *promotable* = yes, each node of the group runs an instance of the resource. The promoted instance is the primary. The others are
 replicas (the state *follows* in JSON output). The group is *exclusive = data*: an instance is promoted only after the previous primary
 has been demoted or its node is known to be off. Putting a node in standby stops its instance, and *haven stop* also stops the instances.
+During maintenance, replicas are monitored but not started, stopped or demoted.
 
 The agent sets a promotion score to indicate whether an instance may be promoted. A node with no score or a negative score is not eligible
 for the group. While there is no primary, the node with the highest score is preferred. Before and after an instance is started, promoted,
@@ -105,6 +106,10 @@ shown.
 
 A failing stop is attempted three times. haven then kills the processes that the agent started, and asks the agent whether the resource has
 stopped. The group starts on another node only if the agent confirms this.
+
+An error is not such a confirmation, with one exception for nodes on which the agent cannot work. A resource that was never started or
+found running on a node counts as stopped there if the agent is not installed, if *monitor* exits with 5, or if *monitor* exits with 2 to
+6 and *stop* then exits with 2, 5 or 6.
 
 # ENVIRONMENT
 

@@ -243,12 +243,32 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 	failure. With _DURATION_, the mode ends automatically. _TEXT_ and the user who enabled the mode appear in the status of every node and
 	are recorded in an event.
 
+	A reload that changes the resources of a group takes effect for that group when maintenance ends. haven still stops resources in three
+	cases, because the other nodes rely on it to prevent split brain:
+
+	- havend is stopped. A node that leaves assures the others that it runs nothing, so it stops its groups. They start again when
+	  maintenance ends. To replace havend while resources keep running, use *restart*.
+	- A node loses its lease, for example without a quorum. It stops its exclusive groups.
+	- havend starts, or a reload adds a group. The node stops whatever it finds running of the groups that are new to it.
+
+	When maintenance ends, every node probes the groups that it may run. A resource that was started manually on a standby node is stopped
+	there, and a file system is unmounted. Systemd units and *warm* resources are exempt unless the group has *exclusive = data*. The active
+	node restarts what is missing only after the other online nodes have confirmed that the group is not running there. If one of them cannot
+	stop a resource, the active node keeps waiting and reports this. Nodes that are offline are not probed.
+
 # RELOAD AND RESTART
 
 *reload* [*--confirm* _DURATION_]
 	Reloads the configuration and the key file. If the file contains errors, nothing is changed. Unchanged parts of the configuration
 	continue to run undisturbed. Changes to *heartbeat* and *dead* take effect once all nodes have reloaded. Changes that cannot be made
 	while the cluster is running are refused.
+
+	A reload keeps the order of a group. If a resource is changed, added, removed or moved, the resources after it are stopped first, in
+	reverse order, and started again afterwards. Unchanged addresses stay up, and a change to an address does not restart databases,
+	mirrors or directors. To add a resource without interrupting the others, put it last. Changes to timeouts and intervals restart nothing.
+
+	Groups on the same node that start *after* the changed group are stopped before it and started after it, unless only addresses are
+	affected. If the changed group does not start again, they fail as well.
 
 	With *--confirm*, the previous configuration is restored automatically unless *confirm* is run within _DURATION_. ldirectord
 	configuration files are not rolled back.

@@ -357,6 +357,11 @@ node is powered off automatically at most three times in ten minutes. Beyond tha
 *action* = *reboot*|*off*
 	With *reboot*, the node is powered on again once it is confirmed to be off. With *off*, it stays off. Default: reboot.
 
+	haven switches a device on only if the agent's *metadata* action lists the actions *reboot* and *on* and does not ask for unfencing.
+	Storage and fabric agents, such as fence_scsi, fence_mpath, fence_brocade and fence_ifmib, and agents without metadata therefore stay
+	off. An event on the leader says what each device has done. Such an agent does not stop the node: reboot the node before you reconnect
+	it. It protects only data that the node can no longer reach, and is not sufficient for *arbiter fence* or for replicated data.
+
 *confirm* = *yes*|*no*
 	Whether a status query must confirm the *off* action. Use *no* for devices that have no status query. Default: yes.
 
@@ -444,7 +449,8 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 *after* = _LIST_
 	Groups that must be running, on any node, before this group starts. A listed group that runs *everywhere* must be running on the same node.
 	The listed groups are stopped after this group: *haven stop* on one of them stops this group first. The setting only orders starts and
-	stops. If a listed group fails and restarts on another node, this group keeps running. Default: none.
+	stops. If a listed group fails and restarts on another node, this group keeps running. If a reload restarts resources of a listed group
+	on the same node, this group is restarted around it (see *reload* in *haven*(8)). Default: none.
 
 *everywhere* = *yes*|*no*
 	Runs the group on all of its *nodes* at once, except those in standby. Such a group does not need quorum, and cannot contain a virtual IP
@@ -515,7 +521,7 @@ and stays active when _postgresql@15-main_ fails. A unit may appear in several g
 A unit that fails is restarted according to the group's *restart* setting. So is a unit that is stopped manually; use *haven stop* or
 *haven maintenance* instead. If systemd restarts the unit itself (Restart=), the unit has *start-timeout* to come up and stay up. A unit
 that is started on a node that does not own its group is reported in *haven events* and *haven status*. With *exclusive = data* it is also
-stopped, except during *haven maintenance*.
+stopped, except during *haven maintenance*, and no other node starts a resource of the group until it has stopped.
 
 *warm* = *yes*|*no*
 	Allows the service to run on the new node before the old node has stopped it, which shortens a switchover. Default: no.

@@ -158,12 +158,12 @@ static void do_todo(struct core *core)
         core_page_write(core);
         for (uint8_t i = 0; i < todo->note_count; i++)
                 core_note(core, &todo->note[i]);
+        engine_maintenance(core->engine, cluster_document(core->brain)->maintenance);
         core_copies_turn(core);
         core_mirrors_turn(core);
         for (uint8_t i = 0; i < todo->action_count; i++)
                 core_act(core, &todo->action[i]);
         speak(core, todo->speak_to);
-        engine_maintenance(core->engine, cluster_document(core->brain)->maintenance);
         get_ready(core);
         core_notify_turn(core);
         for (uint8_t i = 0; i < todo->order_count; i++)

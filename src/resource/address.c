@@ -102,6 +102,12 @@ static void look(struct resource *r)
                 resource_say(r, RESOURCE_EV_ABSENT, "is on no interface");
                 return;
         }
+        if (r->on_standby) { /* it must not be adopted, only removed */
+                resource_say(r, RESOURCE_EV_NOTE,
+                             "is assigned on this node, which does not run the group; removing it");
+                resource_say(r, RESOURCE_EV_UNCLEAR, "%s", "");
+                return;
+        }
         address_adopt(of(r)->address, r->world->lease_end);
         resource_say(r, RESOURCE_EV_PRESENT, "%s", "");
 }

@@ -467,6 +467,13 @@ static int take_names(struct bus_unit *u, const char *id, const char *path)
         return 1;
 }
 
+static bool is_access_denied(const struct bus *b, sd_bus_message *m)
+{
+        const sd_bus_error *e = b->lib.sd_bus_message_get_error(m);
+
+        return e && e->name && strcmp(e->name, "org.freedesktop.DBus.Error.AccessDenied") == 0;
+}
+
 static int on_looked(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
         struct bus_unit *u = user;
@@ -479,12 +486,18 @@ static int on_looked(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         (void)ret_error;
         u->look = u->b->lib.sd_bus_slot_unref(u->look);
         if (read_error(u->b, m, &error, &text)) {
-                u->events->on_look_failed(u->user, error, text);
+                /* a denied query says nothing about the unit */
+                bool denied = error == BUS_NEVER && is_access_denied(u->b, m);
+                u->events->on_look_failed(u->user, denied ? BUS_REFUSED : error, text);
                 return 0;
         }
         r = u->b->lib.sd_bus_message_read(m, "a(ssssssouso)", 1, &id, &about, &load, &state.active,
                                           &state.sub, &follows, &path, &job, &state.job, &job_path);
-        if (r <= 0) {
+        if (r < 0) {
+                u->events->on_look_failed(u->user, BUS_REFUSED, "cannot parse the reply of systemd");
+                return 0;
+        }
+        if (r == 0) {
                 u->events->on_look_failed(u->user, BUS_NEVER, "systemd does not take this for a unit's name");
                 return 0;
         }

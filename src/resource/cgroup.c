@@ -164,13 +164,14 @@ struct resource_cgroup_await *resource_cgroup_await_new(uv_loop_t *loop, const c
         w->soon = loop_timer_new(loop, on_soon, w);
         snprintf(file, sizeof(file), "%s/cgroup.events", path);
         w->fd = path[0] ? open(file, O_RDONLY | O_CLOEXEC) : -1;
+        bool unreadable = path[0] && w->fd == -1 && errno != ENOENT && errno != ENODEV;
         /* reading first arms the notice of every later change */
         bool populated = w->fd != -1 && read_populated(w->fd);
         if (populated)
                 w->watch = loop_watch_new(loop, w->fd, UV_PRIORITIZED, on_events, w);
         else if (w->soon)
                 loop_timer_set(w->soon, SPAN_ZERO);
-        if (!w->soon || (populated && !w->watch)) {
+        if (!w->soon || unreadable || (populated && !w->watch)) {
                 resource_cgroup_await_free(w);
                 return NULL;
         }

@@ -14,12 +14,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define NOTES_EVERY span_s(1)
+
 struct engine {
         struct resource_world world;
         size_t group_count;
         struct group_run *group[GROUPS_MAX]; /* indices of the present configuration */
         bool making;                         /* groups are being made: nothing can be reported yet */
         struct loop_timer *made;             /* what was found out while making them is reported from here */
+        instant notes_due;                   /* for group_run_refresh_note() */
 };
 
 static int index_of(const struct engine *e, const struct group_run *g)
@@ -146,11 +149,18 @@ void engine_check_failed(struct engine *e, int group, const char *text)
 
 void engine_maintenance(struct engine *e, bool on)
 {
-        if (e->world.maintenance == on)
+        bool changed = e->world.maintenance != on;
+        instant now = instant_now();
+
+        if (!changed && !instant_reached(now, e->notes_due))
                 return;
         e->world.maintenance = on;
-        for (size_t i = 0; !on && i < e->group_count; i++)
-                group_run_resume(e->group[i]);
+        e->notes_due = instant_add(now, NOTES_EVERY);
+        for (size_t i = 0; i < e->group_count; i++) {
+                if (changed && !on)
+                        group_run_resume(e->group[i]);
+                group_run_refresh_note(e->group[i]);
+        }
 }
 
 void engine_ask(struct engine *e, int group)
@@ -272,7 +282,10 @@ int engine_reload(struct engine *e, const struct config *config)
 
 size_t engine_resource_count(const struct engine *e, int group)
 {
-        return group_run_count(group_at(e, group));
+        const struct group_run *g = group_at(e, group);
+
+        return group_run_is_outdated(g) ? e->world.setup.config->group[group].resource_count
+                                        : group_run_count(g);
 }
 
 /* Some know more than their last event: by whom an address is verified, who else has it, what keeps clients from a
@@ -291,19 +304,40 @@ static const char *story(const struct resource *r)
                                      : r->text;
 }
 
+static const struct resource *find_named(const struct group_run *g, const struct config_resource *config)
+{
+        for (size_t i = 0; i < group_run_count(g); i++) {
+                const struct resource *r = group_run_resource(g, i);
+                if (r->config.kind == config->kind && strcmp(r->config.name, config->name) == 0)
+                        return r;
+        }
+        return NULL;
+}
+
 struct engine_resource_view engine_resource(const struct engine *e, int group, size_t i)
 {
-        const struct resource *r = group_run_resource(group_at(e, group), i);
-        const char *shown = r->kind->shown ? r->kind->shown(r) : NULL;
+        const struct group_run *g = group_at(e, group);
+        const struct config_resource *config =
+                group_run_is_outdated(g) ? &e->world.setup.config->group[group].resource[i] : NULL;
+        const struct resource *r = config ? find_named(g, config) : group_run_resource(g, i);
 
+        if (config && !r)
+                return (struct engine_resource_view){
+                        .name = config->name,
+                        .kind = resource_kind_name(config->kind),
+                        .state = "unknown",
+                        .text = "added by a reload that has not taken effect yet"};
+        const char *shown = r->kind->shown ? r->kind->shown(r) : NULL;
         return (struct engine_resource_view){
                 .name = r->config.name,
                 .kind = r->kind->name,
                 .state = r->stray ? "started"
                          : shown  ? shown
                                   : resource_state_name(r->state),
-                .stray = r->stray,
-                .text = story(r),
+                .stray = group_run_is_stray(g, r),
+                .text = config && !resource_is(r, config)
+                                ? "changed by a reload that has not taken effect yet"
+                                : story(r),
         };
 }
 

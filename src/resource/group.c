@@ -9,13 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BACKOFF    span_s(1)  /* before every restart in place but the first */
-#define STRAYS_MAX 3          /* started again so often after a stop, it is no person who does it */
-#define STRAYS_FAR span_s(60) /* apart from each other, they have nothing to do with each other */
+#define BACKOFF    span_s(1) /* before every restart in place but the first */
+#define POLL       span_ms(50)
 #define LEASE_ENDS span_ms(50)
 
-static const char *const state_name[] = {"idle",   "looking", "starting", "up",     "mending",
-                                         "paused", "undoing", "stopping", "broken", "stop failed"};
+static const char *const state_name[] = {"idle",   "probing", "looking",  "starting", "up",         "mending",
+                                         "paused", "undoing", "stopping", "broken",   "stop failed"};
 
 void group_set_state(struct group_run *g, enum group_state state)
 {
@@ -24,19 +23,30 @@ void group_set_state(struct group_run *g, enum group_state state)
         g->state = state;
         if (state != GROUP_PAUSED)
                 loop_timer_clear(g->pause);
+        if (group_is_rising(g))
+                return;
+        g->abandoned = g->routine = false;
+        g->waiting_since = INSTANT_LONG_AGO;
+        group_end_reloading(g);
 }
 
-static void report(struct group_run *g, enum engine_report_kind kind, const char *text)
+void group_report(struct group_run *g, enum engine_report_kind kind, const char *text)
 {
         g->on_report(g->user, g, kind, RESOURCE_KINDS, text);
 }
 
-static void report_note(struct group_run *g, const struct resource *r, const char *text)
+void group_report_note(struct group_run *g, enum resource_kind resource, const char *text)
 {
-        g->on_report(g->user, g, ENGINE_NOTE, r->config.kind, text);
+        g->on_report(g->user, g, ENGINE_NOTE, resource, text);
 }
 
 /* ---- asking about the list ---- */
+
+bool group_is_rising(const struct group_run *g)
+{
+        return g->state == GROUP_LOOKING || g->state == GROUP_STARTING || g->state == GROUP_MENDING ||
+               g->state == GROUP_PAUSED;
+}
 
 static bool wanted(const struct group_run *g, const struct resource *r)
 {
@@ -48,7 +58,7 @@ bool group_must_stop(const struct resource *r, bool unknown)
 {
         switch (r->state) {
         case RESOURCE_STOPPED: return false;
-        case RESOURCE_UNKNOWN: return unknown;
+        case RESOURCE_UNKNOWN: return unknown || r->unclear;
         case RESOURCE_LOOKING:
         case RESOURCE_STARTING:
         case RESOURCE_STARTED:
@@ -97,36 +107,22 @@ static bool waits_for_others(struct group_run *g, const struct resource *r)
         return true;
 }
 
-static void on_turn(void *user)
+void group_poll(struct group_run *g)
+{
+        loop_timer_set(g->turn, POLL);
+}
+
+void group_on_turn(void *user)
 {
         group_reload_done(user);
         group_step(user);
 }
 
-static bool stop_one(struct group_run *g, struct resource *r)
+bool group_stop_one(struct group_run *g, struct resource *r)
 {
         if (r->state == RESOURCE_STOPPING || waits_for_others(g, r))
                 return false;
         resource_stop(r);
-        return true;
-}
-
-/* Stops what a reload left over, the last first. True: there is one, `ret_more` as above. */
-static bool leaving_step(struct group_run *g, bool *ret_more)
-{
-        *ret_more = false;
-        if (g->leaving_count == 0)
-                return g->later;
-        struct resource *r = g->leaving[g->leaving_count - 1];
-        if (group_must_stop(r, false)) {
-                *ret_more = stop_one(g, r);
-        } else {
-                g->leaving_count--;
-                resource_drop(r);
-                if (g->later) /* not now: it drops others, and one of them may have called us */
-                        loop_timer_set_next(g->turn);
-                *ret_more = true;
-        }
         return true;
 }
 
@@ -154,54 +150,108 @@ static struct resource *last_to_stop(const struct group_run *g, size_t from, boo
         return late;
 }
 
+static void become_up(struct group_run *g)
+{
+        enum engine_report_kind owed = g->owed;
+
+        group_set_state(g, GROUP_UP);
+        g->whole = g->part == ENGINE_ALL;
+        g->owed = ENGINE_RESTARTED;
+        g->probe = false; /* from here on it is ours, and a restart asks nobody */
+        group_report(g, owed, owed == ENGINE_RESTARTED ? g->why : "");
+}
+
+/* Whether the resources after `r` have to be stopped before it is started, as after any other failure. The status of a
+ * script without health checks is not reliable enough for that. */
+static bool is_missed(const struct resource *r)
+{
+        enum resource_kind kind = r->config.kind;
+
+        return (r->state == RESOURCE_STOPPED || r->state == RESOURCE_FAILED) && kind != RESOURCE_ADDRESS &&
+               kind != RESOURCE_REALSERVER && kind != RESOURCE_DIRECTOR &&
+               (kind != RESOURCE_SCRIPT || r->config.status_interval.us > 0);
+}
+
 static bool step_looking(struct group_run *g)
 {
-        bool all = true;
+        bool all = true, reloads = g->leaving_count > 0 || g->reloading;
 
-        for (size_t i = 0; i < g->count; i++) {
-                if (g->resource[i]->state == RESOURCE_LOOKING)
+        g->mend_from = g->count;
+        for (size_t i = g->count; i-- > 0;) {
+                const struct resource *r = g->resource[i];
+                if (r->state == RESOURCE_LOOKING)
                         return false;
-                all = all && g->resource[i]->state == RESOURCE_STARTED;
+                all = all && (r->state == RESOURCE_STARTED || !wanted(g, r));
+                if (wanted(g, r) && is_missed(r))
+                        g->mend_from = i;
         }
-        if (!all)
-                report(g, ENGINE_BROKEN, "not everything runs any more, starting what is missing");
-        else if (g->owed == ENGINE_RESTARTED)
-                text_copy(g->why, sizeof(g->why), "somebody has mended it");
+        if (all && g->routine && !reloads && g->owed == ENGINE_RESTARTED) {
+                group_set_state(g, GROUP_UP);
+                return true;
+        }
+        if (!all && g->world->maintenance && !reloads) {
+                become_up(g);
+                group_report(g, ENGINE_BROKEN,
+                             "some resources are not running; not starting them during maintenance");
+                return true;
+        }
+        if (!reloads)
+                text_copy(g->why, sizeof(g->why),
+                          all ? "recovered manually during maintenance" : "some resources were not running");
+        if (!all && !reloads)
+                group_report(g, ENGINE_BROKEN, "some resources are not running; starting them");
         if (g->state == GROUP_LOOKING)
-                group_set_state(g, GROUP_STARTING);
+                group_set_state(g, g->mend_from < g->count ? GROUP_MENDING : GROUP_STARTING);
         return true;
 }
+
+/* Before a group that is on its way up stops or starts anything else. Like group_leaving_step(). */
+static bool reload_step(struct group_run *g, bool *ret_more)
+{
+        if (!group_waits_for_dependents(g))
+                return group_leaving_step(g, ret_more);
+        group_poll(g);
+        *ret_more = false;
+        return true;
+}
+
+static void give_up(struct group_run *g);
 
 static bool step_starting(struct group_run *g)
 {
         bool more;
 
-        if (leaving_step(g, &more))
+        if (reload_step(g, &more))
                 return more;
+        if (g->abandoned) {
+                give_up(g);
+                return true;
+        }
         for (size_t i = 0; i < g->count; i++) {
                 struct resource *r = g->resource[i];
                 if (!wanted(g, r) || r->state == RESOURCE_STARTED)
                         continue;
                 if (r->state == RESOURCE_STARTING || waits_for_others(g, r))
                         return false;
+                if (group_waits_for_prerequisite(g) || group_waits_for_other_node(g, r)) {
+                        group_poll(g);
+                        return false;
+                }
                 resource_start(r, g->epoch, g->probe);
                 return true;
         }
-        if (g->part == ENGINE_WARM && group_catches_up(g))
-                return false;
-        enum engine_report_kind owed = g->owed;
-        group_set_state(g, GROUP_UP);
-        g->whole = g->part == ENGINE_ALL;
-        g->owed = ENGINE_RESTARTED;
-        g->probe = false; /* from here on it is ours, and a restart asks nobody */
-        report(g, owed, owed == ENGINE_RESTARTED ? g->why : "");
+        become_up(g);
         return true;
 }
 
-static void on_pause(void *user)
+void group_on_pause(void *user)
 {
         struct group_run *g = user;
 
+        if (g->state == GROUP_IDLE) {
+                group_probe(g);
+                return;
+        }
         group_set_state(g, GROUP_STARTING);
         group_step(g);
 }
@@ -221,10 +271,14 @@ static struct resource *last_to_mend(const struct group_run *g)
 
 static bool step_mending(struct group_run *g)
 {
-        struct resource *r = last_to_mend(g);
+        struct resource *r;
+        bool more;
 
+        if (reload_step(g, &more))
+                return more;
+        r = last_to_mend(g);
         if (r)
-                return stop_one(g, r);
+                return group_stop_one(g, r);
         g->mend_from = g->count;
         if (g->restart_count <= 1) {
                 group_set_state(g, GROUP_STARTING);
@@ -235,7 +289,7 @@ static bool step_mending(struct group_run *g)
         return false;
 }
 
-static void start_again(struct group_run *g)
+void group_start_again(struct group_run *g)
 {
         g->again = false;
         group_set_state(g, GROUP_STARTING);
@@ -246,15 +300,15 @@ static bool step_undoing(struct group_run *g)
         struct resource *r;
         bool more;
 
-        if (leaving_step(g, &more))
+        if (group_leaving_step(g, &more))
                 return more;
         r = last_to_stop(g, 0, false, false);
         if (r)
-                return stop_one(g, r);
+                return group_stop_one(g, r);
         group_set_state(g, GROUP_IDLE);
-        report(g, g->foreign ? ENGINE_REFUSED : ENGINE_START_FAILED, g->why);
+        group_report(g, g->foreign ? ENGINE_REFUSED : ENGINE_START_FAILED, g->why);
         if (g->state == GROUP_IDLE && g->again)
-                start_again(g);
+                group_start_again(g);
         return true;
 }
 
@@ -263,29 +317,30 @@ static bool step_stopping(struct group_run *g)
         struct resource *r;
         bool more;
 
-        if (leaving_step(g, &more))
+        if (group_leaving_step(g, &more))
                 return more;
         r = last_to_stop(g, 0, true, true);
         if (r)
-                return stop_one(g, r);
+                return group_stop_one(g, r);
         if (!g->released) {
                 g->released = true;
-                report(g, ENGINE_RELEASED, "");
+                group_report(g, ENGINE_RELEASED, "");
                 return true;
         }
         r = last_to_stop(g, 0, true, false);
         if (r)
-                return stop_one(g, r);
+                return group_stop_one(g, r);
         group_set_state(g, GROUP_IDLE);
-        report(g, ENGINE_STOPPED, "");
+        group_report(g, ENGINE_STOPPED, "");
         if (g->state == GROUP_IDLE && g->again)
-                start_again(g);
+                group_start_again(g);
         return true;
 }
 
 static bool step_once(struct group_run *g)
 {
         switch (g->state) {
+        case GROUP_PROBING: return group_step_probing(g);
         case GROUP_LOOKING: return step_looking(g);
         case GROUP_STARTING: return step_starting(g);
         case GROUP_MENDING: return step_mending(g);
@@ -314,6 +369,7 @@ void group_step(struct group_run *g)
                         g->step_again = true;
         }
         g->stepping = false;
+        group_publish_note(g);
 }
 
 /* ---- what breaks ---- */
@@ -343,7 +399,7 @@ static void give_up(struct group_run *g)
                 return;
         }
         group_set_state(g, GROUP_BROKEN);
-        report(g, ENGINE_FAILED, g->why);
+        group_report(g, ENGINE_FAILED, g->why);
 }
 
 /* Going down from `from` on, and up again if the budget allows. `why` is in g->why. */
@@ -359,19 +415,20 @@ static void mend(struct group_run *g, size_t from, bool hopeless)
         group_set_state(g, GROUP_MENDING);
         text_format(text, sizeof(text), "%s; restarting it in place, %zu of %d in %s", g->why,
                     g->restart_count, g->restart_max, span_format(g->restart_window, window));
-        report(g, ENGINE_BROKEN, text);
+        group_report(g, ENGINE_BROKEN, text);
 }
 
 static void on_broken(struct group_run *g, struct resource *r, bool hopeless)
 {
         size_t i = index_of(g, r);
 
-        if (i == g->count)
-                return; /* a reload is about to stop it anyway */
+        for (size_t k = 0; k < g->leaving_count; k++)
+                if (g->leaving[k].resource == r)
+                        return; /* a reload is about to stop it anyway */
         if (g->state == GROUP_UP && g->world->maintenance) {
                 char said[sizeof(g->why) + 64];
                 text_format(said, sizeof(said), "%s; left alone, maintenance is on", g->why);
-                report(g, ENGINE_BROKEN, said);
+                group_report(g, ENGINE_BROKEN, said);
                 return;
         }
         switch (g->state) {
@@ -388,6 +445,7 @@ static void on_broken(struct group_run *g, struct resource *r, bool hopeless)
         case GROUP_STOPPING:
         case GROUP_BROKEN:
         case GROUP_STOP_FAILED: /* it is on its way down, or waits for that */
+        case GROUP_PROBING:
         case GROUP_IDLE: break; /* its resources are stopped or unknown: cannot break */
         }
 }
@@ -401,7 +459,7 @@ static void on_ended(struct group_run *g)
         case GROUP_UP:
                 if (g->world->maintenance) {
                         text_format(said, sizeof(said), "%s; left alone, maintenance is on", g->why);
-                        report(g, ENGINE_BROKEN, said);
+                        group_report(g, ENGINE_BROKEN, said);
                         return;
                 }
                 __attribute__((fallthrough));
@@ -411,46 +469,15 @@ static void on_ended(struct group_run *g)
         case GROUP_PAUSED:
                 g->ended = true;
                 group_set_state(g, GROUP_BROKEN);
-                report(g, ENGINE_ENDED, g->why);
+                group_report(g, ENGINE_ENDED, g->why);
                 break;
         case GROUP_UNDOING:
         case GROUP_STOPPING:
         case GROUP_BROKEN:
         case GROUP_STOP_FAILED: /* it is on its way down, or waits for that */
+        case GROUP_PROBING:
         case GROUP_IDLE: break;
         }
-}
-
-/* Somebody has started it where the group is not. What is exclusive in its data must not run twice: it is
- * stopped again. What is not may be wanted, and is left alone. */
-static void on_stray(struct group_run *g, struct resource *r)
-{
-        char said[sizeof(g->why) + 192];
-        const char *then = "";
-        instant now = instant_now();
-
-        if (g->state != GROUP_IDLE)
-                return; /* what is under way decides */
-        if (span_between(g->stray_at, now).us > STRAYS_FAR.us)
-                g->strays = 0;
-        bool mounted = r->config.kind == RESOURCE_FILESYSTEM; /* by a person, to look at it or to mend it */
-        bool stops = g->data && !g->world->maintenance && g->strays < STRAYS_MAX && !mounted;
-        if (mounted)
-                then = "; two machines that write one file system destroy it: umount it here";
-        else if (stops)
-                then = "; stopping it, its data is exclusive";
-        else if (g->data)
-                then = g->world->maintenance
-                               ? "; left alone, maintenance is on"
-                               : "; it goes on running, for something starts it again and again";
-        text_format(said, sizeof(said), "%s %s %s while the group is not here%s", r->kind->name,
-                    r->config.name, r->text, then);
-        report_note(g, r, said);
-        if (!stops || g->state != GROUP_IDLE)
-                return;
-        g->strays++;
-        g->stray_at = now;
-        resource_stop(r);
 }
 
 static void on_stop_failed(struct group_run *g, const struct resource *r, const char *text)
@@ -460,12 +487,14 @@ static void on_stop_failed(struct group_run *g, const struct resource *r, const 
 
         text_format(said, sizeof(said), "%s %s cannot be stopped: %s%s%s%s", r->kind->name, r->config.name,
                     text, undoing ? " (stopped because: " : "", undoing ? g->why : "", undoing ? ")" : "");
-        if (g->state == GROUP_IDLE) { /* a stray: nothing of the group is here, for all that it was told */
-                report_note(g, r, said);
+        if (g->state == GROUP_IDLE ||
+            g->state == GROUP_PROBING) { /* a stray: the group was not ordered here */
+                group_on_stray_stuck(g);
+                group_report_note(g, r->config.kind, said);
                 return;
         }
         group_set_state(g, GROUP_STOP_FAILED);
-        report(g, ENGINE_STOP_FAILED, said);
+        group_report(g, ENGINE_STOP_FAILED, said);
 }
 
 void group_on_resource(void *user, struct resource *r, enum resource_event event, const char *text)
@@ -477,9 +506,13 @@ void group_on_resource(void *user, struct resource *r, enum resource_event event
         switch (event) {
         case RESOURCE_EV_STARTED:
         case RESOURCE_EV_STOPPED:
-        case RESOURCE_EV_PRESENT:
         case RESOURCE_EV_ABSENT:
+        case RESOURCE_EV_UNCLEAR:
         case RESOURCE_EV_GONE: break;
+        case RESOURCE_EV_PRESENT:
+                if (g->state == GROUP_PROBING)
+                        group_on_stray(g, r);
+                break;
         case RESOURCE_EV_START_FAILED:
         case RESOURCE_EV_START_FOREIGN:
         case RESOURCE_EV_START_REFUSED:
@@ -497,22 +530,22 @@ void group_on_resource(void *user, struct resource *r, enum resource_event event
                 on_ended(g);
                 break;
         case RESOURCE_EV_STOP_FAILED: on_stop_failed(g, r, text); break;
-        case RESOURCE_EV_UNFIT: report(g, ENGINE_UNFIT, said); break;
+        case RESOURCE_EV_UNFIT: group_report(g, ENGINE_UNFIT, said); break;
         case RESOURCE_EV_FIT:
                 if (is_unfit(g))
-                        report_note(g, r, said);
+                        group_report_note(g, r->config.kind, said);
                 else
-                        report(g, ENGINE_FIT, said);
+                        group_report(g, ENGINE_FIT, said);
                 break;
-        case RESOURCE_EV_LESSER: report(g, ENGINE_LESSER, said); break;
+        case RESOURCE_EV_LESSER: group_report(g, ENGINE_LESSER, said); break;
         case RESOURCE_EV_EQUAL:
                 if (!is_lesser(g))
-                        report(g, ENGINE_EQUAL, said);
+                        group_report(g, ENGINE_EQUAL, said);
                 break;
-        case RESOURCE_EV_STRAY: on_stray(g, r); break;
+        case RESOURCE_EV_STRAY: group_on_stray(g, r); break;
         case RESOURCE_EV_STRAY_GONE:
-        case RESOURCE_EV_NOTE: report_note(g, r, said); break;
-        case RESOURCE_EV_COPY: report(g, ENGINE_COPY, ""); return;
+        case RESOURCE_EV_NOTE: group_report_note(g, r->config.kind, said); break;
+        case RESOURCE_EV_COPY: group_report(g, ENGINE_COPY, ""); return;
         }
         group_step(g);
 }
@@ -521,13 +554,10 @@ void group_on_resource(void *user, struct resource *r, enum resource_event event
 
 void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine_part part, bool probe)
 {
-        bool rising = g->state == GROUP_LOOKING || g->state == GROUP_STARTING || g->state == GROUP_MENDING ||
-                      g->state == GROUP_PAUSED;
-
         g->epoch = epoch;
-        if (part == ENGINE_WARM && g->part == ENGINE_ALL && (rising || g->state == GROUP_UP)) {
+        if (part == ENGINE_WARM && g->part == ENGINE_ALL && (group_is_rising(g) || g->state == GROUP_UP)) {
                 if (g->state == GROUP_UP)
-                        report(g, ENGINE_WARMED, "all of it runs already");
+                        group_report(g, ENGINE_WARMED, "all of it runs already");
                 return; /* it is on its way to more than that */
         }
         g->part = part;
@@ -562,6 +592,7 @@ void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine
                 group_set_state(g, GROUP_STOPPING);
                 g->again = true;
                 break;
+        case GROUP_PROBING:
         case GROUP_UNDOING:
         case GROUP_STOPPING: g->again = true; break;
         }
@@ -592,7 +623,7 @@ void group_run_adopt(struct group_run *g, struct engine_epoch epoch)
         g->stepping = true; /* all are asked before the first answer counts */
         for (size_t i = 0; i < g->count; i++) {
                 g->resource[i]->epoch = epoch;
-                resource_look(g->resource[i]);
+                resource_look(g->resource[i], false);
         }
         g->stepping = false;
         group_step(g);
@@ -610,87 +641,4 @@ void group_run_check_failed(struct group_run *g, const char *text)
         text_copy(g->why, sizeof(g->why), text);
         mend(g, i, i == g->count);
         group_step(g);
-}
-
-void group_run_resume(struct group_run *g)
-{
-        /* who was at work may have started it again */
-        for (size_t i = 0; g->state == GROUP_UP && i < g->count; i++)
-                if (g->resource[i]->state == RESOURCE_FAILED)
-                        group_set_state(g, GROUP_LOOKING);
-        g->stepping = true; /* all are asked before the first answer counts */
-        for (size_t i = 0; g->state == GROUP_LOOKING && i < g->count; i++)
-                if (g->resource[i]->state == RESOURCE_FAILED)
-                        resource_look(g->resource[i]);
-        g->stepping = false;
-        for (size_t i = 0; g->state == GROUP_IDLE && i < g->count; i++)
-                if (g->resource[i]->stray)
-                        on_stray(g, g->resource[i]);
-        group_step(g);
-}
-
-/* ---- life ---- */
-
-int group_take_budget(struct group_run *g, const struct config_group *config)
-{
-        int max = config->restart_max < 0 ? 0 : config->restart_max;
-        instant *restarts = calloc((size_t)max + 1, sizeof(*restarts));
-
-        if (!restarts)
-                return -ENOMEM;
-        size_t kept = g->restart_count < (size_t)max ? g->restart_count : (size_t)max;
-        if (kept > 0)
-                memcpy(restarts, g->restarts + g->restart_count - kept, kept * sizeof(*restarts));
-        free(g->restarts);
-        g->restarts = restarts;
-        g->restart_count = kept;
-        g->restart_max = max;
-        g->restart_window = config->restart_window;
-        g->data = config->exclusive == EXCLUSIVE_DATA;
-        return 0;
-}
-
-int group_run_new(struct resource_world *world, const struct config_group *config, group_report_fn *on_report,
-                  void *user, struct group_run **ret_group)
-{
-        struct group_run *g = calloc(1, sizeof(*g));
-        int error;
-
-        if (!g)
-                return -ENOMEM;
-        g->world = world;
-        g->on_report = on_report;
-        g->user = user;
-        text_copy(g->name, sizeof(g->name), config->name);
-        g->pause = loop_timer_new(world->setup.loop, on_pause, g);
-        g->turn = loop_timer_new(world->setup.loop, on_turn, g);
-        error = g->pause && g->turn ? group_take_budget(g, config) : -ENOMEM;
-        for (size_t i = 0; i < config->resource_count && !error; i++) {
-                error = resource_new(world, g->name, &config->resource[i], group_on_resource, g,
-                                     &g->resource[i]);
-                if (!error)
-                        g->count++;
-        }
-        if (error) {
-                group_run_free(g);
-                return error;
-        }
-        g->mend_from = g->count;
-        *ret_group = g;
-        return 0;
-}
-
-void group_run_free(struct group_run *g)
-{
-        if (!g)
-                return;
-        assert(!g->stepping);
-        for (size_t i = 0; i < g->count; i++)
-                resource_free(g->resource[i]);
-        for (size_t i = 0; i < g->leaving_count; i++)
-                resource_free(g->leaving[i]);
-        loop_timer_free(g->pause);
-        loop_timer_free(g->turn);
-        free(g->restarts);
-        free(g);
 }

@@ -27,18 +27,25 @@ void group_run_lapse(struct group_run *g);
 /* Begins what may begin before the start itself. */
 void group_run_ask(struct group_run *g);
 void group_run_ask_no_more(struct group_run *g);
-/* Maintenance is over: mends what broke meanwhile. */
+/* Maintenance is over: probes the resources, recovers those that failed, and applies a deferred reload. */
 void group_run_resume(struct group_run *g);
+/* Brings up to date what other nodes know about instances of the group on this node (group_probe.c). To be called
+ * periodically, and when maintenance begins. */
+void group_run_refresh_note(struct group_run *g);
 void group_run_announce(struct group_run *g);
 void group_run_ready(struct group_run *g, bool ready, bool held);
 void group_run_withdraw(struct group_run *g);
 void group_run_follow(struct group_run *g, int owner, struct engine_epoch epoch, bool planned);
 void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bool rests);
-/* Takes over a new generation of its configuration; what differs is replaced in place (group_reload.c). 0, or
- * a negative errno: then nothing has changed. */
+/* Takes over a new generation of its configuration; what differs is replaced in place, and what follows it is
+ * restarted (group_reload.c). 0, or a negative errno: then nothing has changed. */
 int group_run_reload(struct group_run *g, const struct config_group *config);
 
 const char *group_run_name(const struct group_run *g);
 struct engine_epoch group_run_epoch(const struct group_run *g);
+/* Whether a reload has not been applied yet, so that the resources are still those of an earlier configuration. */
+bool group_run_is_outdated(const struct group_run *g);
+/* Whether the resource runs, or may run, although the group is not on this node. */
+bool group_run_is_stray(const struct group_run *g, const struct resource *r);
 size_t group_run_count(const struct group_run *g);
 const struct resource *group_run_resource(const struct group_run *g, size_t i);

@@ -1,11 +1,19 @@
 /* What all resources of a group are told alike, and what is asked of a group. */
 #include "resource/group_inside.h"
 
+static void lease(struct resource *r)
+{
+        if (r->kind->lease && r->state == RESOURCE_STARTED)
+                r->kind->lease(r);
+}
+
 void group_run_lease(struct group_run *g)
 {
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->kind->lease && g->resource[i]->state == RESOURCE_STARTED)
-                        g->resource[i]->kind->lease(g->resource[i]);
+                lease(g->resource[i]);
+        for (size_t i = 0; i < g->leaving_count; i++)
+                if (!g->leaving[i].kept)
+                        lease(g->leaving[i].resource);
 }
 
 static void lapse(struct resource *r)
@@ -19,7 +27,8 @@ void group_run_lapse(struct group_run *g)
         for (size_t i = 0; i < g->count; i++)
                 lapse(g->resource[i]);
         for (size_t i = 0; i < g->leaving_count; i++)
-                lapse(g->leaving[i]);
+                if (!g->leaving[i].kept)
+                        lapse(g->leaving[i].resource);
 }
 
 void group_run_ask(struct group_run *g)
@@ -94,6 +103,8 @@ static bool closes(const struct group_run *g)
 
 void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bool rests)
 {
+        if (!wish && g->world->maintenance)
+                return; /* a reload has taken this node out of the group; its replica stops after maintenance */
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->kind->copies)
                         g->resource[i]->kind->copies(g->resource[i], wish, rests, closes(g));
@@ -107,6 +118,11 @@ const char *group_run_name(const struct group_run *g)
 struct engine_epoch group_run_epoch(const struct group_run *g)
 {
         return g->epoch;
+}
+
+bool group_run_is_outdated(const struct group_run *g)
+{
+        return g->deferred || g->later;
 }
 
 size_t group_run_count(const struct group_run *g)

@@ -1,7 +1,9 @@
 /* group_inside.h - what a group is made of; for the files group*.c only, everybody else reads group.h.
  *
- * group.c        its life, its steps up and down, what breaks, what it is ordered
+ * group.c        its steps up and down, what breaks, what it is ordered
  * group_each.c   what all its resources are told alike, and what is asked of it
+ * group_life.c   creating and freeing it
+ * group_probe.c  instances that were started outside of haven, and the end of maintenance
  * group_reload.c another generation of its configuration takes the place of this one
  */
 #pragma once
@@ -10,6 +12,7 @@
 
 enum group_state {
         GROUP_IDLE,        /* nothing of it runs, as far as we know */
+        GROUP_PROBING,     /* the group is not here: finding and stopping what was started manually */
         GROUP_LOOKING,     /* asking what a former core left running */
         GROUP_STARTING,    /* going up */
         GROUP_UP,          /* all of `part` runs */
@@ -21,16 +24,30 @@ enum group_state {
         GROUP_STOP_FAILED, /* something cannot be stopped */
 };
 
+/* A resource that a reload stops. */
+struct group_leaver {
+        struct resource *resource;
+        bool kept; /* it is still in the group and will be started again; otherwise it is freed */
+};
+
 struct group_run {
+        struct group_run *next; /* in world->groups */
         struct resource_world *world;
         char name[NAME_SIZE];
         size_t count;
         struct resource *resource[RESOURCES_MAX];
         bool never_ready; /* none of them has anything to get ready, as the last look showed */
-        /* replaced by a reload, to be stopped, in reverse, before anything else is started */
+        /* to be stopped for a reload, in reverse, before anything else is stopped or started */
         size_t leaving_count;
-        struct resource *leaving[RESOURCES_MAX];
-        bool later; /* another reload has come meanwhile: it is carried out after this one */
+        struct group_leaver leaving[2 * RESOURCES_MAX];
+        bool later;    /* another reload has come meanwhile: it is carried out after this one */
+        bool deferred; /* a reload waits for the end of maintenance */
+        bool reloading; /* a reload restarts resources, and the local groups that start after this one are held down */
+        bool abandoned; /* a group that this one starts after did not come back from a reload; see `why` */
+        bool routine; /* nothing had failed when the current probe began, so finding everything is no event */
+        bool noted;   /* other nodes have been told that the group may be running here */
+        bool wait_reported;
+        instant waiting_since; /* for another node to stop its instance; 0: not waiting */
 
         enum group_state state;
         struct engine_epoch epoch;
@@ -69,6 +86,38 @@ bool group_must_stop(const struct resource *r, bool unknown);
 /* Takes over how often it may be restarted, keeps what of that is used up, and whether it is exclusive in its
  * data. 0, or -ENOMEM: nothing changed. */
 int group_take_budget(struct group_run *g, const struct config_group *config);
+void group_report(struct group_run *g, enum engine_report_kind kind, const char *text);
+void group_report_note(struct group_run *g, enum resource_kind resource, const char *text);
+/* Whether it is on its way up. */
+bool group_is_rising(const struct group_run *g);
+/* Stops the resource unless that is under way or has to wait. Returns whether there may be more to do now. */
+bool group_stop_one(struct group_run *g, struct resource *r);
+void group_start_again(struct group_run *g);
+/* Callbacks of the timers `pause` and `turn`. */
+void group_on_pause(void *user);
+void group_on_turn(void *user);
+/* Steps again shortly: for conditions of other groups and other nodes. */
+void group_poll(struct group_run *g);
+
+/* group_reload.c. Stops the next resource of `leaving`. True: the step is done, and `ret_more` is its result. */
+bool group_leaving_step(struct group_run *g, bool *ret_more);
+/* Whether a reload of this group has to wait until the groups that start after it are down. */
+bool group_waits_for_dependents(const struct group_run *g);
+/* Whether a group that this one starts after is being restarted by a reload. */
+bool group_waits_for_prerequisite(const struct group_run *g);
+/* The group is up again after a reload, or will not be. */
+void group_end_reloading(struct group_run *g);
+
+/* group_probe.c */
+void group_probe(struct group_run *g);
+bool group_step_probing(struct group_run *g);
+void group_on_stray(struct group_run *g, struct resource *r);
+/* A resource could not be stopped although the group is not here. */
+void group_on_stray_stuck(struct group_run *g);
+void group_publish_note(struct group_run *g);
+/* Whether `r` must not start yet, because it may be running on another node. */
+bool group_waits_for_other_node(struct group_run *g, struct resource *r);
+
 /* Nothing of a reload is left to be stopped: the next one is carried out, if it has come. */
 void group_reload_done(struct group_run *g);
 /* For resource_new(): `user` is the group. */

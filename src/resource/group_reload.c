@@ -62,15 +62,72 @@ static int plan(struct group_run *g, const struct config_group *config, struct r
         return 0;
 }
 
-static void adopt_list(struct group_run *g, struct resource **old, struct resource **list, size_t count)
+/* ---- the order within the group ---- */
+
+static size_t position(struct resource *const *list, size_t count, const struct resource *r)
 {
+        size_t i = 0;
+
+        while (i < count && list[i] != r)
+                i++;
+        return i;
+}
+
+static bool is_address(const struct resource *r)
+{
+        return r->config.kind == RESOURCE_ADDRESS || r->config.kind == RESOURCE_REALSERVER;
+}
+
+/* Whether `later` has to be stopped while `earlier` stops or starts. An unchanged address stays up, as during recovery.
+ * Databases, mirrors and directors do not bind to the addresses of their group. */
+static bool depends_on(const struct resource *later, const struct resource *earlier)
+{
+        enum resource_kind kind = later->config.kind;
+
+        if (is_address(later))
+                return false;
+        return !is_address(earlier) ||
+               (!resource_kind_is_copy(kind) && kind != RESOURCE_MIRROR && kind != RESOURCE_DIRECTOR);
+}
+
+/* Whether `list[i]`, which is unchanged, has to be restarted: a resource that it depends on has appeared before it, is no
+ * longer before it, or is restarted itself. `restarts` is known up to `i`. */
+static bool must_restart(const struct group_run *g, struct resource *const *list, size_t i,
+                         const bool *restarts)
+{
+        size_t was = position(g->resource, g->count, list[i]);
+
+        for (size_t k = 0; k < i; k++)
+                if (depends_on(list[i], list[k]) &&
+                    (restarts[k] || position(g->resource, was, list[k]) == was))
+                        return true;
+        for (size_t k = 0; k < was; k++)
+                if (depends_on(list[i], g->resource[k]) && position(list, i, g->resource[k]) == i)
+                        return true;
+        return false;
+}
+
+/* Replaces the list of resources, and queues in the old order those that have to stop. Returns whether anything but
+ * addresses is affected. */
+static bool adopt_list(struct group_run *g, struct resource **list, const bool *fresh, size_t count)
+{
+        bool restarts[RESOURCES_MAX], disruptive = false;
+
+        for (size_t i = 0; i < count; i++) {
+                restarts[i] = fresh[i] || must_restart(g, list, i, restarts);
+                disruptive = disruptive || (restarts[i] && !is_address(list[i]));
+        }
         for (size_t i = 0; i < g->count; i++) {
-                if (!old[i])
+                struct resource *r = g->resource[i];
+                size_t at = position(list, count, r);
+                bool kept = at < count;
+                if (kept && !restarts[at])
                         continue;
-                if (group_must_stop(old[i], false))
-                        g->leaving[g->leaving_count++] = old[i];
-                else
-                        resource_drop(old[i]);
+                disruptive = disruptive || !is_address(r);
+                if (group_must_stop(r, false))
+                        g->leaving[g->leaving_count++] = (struct group_leaver){r, kept};
+                else if (!kept)
+                        resource_drop(r);
         }
         for (size_t i = 0; i < count; i++)
                 g->resource[i] = list[i];
@@ -79,9 +136,115 @@ static void adopt_list(struct group_run *g, struct resource **old, struct resour
         g->mend_from = 0;
         while (g->mend_from < count && list[g->mend_from]->state == RESOURCE_STARTED)
                 g->mend_from++;
+        return disruptive;
 }
 
-int group_run_reload(struct group_run *g, const struct config_group *config)
+bool group_leaving_step(struct group_run *g, bool *ret_more)
+{
+        *ret_more = false;
+        if (g->leaving_count == 0)
+                return g->later;
+        struct group_leaver last = g->leaving[g->leaving_count - 1];
+        if (group_must_stop(last.resource, false)) {
+                *ret_more = group_stop_one(g, last.resource);
+                return true;
+        }
+        g->leaving_count--;
+        if (!last.kept)
+                resource_drop(last.resource);
+        if (g->later) /* not now: it drops others, and one of them may have called us */
+                loop_timer_set_next(g->turn);
+        *ret_more = true;
+        return true;
+}
+
+/* ---- the order between the groups of this node ---- */
+
+static bool starts_after(const struct group_run *g, const struct group_run *first)
+{
+        const struct config *c = g->world->setup.config;
+        int i = config_find_group(c, g->name);
+
+        for (char *const *name = i < 0 ? NULL : c->group[i].after; name && *name; name++)
+                if (strcmp(*name, first->name) == 0)
+                        return true;
+        return false;
+}
+
+static bool is_leaving(const struct group_run *g, const struct resource *r)
+{
+        for (size_t i = 0; i < g->leaving_count; i++)
+                if (g->leaving[i].resource == r)
+                        return true;
+        return false;
+}
+
+/* Queues all running resources but the addresses. Those that are queued already come later in the group. */
+static void queue_for_restart(struct group_run *g)
+{
+        for (size_t i = g->count; i-- > 0;) {
+                struct resource *r = g->resource[i];
+                if (is_address(r) || !group_must_stop(r, false) || is_leaving(g, r))
+                        continue;
+                memmove(g->leaving + 1, g->leaving, g->leaving_count++ * sizeof(g->leaving[0]));
+                g->leaving[0] = (struct group_leaver){r, true};
+        }
+}
+
+/* The groups that start after `g` may use its file systems, so those on this node are stopped first. */
+static void begin_reloading(struct group_run *g)
+{
+        g->reloading = true;
+        for (struct group_run *d = g->world->groups; d; d = d->next) {
+                if (d->state == GROUP_IDLE || d->state == GROUP_PROBING || !starts_after(d, g))
+                        continue;
+                queue_for_restart(d);
+                if (d->state == GROUP_UP && d->leaving_count > 0)
+                        group_set_state(d, GROUP_STARTING);
+                if (!group_is_rising(d))
+                        continue;
+                text_format(d->why, sizeof(d->why),
+                            "a reload changed group %s, which this group starts after", g->name);
+                loop_timer_set_next(d->turn);
+                if (!d->reloading)
+                        begin_reloading(d);
+        }
+}
+
+void group_end_reloading(struct group_run *g)
+{
+        bool failed = g->reloading && g->state != GROUP_UP;
+
+        g->reloading = false;
+        for (struct group_run *d = g->world->groups; failed && d; d = d->next) {
+                if (!group_is_rising(d) || !starts_after(d, g))
+                        continue;
+                d->abandoned = true;
+                text_format(d->why, sizeof(d->why),
+                            "group %s, which this group starts after, did not start again after a reload",
+                            g->name);
+        }
+}
+
+bool group_waits_for_dependents(const struct group_run *g)
+{
+        for (const struct group_run *d = g->world->groups; g->reloading && d; d = d->next)
+                if (d->leaving_count > 0 && starts_after(d, g))
+                        return true;
+        return false;
+}
+
+bool group_waits_for_prerequisite(const struct group_run *g)
+{
+        for (const struct group_run *first = g->world->groups; first; first = first->next)
+                if (first->reloading && starts_after(g, first))
+                        return true;
+        return false;
+}
+
+/* ---- applying a reload ---- */
+
+static int apply(struct group_run *g, const struct config_group *config)
 {
         struct resource *old[RESOURCES_MAX], *list[RESOURCES_MAX] = {NULL};
         bool fresh[RESOURCES_MAX] = {false}, changed = false;
@@ -105,11 +268,53 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
                 changed = changed || fresh[i];
                 take_limits(list[i], &config->resource[i]);
         }
-        adopt_list(g, old, list, count);
-        if (g->state == GROUP_UP && (changed || g->leaving_count > 0)) {
+        bool disruptive = adopt_list(g, list, fresh, count);
+        changed = changed || g->leaving_count > 0;
+        if (changed && (g->state == GROUP_UP || g->state == GROUP_LOOKING))
                 text_copy(g->why, sizeof(g->why), "changed by a reload");
+        if (changed && g->state == GROUP_UP)
                 group_set_state(g, GROUP_STARTING);
+        if (disruptive && group_is_rising(g))
+                begin_reloading(g);
+        if (g->state == GROUP_PROBING || (g->state == GROUP_IDLE && g->leaving_count > 0))
+                group_probe(g);
+        group_step(g);
+        return 0;
+}
+
+/* The settings with which a database server or a DRBD device is restarted when they change. */
+static bool is_same_copy(const struct config_resource *a, const struct config_resource *b)
+{
+        return !resource_kind_is_copy(a->kind) ||
+               (strcmp(a->data, b->data) == 0 && strcmp(a->settings, b->settings) == 0 &&
+                strcmp(a->programs, b->programs) == 0 && strcmp(a->disk, b->disk) == 0 &&
+                a->port == b->port && a->link == b->link);
+}
+
+/* The first resource that `config` would start or stop, or NULL. */
+static const struct config_resource *first_change(const struct group_run *g,
+                                                  const struct config_group *config)
+{
+        for (size_t i = 0; i < config->resource_count; i++) {
+                const struct config_resource *now = &config->resource[i];
+                if (i == g->count || !resource_is(g->resource[i], now) ||
+                    !is_same_copy(&g->resource[i]->config, now))
+                        return now;
         }
+        return g->count > config->resource_count ? &g->resource[config->resource_count]->config : NULL;
+}
+
+int group_run_reload(struct group_run *g, const struct config_group *config)
+{
+        const struct config_resource *change = g->world->maintenance ? first_change(g, config) : NULL;
+
+        g->deferred = change != NULL;
+        if (!g->deferred)
+                return apply(g, config);
+        g->later = false;
+        group_report_note(
+                g, change->kind,
+                "the reload changes the resources of this group, and takes effect when maintenance ends");
         group_step(g);
         return 0;
 }
@@ -122,7 +327,7 @@ void group_reload_done(struct group_run *g)
                 return;
         int error = group_run_reload(g, &c->group[config_find_group(c, g->name)]);
         if (error) {
-                log_error("group %s: its new configuration cannot be used: %s -> starting anew", g->name,
+                log_error("group %s: cannot apply the new configuration: %s; restarting haven-core", g->name,
                           strerror(-error));
                 abort(); /* as the core does when a reload goes half way */
         }

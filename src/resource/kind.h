@@ -37,7 +37,8 @@ enum resource_event {
                                 another epoch helps */
         RESOURCE_EV_PRESENT, /* answers to look(): it runs, and is watched from now on */
         RESOURCE_EV_ABSENT,
-        RESOURCE_EV_UNFIT, /* these and what follows at any time */
+        RESOURCE_EV_UNCLEAR, /* the probe failed, so the resource may be running */
+        RESOURCE_EV_UNFIT,   /* these and what follows at any time */
         RESOURCE_EV_FIT,
         RESOURCE_EV_LESSER, /* it could serve, and another node that is heard has newer data */
         RESOURCE_EV_EQUAL,
@@ -61,6 +62,7 @@ struct resource_world {
         void (*on_ended)(void *user); /* the last of them has; may be NULL */
         void *ended_user;
         struct tools *tools;        /* what agents ask and say; NULL until one is promotable (tools.h) */
+        struct group_run *groups;   /* all groups, as a linked list */
         struct last_stop *stopping; /* promotable agents whose resources are gone (last_stop.h) */
 };
 
@@ -80,8 +82,10 @@ struct kind {
         /* In whatever state: also while start() or look() is under way, or when nobody knows what runs. Ends
          * in STOPPED or STOP_FAILED, perhaps before it returns. */
         void (*stop)(struct resource *r);
-        /* Ends in PRESENT or ABSENT, perhaps before it returns. */
+        /* Ends in PRESENT, ABSENT or UNCLEAR, perhaps before it returns. */
         void (*look)(struct resource *r);
+        /* Runs the periodic health check of a started resource immediately; may be NULL. */
+        void (*check_now)(struct resource *r);
         /* The time set by resource_timer() or by resource_start() and resource_stop() is up. False: treat it
          * as a failure of what is under way. NULL: always false. */
         bool (*expired)(struct resource *r);
@@ -119,9 +123,13 @@ struct resource {
         enum resource_state state;
         struct engine_epoch epoch;
         bool probe;
-        bool unfit;  /* UNFIT was said, and FIT not yet */
-        bool lesser; /* likewise */
-        bool stray;  /* likewise */
+        bool unfit;             /* UNFIT was said, and FIT not yet */
+        bool lesser;            /* likewise */
+        bool stray;             /* likewise */
+        bool stray_is_harmless; /* the stray instance cannot write: a read-only mount */
+        bool on_standby;        /* the current probe is on a node that does not run the group */
+        bool unclear;           /* the state is UNKNOWN because a probe failed */
+        bool seen;              /* see resource_was_seen() */
         struct loop_timer *timer;
         resource_event_fn *on_event;
         void *user;
@@ -165,12 +173,16 @@ bool resource_is(const struct resource *r, const struct config_resource *config)
 
 void resource_start(struct resource *r, struct engine_epoch epoch, bool probe);
 void resource_stop(struct resource *r);
-void resource_look(struct resource *r);
+void resource_look(struct resource *r, bool on_standby);
 
 /* For the kinds. */
 void resource_say(struct resource *r, enum resource_event event, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 void resource_timer(struct resource *r, span in);
+/* Whether the resource was started or found running, and has not been confirmed stopped since. An error of such a
+ * resource never proves that it is absent. The flag is kept in the run directory, so it survives a restart of haven-core. */
+bool resource_was_seen(const struct resource *r);
+void resource_set_seen(struct resource *r, bool seen);
 /* Of what each node has a copy: whether the one here is to be the owner's. */
 bool resource_is_to_lead(const struct resource *r);
 const char *resource_state_name(enum resource_state state);

@@ -21,8 +21,8 @@ struct mounted {
         struct loop_timer *pause;
 };
 
-/* Where the disk is mounted, or "". */
-static void find(const struct resource *r, char *point, size_t size)
+/* Where the disk is mounted, or "". Also notes whether that mount is read-only. */
+static void find(struct resource *r, char *point, size_t size)
 {
         struct mount_table t;
         struct stat st;
@@ -33,6 +33,7 @@ static void find(const struct resource *r, char *point, size_t size)
         const struct mount_entry *e = mount_of(&t, st.st_rdev);
         if (e)
                 text_copy(point, size, e->point);
+        r->stray_is_harmless = e && text_has_word(e->super, "ro");
         mount_table_free(&t);
 }
 

@@ -28,7 +28,6 @@ struct ocf {
         struct find *find; /* what is to be done next looks for the agent */
         struct ocf_advice *advice;
         struct mounted *mounted; /* of a file system; may be NULL */
-        bool seen;               /* it was started, or found: only the agent can say that it is gone */
         bool broken;             /* found, but not in order */
         bool degraded;           /* and that was told */
         instant began;           /* of a start, but for the check of a file system */
@@ -95,8 +94,6 @@ static void ready(struct resource *r, bool wanted, bool held)
 
 static enum program_answer judge(const struct program *p, const struct action_result *look)
 {
-        const struct ocf *o = (const struct ocf *)p;
-
         if (look->status == -1 || look->timed_out || look->cut_short)
                 return PROGRAM_UNCLEAR;
         switch (program_exit(look)) {
@@ -105,7 +102,7 @@ static enum program_answer judge(const struct program *p, const struct action_re
         case AGENT_DEGRADED:
         case AGENT_DEGRADED_PROMOTED: return PROGRAM_RUNS;
         case AGENT_NOT_RUNNING: return PROGRAM_RUNS_NOT;
-        case AGENT_NOT_INSTALLED: return o->seen ? PROGRAM_BROKEN : PROGRAM_RUNS_NOT;
+        case AGENT_NOT_INSTALLED: return resource_was_seen(&p->r) ? PROGRAM_BROKEN : PROGRAM_RUNS_NOT;
         default: return PROGRAM_BROKEN;
         }
 }
@@ -193,7 +190,8 @@ static void start(struct resource *r)
 
 static void on_start_done(struct ocf *o, const struct action_result *result)
 {
-        o->seen = o->seen || !agent_exit_is_hopeless(result->status);
+        if (!agent_exit_is_hopeless(result->status))
+                resource_set_seen(&o->p.r, true);
         o->broken = false;
         program_started(&o->p, result);
         if (is_filesystem(&o->p))
@@ -221,11 +219,17 @@ static void tell_degraded(struct program *p, const struct action_result *result)
         text_copy(p->r.text, sizeof(p->r.text), text); /* how, may be another thing by now */
 }
 
-/* What was here, and is not known to be gone, is broken: it is stopped before it is started again. */
+/* What was here, and is not known to be gone, is broken: it is stopped before it is started again. On a standby node
+ * the agent may be unusable, and the stop that follows decides. */
 static void found_broken(struct ocf *o, const char *text)
 {
         o->p.step = PROGRAM_IDLE;
-        o->seen = o->broken = true;
+        if (o->p.r.on_standby) {
+                resource_say(&o->p.r, RESOURCE_EV_UNCLEAR, "%s", text);
+                return;
+        }
+        o->broken = true;
+        resource_set_seen(&o->p.r, true);
         resource_say(&o->p.r, RESOURCE_EV_PRESENT, "%s", "");
         resource_say(&o->p.r, RESOURCE_EV_FAILED, "%s", text);
 }
@@ -255,12 +259,11 @@ static void on_looked(struct ocf *o, const struct action_result *result)
         enum program_answer answer = judge(&o->p, result);
         char text[PROGRAM_TEXT];
 
-        if (answer == PROGRAM_RUNS_NOT || program_exit(result) == AGENT_NOT_INSTALLED) {
+        if (answer == PROGRAM_RUNS_NOT) {
                 o->p.step = PROGRAM_IDLE;
-                o->seen = false;
+                resource_set_seen(&o->p.r, false);
                 resource_say(&o->p.r, RESOURCE_EV_ABSENT, "%s", explain(PROGRAM_LOOK, result, text));
         } else if (answer == PROGRAM_RUNS) {
-                o->seen = true;
                 program_watch(&o->p);
                 resource_say(&o->p.r, RESOURCE_EV_PRESENT, "%s", "");
                 tell_degraded(&o->p, result);
@@ -275,24 +278,32 @@ static void stopped(struct program *p)
 {
         struct ocf *o = (struct ocf *)p;
 
-        o->seen = o->broken = o->degraded = false;
+        o->broken = o->degraded = false;
 }
 
 static void on_found_to_stop(void *user, int error)
 {
         struct ocf *o = user;
         struct program *p = &o->p;
+        bool seen = resource_was_seen(&p->r);
+        char text[PROGRAM_TEXT];
 
         o->find = NULL;
-        if (error && !o->seen)
+        if (error == -ENOENT && !seen && !cgroup_populated(p->cgroup)) {
                 program_stopped(p, "the agent is not installed");
-        else if (error)
-                program_stop_failed(p,
-                                    "its agent is gone: install it again, nothing else knows how to stop it");
-        else if (o->seen || is_filesystem(p)) /* one is busy also where nothing is mounted that we see */
+                return;
+        }
+        if (error) {
+                text_format(
+                        text, sizeof(text),
+                        "cannot run its agent %s: %s; install it again, because only the agent can stop the resource",
+                        o->path, strerror(-error));
+                program_stop_failed(p, text);
+        } else if (seen || is_filesystem(p)) { /* one is busy also where nothing is mounted that we see */
                 program_run_stop(p);
-        else
+        } else {
                 program_stop_look(p);
+        }
 }
 
 static void begin_stop(struct program *p)
@@ -305,12 +316,22 @@ static void stop(struct resource *r)
         struct ocf *o = of(r);
 
         seek_no_more(o);
-        if (o->p.action)
-                o->seen = o->seen || o->p.step == PROGRAM_STARTING || o->p.step == PROGRAM_PREPARING;
+        if (o->p.action && (o->p.step == PROGRAM_STARTING || o->p.step == PROGRAM_PREPARING))
+                resource_set_seen(r, true);
         if (is_filesystem(&o->p))
                 (void)filesystem_is_written(&o->p, &o->written);
         resource_timer(r, limit(&o->p, PROGRAM_STOP));
         program_stop(r);
+}
+
+/* Whether the agent has refused both the probe and the stop because it is not installed or configured on this node, and
+ * the resource was never seen running. Such an agent cannot have started anything. */
+static bool never_ran(const struct ocf *o, const struct action_result *stop_result)
+{
+        int code = program_exit(stop_result);
+
+        return o->p.unusable && !resource_was_seen(&o->p.r) && agent_exit_is_hopeless(stop_result->status) &&
+               code != AGENT_NOT_IMPLEMENTED && code != AGENT_NOT_PERMITTED;
 }
 
 static void on_stop_done(struct ocf *o, const struct action_result *result)
@@ -322,9 +343,8 @@ static void on_stop_done(struct ocf *o, const struct action_result *result)
                 return;
         }
         resource_say(&o->p.r, RESOURCE_EV_NOTE, "stop: %s", explain(PROGRAM_STOP, result, text));
-        /* it never ran here, and the agent lacks what it would take: a stop cannot bring that */
-        if (!o->seen && agent_exit_is_hopeless(result->status))
-                program_stopped(&o->p, text);
+        if (never_ran(o, result))
+                program_stop_worked(&o->p);
         else
                 program_stop_look(&o->p);
 }
@@ -349,6 +369,8 @@ static bool expired(struct resource *r)
 {
         struct program *p = &of(r)->p;
 
+        if (r->state == RESOURCE_LOOKING)
+                seek_no_more(of(r));
         if (r->state == RESOURCE_STOPPING && !p->killed && of(r)->find) { /* it is not known how to stop it */
                 seek_no_more(of(r));
                 return program_expired(r);
@@ -414,6 +436,7 @@ static int init(struct resource *r)
         {                                                                                                    \
                 .name = (called), .size = sizeof(struct ocf), .init = init, .done = done, .start = start,    \
                 .stop = stop, .look = look, .expired = expired, .ready = ready, .renew = renew,              \
+                .check_now = program_check_now,                                                              \
         }
 
 const struct kind kind_ocf = KIND("ocf");

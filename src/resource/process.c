@@ -124,8 +124,9 @@ static int write_record(const struct process *p)
         return error;
 }
 
-/* Opens the recorded guard if that very process still runs, in our cgroup. */
-static bool find_recorded(struct process *p)
+/* Opens the recorded guard if that very process still runs, in our cgroup. Returns 1 if it does, 0 if it does not, and a
+ * negative errno if that cannot be determined. */
+static int find_recorded(struct process *p)
 {
         char text[RECORD_SIZE];
         unsigned long long ticks;
@@ -133,21 +134,21 @@ static bool find_recorded(struct process *p)
         ssize_t n = file_read(p->record, text, sizeof(text) - 1);
 
         if (n <= 0)
-                return false;
+                return n == -ENOENT ? 0 : (int)n;
         text[n] = '\0';
         if (sscanf(text, "%d %llu", &pid, &ticks) != 2 || pid <= 1)
-                return false;
+                return 0;
         int fd = (int)syscall(SYS_pidfd_open, pid, 0);
-        if (fd == -1)
-                return false;
+        if (fd == -1) /* EINVAL and ENOENT: the number now belongs to a thread */
+                return errno == ESRCH || errno == EINVAL || errno == ENOENT ? 0 : -errno;
         /* asked after the descriptor is held: the pid cannot come to mean another one now */
         if (process_started(pid) != ticks || (p->cgroup[0] && !resource_cgroup_contains(p->cgroup, pid))) {
                 close(fd);
-                return false;
+                return 0;
         }
         p->pid = pid;
         p->pidfd = fd;
-        return true;
+        return 1;
 }
 
 static void on_ended(void *user, int events);
@@ -164,10 +165,15 @@ static bool watch_end(struct process *p)
 static void look(struct resource *r)
 {
         struct process *p = of(r);
+        int found = p->phase == ABSENT ? find_recorded(p) : 1;
 
-        if (p->phase == ABSENT && (!find_recorded(p) || !watch_end(p))) {
+        if (p->phase == ABSENT && (found <= 0 || !watch_end(p))) {
                 forget(p);
-                resource_say(r, RESOURCE_EV_ABSENT, "is not there any more");
+                if (found == 0)
+                        resource_say(r, RESOURCE_EV_ABSENT, "is not running");
+                else
+                        resource_say(r, RESOURCE_EV_UNCLEAR, "cannot determine whether it is running: %s",
+                                     strerror(found < 0 ? -found : ENOMEM));
                 return;
         }
         resource_say(r, RESOURCE_EV_PRESENT, "pid %d", p->pid);
@@ -529,7 +535,13 @@ static void stop(struct resource *r)
 
         p->killed = false;
         p->pause = ASK_AGAIN;
-        if (p->phase == ABSENT && find_recorded(p) && !watch_end(p)) {
+        int found = p->phase == ABSENT ? find_recorded(p) : 0;
+        if (found < 0 && !p->cgroup[0]) {
+                resource_say(r, RESOURCE_EV_STOP_FAILED, "cannot determine whether it is running: %s",
+                             strerror(-found));
+                return;
+        }
+        if (found > 0 && !watch_end(p)) {
                 kill_all(p);
                 sweep(p);
                 return;

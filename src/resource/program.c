@@ -133,7 +133,18 @@ static void watch_again(struct program *p)
 void program_watch(struct program *p)
 {
         p->unclear = 0;
+        resource_set_seen(&p->r, true);
         watch_again(p);
+}
+
+void program_check_now(struct resource *r)
+{
+        struct program *p = of(r);
+
+        if (p->step == PROGRAM_WATCHING)
+                p->hurry = true;
+        else if (p->how->interval(p).us > 0)
+                loop_timer_set(p->pause, SPAN_ZERO);
 }
 
 static void on_watched(struct program *p, const struct action_result *result)
@@ -197,6 +208,7 @@ void program_stopped(struct program *p, const char *text)
         loop_timer_clear(p->pause);
         forget_drained(p);
         resource_cgroup_remove(p->cgroup);
+        resource_set_seen(&p->r, false);
         if (p->how->stopped)
                 p->how->stopped(p);
         resource_say(&p->r, RESOURCE_EV_STOPPED, "%s", text);
@@ -270,7 +282,7 @@ void program_stop(struct resource *r)
         struct program *p = of(r);
 
         p->tries = 0;
-        p->killed = false;
+        p->killed = p->unusable = false;
         loop_timer_clear(p->pause);
         forget_drained(p);
         forget_left(p);
@@ -285,7 +297,12 @@ void program_stop(struct resource *r)
 
 static void on_stop_looked(struct program *p, const struct action_result *result)
 {
-        if (p->how->judge(p, result) == PROGRAM_RUNS_NOT) {
+        enum program_answer answer = p->how->judge(p, result);
+
+        if (answer == PROGRAM_RUNS)
+                resource_set_seen(&p->r, true);
+        p->unusable = answer == PROGRAM_BROKEN && p->how->is_hopeless(p, result->status);
+        if (answer == PROGRAM_RUNS_NOT) {
                 program_stop_worked(p);
         } else if (p->tries == 0) {
                 program_run_stop(p);
@@ -359,6 +376,18 @@ static void on_action(void *user, const struct action_result *result)
         }
 }
 
+/* A health check that cannot be started counts as one that gave no answer. */
+static void run_health_check(struct program *p)
+{
+        char text[128];
+        int error = program_run(p, PROGRAM_WATCHING, PROGRAM_LOOK);
+
+        if (!error)
+                return;
+        text_format(text, sizeof(text), "could not be run: %s", strerror(-error));
+        on_watched(p, &(struct action_result){.status = -1, .output = "", .text = text});
+}
+
 static void on_pause(void *user)
 {
         struct program *p = user;
@@ -370,8 +399,7 @@ static void on_pause(void *user)
         } else if (p->step == PROGRAM_DRAINING) {
                 resource_timer(&p->r, KILL_GRACE);
                 resource_cgroup_kill(p->cgroup); /* on_drained() follows */
-        } else if (p->step == PROGRAM_IDLE && p->r.state == RESOURCE_STARTED &&
-                   program_run(p, PROGRAM_WATCHING, PROGRAM_LOOK) != 0) {
-                watch_again(p);
+        } else if (p->step == PROGRAM_IDLE && p->r.state == RESOURCE_STARTED) {
+                run_health_check(p);
         }
 }

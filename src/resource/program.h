@@ -64,10 +64,11 @@ struct program {
         struct resource_cgroup_await *left; /* what it started has ended: to be looked at before its time */
         int tries;
         int unclear;
-        bool hurry;  /* that came during a look, */
-        bool early;  /* or led to this one */
-        bool late;   /* the start was not done in time */
-        bool killed; /* this stop has come to SIGKILL */
+        bool hurry;    /* that came during a look, */
+        bool early;    /* or led to this one */
+        bool unusable; /* the probe before this stop failed because the program cannot work on this node */
+        bool late;     /* the start was not done in time */
+        bool killed;   /* this stop has come to SIGKILL */
         char cgroup[CGROUP_PATH];
 };
 
@@ -82,6 +83,7 @@ int program_init(struct program *p, const struct program_how *how);
 void program_done(struct resource *r);
 void program_stop(struct resource *r);
 bool program_expired(struct resource *r);
+void program_check_now(struct resource *r);
 
 /* Begins an action as that step: 0 or a negative errno, then nothing is under way. */
 int program_run(struct program *p, enum program_step step, enum program_action action);

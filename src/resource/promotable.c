@@ -185,6 +185,8 @@ static void run(struct promotable *p, enum verb verb)
 static void set_role(struct promotable *p, enum role role)
 {
         p->role = role;
+        if (role != ROLE_BROKEN && role != ROLE_UNKNOWN)
+                resource_set_seen(&p->r, role != ROLE_STOPPED);
         tools_set_role(p->r.world, p->r.config.name,
                        role == ROLE_LEADS     ? 'p'
                        : role == ROLE_FOLLOWS ? 'u'
@@ -214,11 +216,13 @@ static void keep_reason(struct promotable *p, const struct action_result *result
         text_format(p->why, sizeof(p->why), "%s: %s", action_of[p->verb], text);
 }
 
-/* A probe where it is not installed finds nothing that runs. */
+/* An agent that is not installed or configured has started nothing, unless its instance was seen running. */
 static void on_probed(struct promotable *p, const struct action_result *result)
 {
         enum role role = judge(result);
-        bool absent = role == ROLE_BROKEN && agent_exit_is_hopeless(result->status);
+        bool absent = role == ROLE_BROKEN && agent_exit_is_hopeless(result->status) &&
+                      !resource_was_seen(&p->r) && program_exit(result) != AGENT_NOT_IMPLEMENTED &&
+                      program_exit(result) != AGENT_NOT_PERMITTED;
 
         keep_reason(p, result);
         /* what was killed may not have been collected yet, and still answers to kill -0 */
@@ -278,6 +282,12 @@ static void on_stopped(struct promotable *p, const struct action_result *result)
         p->role = ROLE_UNKNOWN; /* the agent has the last word */
 }
 
+/* During maintenance a replica is monitored, but neither started, stopped nor demoted. */
+static bool is_left_alone(const struct promotable *p)
+{
+        return p->r.world->maintenance && (p->r.state == RESOURCE_STOPPED || p->r.state == RESOURCE_UNKNOWN);
+}
+
 static void on_looked(struct promotable *p, const struct action_result *result)
 {
         enum role role = judge(result), was = p->role;
@@ -295,7 +305,9 @@ static void on_looked(struct promotable *p, const struct action_result *result)
                                      ? "is not promoted any more, though nobody of ours has demoted it"
                                      : p->why);
         else
-                resource_say(&p->r, RESOURCE_EV_NOTE, "the copy here is put right: %s", p->why);
+                resource_say(&p->r, RESOURCE_EV_NOTE,
+                             "the local instance is not in the expected state (%s); %s", p->why,
+                             is_left_alone(p) ? "not recovering it during maintenance" : "recovering it");
 }
 
 /* --- where it is to go --- */
@@ -322,7 +334,7 @@ static enum verb next(const struct promotable *p)
 
         if (p->role == ROLE_UNKNOWN)
                 return VERB_PROBE;
-        if (to == ROLE_UNKNOWN)
+        if (to == ROLE_UNKNOWN || is_left_alone(p))
                 return VERB_NONE;
         switch (p->role) {
         case ROLE_STOPPED: return to == ROLE_STOPPED || rests ? VERB_NONE : VERB_START;
@@ -344,6 +356,8 @@ static void settle(struct promotable *p)
 
         if (r->state == RESOURCE_STARTING && p->role == ROLE_LEADS) {
                 resource_say(r, RESOURCE_EV_STARTED, "%s", "");
+        } else if (r->state == RESOURCE_LOOKING && p->role == ROLE_BROKEN) {
+                resource_say(r, RESOURCE_EV_UNCLEAR, "%s", p->why);
         } else if (r->state == RESOURCE_LOOKING && p->role != ROLE_UNKNOWN) {
                 resource_say(r, p->role == ROLE_LEADS ? RESOURCE_EV_PRESENT : RESOURCE_EV_ABSENT, "%s",
                              p->role == ROLE_LEADS ? "" : "is not promoted here");
@@ -489,8 +503,16 @@ static void start(struct resource *r)
 static void stop(struct resource *r)
 {
         struct promotable *p = of(r);
+        int error = tools_open(r->world);
 
-        if (tools_open(r->world) != 0 || (p->role == ROLE_UNKNOWN && access(p->path, X_OK) == -1)) {
+        if (!error && p->role == ROLE_UNKNOWN && access(p->path, X_OK) == -1)
+                error = -errno;
+        if (error && (resource_was_seen(r) || cgroup_populated(p->cgroup) || access(p->path, F_OK) == 0)) {
+                resource_say(r, RESOURCE_EV_STOP_FAILED, "cannot run its agent %s: %s", p->path,
+                             strerror(-error));
+                return;
+        }
+        if (error) {
                 resource_say(r, RESOURCE_EV_STOPPED, "the agent is not installed");
                 return;
         }
@@ -505,9 +527,11 @@ static void look(struct resource *r)
         ocf_advice_ask(p->advice);
         resource_timer(r, span_times(limit(p, VERB_PROBE), 2));
         if (tools_open(r->world) != 0) {
-                resource_say(r, RESOURCE_EV_ABSENT, "%s", "");
+                resource_say(r, RESOURCE_EV_UNCLEAR, "%s", "");
                 return;
         }
+        if (!p->action && !p->operation.verb)
+                p->role = ROLE_UNKNOWN; /* an administrator may have changed it since the last health check */
         p->awake = true;
         soon(p);
 }

@@ -4,10 +4,13 @@
 #include "base/text.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define LOOK_TIMEOUT span_s(10) /* where the configuration gives none */
 
@@ -32,6 +35,7 @@ static const struct {
         [RESOURCE_EV_ENDED] = {RESOURCE_STARTED, RESOURCE_FAILED}, /* or on its way there */
         [RESOURCE_EV_PRESENT] = {RESOURCE_LOOKING, RESOURCE_STARTED},
         [RESOURCE_EV_ABSENT] = {RESOURCE_LOOKING, RESOURCE_STOPPED},
+        [RESOURCE_EV_UNCLEAR] = {RESOURCE_LOOKING, RESOURCE_UNKNOWN},
 };
 
 static const struct kind *const kinds[] = {
@@ -128,7 +132,7 @@ static void on_time(void *user)
         switch (r->state) {
         case RESOURCE_STARTING: resource_say(r, RESOURCE_EV_START_FAILED, "did not start in time"); break;
         case RESOURCE_STOPPING: resource_say(r, RESOURCE_EV_STOP_FAILED, "did not stop in time"); break;
-        case RESOURCE_LOOKING: resource_say(r, RESOURCE_EV_ABSENT, "cannot be looked at in time"); break;
+        case RESOURCE_LOOKING: resource_say(r, RESOURCE_EV_UNCLEAR, "the probe timed out"); break;
         case RESOURCE_UNKNOWN:
         case RESOURCE_STOPPED:
         case RESOURCE_STARTED:
@@ -191,10 +195,45 @@ void resource_timer(struct resource *r, span in)
                 loop_timer_clear(r->timer);
 }
 
+static const char *seen_path(const struct resource *r, char path[static PATH_MAX])
+{
+        size_t head = text_format(path, PATH_MAX, "%s/", r->world->setup.run_dir);
+
+        text_format(path + head, PATH_MAX - head, "seen.%s.%s", r->group, r->config.name);
+        for (char *c = path + head; *c; c++)
+                if (*c == '/')
+                        *c = '_';
+        return path;
+}
+
+bool resource_was_seen(const struct resource *r)
+{
+        char path[PATH_MAX];
+
+        return r->seen || access(seen_path(r, path), F_OK) == 0;
+}
+
+void resource_set_seen(struct resource *r, bool seen)
+{
+        char path[PATH_MAX];
+
+        if (!seen) {
+                unlink(seen_path(r, path));
+        } else if (!r->seen) {
+                int fd = open(seen_path(r, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+                if (fd == -1)
+                        log_warning("%s %s: cannot create %s: %s", r->kind->name, r->config.name, path,
+                                    strerror(errno));
+                else
+                        close(fd);
+        }
+        r->seen = seen;
+}
+
 static void enter(struct resource *r, enum resource_state state, span limit)
 {
         r->state = state;
-        r->stray = false;
+        r->stray = r->unclear = false;
         r->text[0] = '\0';
         resource_timer(r, limit);
 }
@@ -213,10 +252,11 @@ void resource_stop(struct resource *r)
         r->kind->stop(r);
 }
 
-void resource_look(struct resource *r)
+void resource_look(struct resource *r, bool on_standby)
 {
         span limit = r->config.status_timeout;
 
+        r->on_standby = on_standby;
         enter(r, RESOURCE_LOOKING, limit.us > 0 ? limit : LOOK_TIMEOUT);
         r->kind->look(r);
 }
@@ -252,6 +292,7 @@ void resource_say(struct resource *r, enum resource_event event, const char *for
                         return;
                 }
                 enter(r, transition[event].to, SPAN_ZERO);
+                r->unclear = event == RESOURCE_EV_UNCLEAR;
                 text_copy(r->text, sizeof(r->text), text);
         } else if (event == RESOURCE_EV_UNFIT || event == RESOURCE_EV_FIT) {
                 if (r->unfit == (event == RESOURCE_EV_UNFIT))

@@ -52,26 +52,39 @@ static enum program_answer judge_heartbeat(const char *output)
                        : PROGRAM_RUNS_NOT;
 }
 
-static enum program_answer judge_lsb(int status)
+/* A failure of the script itself does not say "running" either, but must not confirm a stop. */
+static bool heartbeat_status_failed(const struct action_result *look)
 {
-        if (!WIFEXITED(status))
-                return PROGRAM_UNCLEAR;
-        switch (WEXITSTATUS(status)) {
+        int code = program_exit(look);
+
+        return code != 0 && code != 3 && !strcasestr(look->output, "stopped") &&
+               !strcasestr(look->output, "not running");
+}
+
+static enum program_answer judge_lsb(const struct program *p, int code)
+{
+        switch (code) {
         case 0: return PROGRAM_RUNS;
         case 1: /* dead, and its pid file is left */
         case 2: /* dead, and its lock file is left */
-        case 3: /* not running */
-        case 5: /* the program is not installed */ return PROGRAM_RUNS_NOT;
+        case 3: /* not running */ return PROGRAM_RUNS_NOT;
+        case 5: /* not installed, which does not end a running program */
+                return resource_was_seen(&p->r) ? PROGRAM_UNCLEAR : PROGRAM_RUNS_NOT;
         default: return PROGRAM_UNCLEAR;
         }
 }
 
 static enum program_answer judge(const struct program *p, const struct action_result *look)
 {
-        if (look->status == -1 || look->timed_out || look->cut_short)
+        if (program_exit(look) == -1 || look->timed_out || look->cut_short)
                 return PROGRAM_UNCLEAR;
-        return p->r.config.style == SCRIPT_HEARTBEAT ? judge_heartbeat(look->output)
-                                                     : judge_lsb(look->status);
+        if (p->r.config.style != SCRIPT_HEARTBEAT)
+                return judge_lsb(p, program_exit(look));
+        enum program_answer answer = judge_heartbeat(look->output);
+        if (answer == PROGRAM_RUNS_NOT && p->r.state != RESOURCE_STARTED && heartbeat_status_failed(look) &&
+            resource_was_seen(&p->r))
+                return PROGRAM_UNCLEAR;
+        return answer;
 }
 
 /* LSB: wrong arguments, not implemented, no privilege, not installed, not configured. */
@@ -162,7 +175,7 @@ static void look(struct resource *r)
         int error = program_run(of(r), PROGRAM_LOOKING, PROGRAM_LOOK);
 
         if (error)
-                resource_say(r, RESOURCE_EV_ABSENT, "cannot run: %s", strerror(-error));
+                resource_say(r, RESOURCE_EV_UNCLEAR, "cannot run: %s", strerror(-error));
 }
 
 static void on_found_to_stop(void *user, int error)
@@ -170,8 +183,12 @@ static void on_found_to_stop(void *user, int error)
         struct program *p = user;
 
         ((struct script *)p)->find = NULL;
-        if (error == -ENOENT && !cgroup_populated(p->cgroup))
-                program_stopped(p, "is not installed");
+        if (error == -ENOENT && resource_was_seen(&p->r))
+                program_stop_failed(
+                        p,
+                        "the script no longer exists; install it again, because only the script can stop the resource");
+        else if (error == -ENOENT && !cgroup_populated(p->cgroup))
+                program_stopped(p, "the script is not installed");
         else
                 program_run_stop(p);
 }
@@ -198,12 +215,17 @@ static void on_prepared(struct program *p, const struct action_result *result)
 
 static void on_looked(struct program *p, const struct action_result *result)
 {
-        if (judge(p, result) == PROGRAM_RUNS) {
+        enum program_answer answer = judge(p, result);
+
+        if (answer == PROGRAM_RUNS) {
                 program_watch(p);
                 resource_say(&p->r, RESOURCE_EV_PRESENT, "%s", "");
         } else {
                 p->step = PROGRAM_IDLE;
-                resource_say(&p->r, RESOURCE_EV_ABSENT, "status %s", result->text);
+                if (answer == PROGRAM_RUNS_NOT)
+                        resource_set_seen(&p->r, false);
+                resource_say(&p->r, answer == PROGRAM_RUNS_NOT ? RESOURCE_EV_ABSENT : RESOURCE_EV_UNCLEAR,
+                             "status %s", result->text);
         }
 }
 
@@ -274,5 +296,6 @@ const struct kind kind_script = {
         .start = start,
         .stop = stop,
         .look = look,
+        .check_now = program_check_now,
         .expired = expired,
 };

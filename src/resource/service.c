@@ -162,7 +162,8 @@ static void stop(struct resource *r)
 static void look(struct resource *r)
 {
         begin(of(r));
-        bus_look(of(r)->unit);
+        if (bus_look(of(r)->unit) == -ENXIO)
+                resource_say(r, RESOURCE_EV_ABSENT, "%s", bus_trouble(r->world->bus));
 }
 
 /* ---- how it is ---- */
@@ -267,7 +268,8 @@ static void on_state(void *user, const struct bus_unit_state *state)
                         keep(s);
                         resource_say(r, RESOURCE_EV_PRESENT, "%s", "");
                 } else {
-                        resource_say(r, RESOURCE_EV_ABSENT, "%s is %s", r->config.unit, state->active);
+                        resource_say(r, is_down(state) ? RESOURCE_EV_ABSENT : RESOURCE_EV_UNCLEAR, "%s is %s",
+                                     r->config.unit, state->active);
                 }
                 break;
         case RESOURCE_UNKNOWN:
@@ -315,7 +317,7 @@ static void on_look_failed(void *user, enum bus_error error, const char *text)
                 resource_say(r, error == BUS_NEVER ? RESOURCE_EV_STOPPED : RESOURCE_EV_STOP_FAILED, "%s",
                              text);
         else if (r->state == RESOURCE_LOOKING)
-                resource_say(r, RESOURCE_EV_ABSENT, "%s", text);
+                resource_say(r, error == BUS_NEVER ? RESOURCE_EV_ABSENT : RESOURCE_EV_UNCLEAR, "%s", text);
         else if (r->state == RESOURCE_STARTED) /* looked at again when something changes */
                 resource_say(r, RESOURCE_EV_NOTE, "cannot tell how %s is: %s", r->config.unit, text);
 }

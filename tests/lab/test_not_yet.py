@@ -127,7 +127,7 @@ def test_a_server_that_died_with_the_core_has_its_time_to_load_again(cluster):
     start = now()
     wait_for(lambda: now() > start + 5, 10, "the time of the first one to pass")
     c.machine("alpha").kill([c["alpha"].pid("core")] + c.machine("alpha").pids("lab-echo"))
-    wait_for(lambda: [e for e in c["alpha"].events() if "starting what is missing" in e["text"]], 30, "it is started again")
+    wait_for(lambda: [e for e in c["alpha"].events() if "not running; starting them" in e["text"]], 30, "it is started again")
     wait_for(lambda: c.machine("alpha").pids("lab-echo"), 30, "it has loaded")
     listens()
     assert not [e for e in c["alpha"].events() if e["kind"] in ("check-down", "group-restarted")]

@@ -157,7 +157,7 @@ def test_what_somebody_has_started_again_under_maintenance_is_left_running(serve
     c["alpha"].sh("systemctl start app")
     pid = c["alpha"].sh("systemctl show -P MainPID app").stdout
     c.haven("maintenance", "off")
-    wait_told(c["alpha"], "group-restarted", "somebody has mended it")
+    wait_told(c["alpha"], "group-restarted", "recovered manually during maintenance")
     assert c["alpha"].sh("systemctl show -P MainPID app").stdout == pid
     c["alpha"].sh("systemctl kill -s KILL app")  # and it is watched again
     wait_told(c["alpha"], "group-restarted", "failed")
@@ -192,14 +192,14 @@ def test_data_that_somebody_starts_on_the_standby_is_stopped(servers):
     c = servers(units={"app": SLEEP}, groups=group(["app"], "    exclusive = data\n    accept-split = yes\n"))
     c.start()
     c["beta"].sh("systemctl start app")
-    wait_told(c["beta"], "app.service is active", "its data is exclusive")
+    wait_told(c["beta"], "app.service is active", "the group has exclusive = data")
     wait_for(lambda: active(c["beta"], "app") == "inactive", 10, "it is stopped")
     assert active(c["alpha"], "app") == "active"
 
     c.haven("maintenance", "on")
     c.wait_status(lambda s: s["maintenance"]["on"], "maintenance everywhere")
     c["beta"].sh("systemctl start app")
-    wait_told(c["beta"], "app.service is active", "maintenance is on")
+    wait_told(c["beta"], "app.service is active", "not stopping it during maintenance")
     assert active(c["beta"], "app") == "active"
     c.haven("maintenance", "off")
     wait_for(lambda: active(c["beta"], "app") == "inactive", 10, "it is stopped")

@@ -244,6 +244,49 @@ static void without_its_agent_nothing_is_said_to_have_stopped(void **state)
         stage_done(&s);
 }
 
+/* The exit statuses 2 to 6 of a stop say that the agent cannot work here, which ends nothing that runs. */
+static void a_refused_stop_counts_only_for_what_cannot_have_run(void **state)
+{
+        static const struct {
+                const char *monitor, *stop;
+                enum engine_report_kind result;
+        } row[] = {{"0", "6", ENGINE_STOP_FAILED},
+                   {"1", "5", ENGINE_STOP_FAILED},
+                   {"4", "4", ENGINE_STOP_FAILED},
+                   {"6", "6", ENGINE_STOPPED}};
+
+        for (size_t i = 0; i < COUNT(row); i++) {
+                static struct stage s;
+                stage_init(&s, false);
+                stage_ocf(&s);
+                put(&s, "exit-monitor", row[i].monitor);
+                put(&s, "exit-stop", row[i].stop);
+                stage_open(&s);
+                engine_stop(s.engine, 0);
+                while (stage_reported(&s, ENGINE_STOPPED) + stage_reported(&s, ENGINE_STOP_FAILED) == 0)
+                        uv_run(&s.loop, UV_RUN_ONCE);
+                assert_int_equal(stage_reported(&s, row[i].result), 1);
+                stage_done(&s);
+        }
+}
+
+static void the_next_core_knows_that_the_resource_was_started(void **state)
+{
+        static struct stage s;
+
+        stage_init(&s, false);
+        stage_ocf(&s);
+        stage_open(&s);
+        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        stage_await(&s, ENGINE_STARTED);
+        stage_close(&s);
+        stage_unflag(&s, "resource.d/test/thing");
+        stage_open(&s);
+        engine_stop(s.engine, 0);
+        has(stage_await(&s, ENGINE_STOP_FAILED), "install it again");
+        stage_done(&s);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -255,6 +298,8 @@ int main(void)
                 cmocka_unit_test_teardown(what_an_agent_says_still_runs_is_not_stopped, stage_clear),
                 cmocka_unit_test_teardown(a_stop_of_what_nobody_has_seen_asks_first, stage_clear),
                 cmocka_unit_test_teardown(without_its_agent_nothing_is_said_to_have_stopped, stage_clear),
+                cmocka_unit_test_teardown(a_refused_stop_counts_only_for_what_cannot_have_run, stage_clear),
+                cmocka_unit_test_teardown(the_next_core_knows_that_the_resource_was_started, stage_clear),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,7 +4,7 @@ resource_stage = static_library('resource-stage', 'stage.c', 'fake_takeover.c', 
                                          '-DFAKE_DATA="@0@"'.format(resource_fake_data.full_path())],
                                 dependencies: [uv, cmocka, base])
 
-foreach subject : ['copy', 'group', 'process', 'script', 'service']
+foreach subject : ['copy', 'group', 'maintenance', 'process', 'reload', 'script', 'service']
   test('resource-' + subject,
        executable('test-resource-' + subject, 'test_' + subject + '.c', include_directories: inc,
                   c_args: ['-DSYSTEMD_STAGE="@0@"'.format(meson.current_source_dir() / 'systemd_stage.sh')],

@@ -105,6 +105,11 @@ static void on_report(void *user, const struct engine_report *report)
                 s->on_report(s, report);
 }
 
+static bool is_silent(void *user, int node)
+{
+        return false;
+}
+
 void stage_open(struct stage *s)
 {
         struct engine_setup setup = {.loop = &s->loop,
@@ -117,6 +122,8 @@ void stage_open(struct stage *s)
                                      .data_secret = "secret",
                                      .life_fd = s->life[0],
                                      .on_report = on_report,
+                                     .notes = s->notes,
+                                     .is_silent = s->notes ? is_silent : NULL,
                                      .user = s};
 
         assert_int_equal(engine_new(&setup, &s->engine), 0);

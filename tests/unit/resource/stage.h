@@ -23,6 +23,7 @@ struct stage {
         char directory[64]; /* scripts, their log, run_dir */
         char cgroup[128];   /* "" when not root */
         int life[2];
+        const struct engine_notes *notes; /* may be set before stage_open(); all nodes are online then */
         size_t count;
         enum engine_report_kind kind[REPORTS_MAX];
         enum resource_kind resource_kind[REPORTS_MAX];

@@ -399,7 +399,7 @@ static void adoption_finds_what_runs_and_starts_what_is_missing(void **state)
         stage_done(&s);
 }
 
-static void a_reload_replaces_what_differs_and_leaves_the_rest(void **state)
+static void a_reload_replaces_what_differs_and_only_once(void **state)
 {
         struct config_resource changed[3];
         struct config_group group;
@@ -414,7 +414,7 @@ static void a_reload_replaces_what_differs_and_leaves_the_rest(void **state)
         stage_await(&s, ENGINE_STARTED);
         stage_unflag(&s, "log");
 
-        /* c is new and comes first, a is as it was, b says other words */
+        /* c is new and comes first, a is unchanged but follows c, b has another environment */
         stage_script(&s, "c");
         config = s.config;
         group = s.group;
@@ -426,7 +426,7 @@ static void a_reload_replaces_what_differs_and_leaves_the_rest(void **state)
         config.group = &group;
         assert_int_equal(engine_reload(s.engine, &config), 0);
         stage_await(&s, ENGINE_RESTARTED);
-        assert_string_equal(stage_log(&s), "b stop, c start, b start");
+        assert_string_equal(stage_log(&s), "b stop, a stop, c start, a start, b start");
         stage_unflag(&s, "log");
         assert_int_equal(engine_reload(s.engine, &config), 0);
         engine_stop(s.engine, 0);
@@ -560,7 +560,7 @@ int main(void)
                 cmocka_unit_test_teardown(a_start_during_a_stop_waits_for_its_end, stage_clear),
                 cmocka_unit_test_teardown(a_group_nobody_looked_at_is_really_stopped, stage_clear),
                 cmocka_unit_test_teardown(adoption_finds_what_runs_and_starts_what_is_missing, stage_clear),
-                cmocka_unit_test_teardown(a_reload_replaces_what_differs_and_leaves_the_rest, stage_clear),
+                cmocka_unit_test_teardown(a_reload_replaces_what_differs_and_only_once, stage_clear),
                 cmocka_unit_test_teardown(a_reload_while_another_is_carried_out_comes_after_it, stage_clear),
                 cmocka_unit_test_teardown(groups_that_wait_for_the_next_turn_let_it_come, stage_clear),
                 cmocka_unit_test(a_reload_leaves_a_file_system_mounted_whose_key_has_moved),

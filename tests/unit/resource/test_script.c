@@ -233,6 +233,55 @@ static void much_output_is_kept_at_both_ends(void **state)
         assert_in_range(strlen(seen.text), 1000, ACTION_TEXT - 1);
 }
 
+/* The script is removed or breaks while its resource runs. */
+static void a_script_that_fails_does_not_confirm_a_stop(void **state)
+{
+        static const struct {
+                enum script_style style;
+                const char *text; /* NULL: removed */
+        } row[] = {{SCRIPT_LSB, NULL},
+                   {SCRIPT_LSB, "#!/bin/sh\nexit 5\n"},
+                   {SCRIPT_HEARTBEAT, "#!/bin/sh\necho 'Permission denied'\nexit 1\n"}};
+
+        for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++) {
+                static struct stage s;
+                stage_init(&s, false);
+                struct config_resource *r = stage_script(&s, "a");
+                r->style = row[i].style;
+                r->stop_timeout = span_s(1);
+                stage_open(&s);
+                engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+                stage_await(&s, ENGINE_STARTED);
+                if (row[i].text)
+                        assert_int_equal(file_replace(r->argv[0], row[i].text, strlen(row[i].text), 0755), 0);
+                else
+                        stage_unflag(&s, "a");
+                engine_stop(s.engine, 0);
+                stage_await(&s, ENGINE_STOP_FAILED);
+                stage_done(&s);
+        }
+}
+
+static void a_resource_whose_probe_failed_is_still_stopped(void **state)
+{
+        static struct stage s;
+
+        stage_init(&s, false);
+        stage_script(&s, "a");
+        stage_script(&s, "b")->status_timeout = span_ms(100);
+        s.group.restart_max = 0;
+        stage_flag(&s, "a.fail-start");
+        stage_flag(&s, "b.run");
+        stage_flag(&s, "b.hang-status");
+        stage_open(&s);
+        engine_adopt(s.engine, 0, epoch);
+        stage_await(&s, ENGINE_FAILED);
+        engine_stop(s.engine, 0);
+        stage_await(&s, ENGINE_STOPPED);
+        assert_false(stage_flagged(&s, "b.run"));
+        stage_done(&s);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -246,6 +295,8 @@ int main(void)
                 cmocka_unit_test(an_action_that_takes_too_long_is_ended_with_its_children),
                 cmocka_unit_test(an_action_ends_though_its_daemon_holds_its_output),
                 cmocka_unit_test(much_output_is_kept_at_both_ends),
+                cmocka_unit_test_teardown(a_script_that_fails_does_not_confirm_a_stop, stage_clear),
+                cmocka_unit_test_teardown(a_resource_whose_probe_failed_is_still_stopped, stage_clear),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,110 @@
+"""Reloads, maintenance and failed stops never let a resource run twice or write to the wrong place."""
+import os
+
+import pytest
+
+from lab import wait_for
+from lab.switch import Switch
+
+from test_filesystem import disk, switch  # noqa: F401
+
+# Its state is a file in /run/thing. There, ACTION.exit replaces an action with an exit status.
+AGENT = """#!/bin/sh
+[ "$1" = meta-data ] && { echo '<resource-agent name="thing"><parameters/><actions/></resource-agent>'; exit 0; }
+cd /run/thing || exit 1
+echo "$1 $OCF_RESKEY_word" >>calls
+[ -e "$1.exit" ] && exit "$(cat "$1.exit")"
+case $1 in
+start) : >runs;;
+stop) rm -f runs;;
+monitor) [ -e runs ] || exit 7;;
+esac
+"""
+THING = """group db {
+    nodes = {alpha, beta}
+    exclusive = data
+    ocf thing { agent = lab:thing  word = one  monitor-interval = 1h }
+}
+"""
+WRITER = """process app { command = "/bin/sh -c 'while :; do echo row >>/var/data/%s; sleep 0.02; done'" }"""
+WRITERS = """group files { nodes = {alpha, beta}  filesystem /var/data { device = /var/disk }  %s }
+group reports { nodes = {alpha, beta}  with = files  after = files  %s }
+""" % (WRITER % "own", WRITER % "dependent")
+
+
+def sh(c, name, text):
+    return c.machine(name).run("sh", "-ec", text).stdout
+
+
+def runs_on(c):
+    return [name for name in c.nodes if sh(c, name, "ls /run/thing").split().count("runs")]
+
+
+def events(node):
+    return "\n".join(e["text"] for e in node.events())
+
+
+@pytest.fixture
+def agent_pair(lab, cluster):
+    """Two nodes, not started, with a group that consists of AGENT."""
+    root, power = os.path.join(lab.directory, "ocf"), Switch(lab)
+    os.makedirs(root + "/resource.d/lab")
+    with open(root + "/resource.d/lab/thing", "w", encoding="ascii") as f:
+        f.write(AGENT)
+    os.chmod(root + "/resource.d/lab/thing", 0o755)
+    c = power.cluster = cluster(nodes=2, arbiter="none", service=None, groups=[THING], extra=power.text())
+    for name, node in c.nodes.items():
+        node.wrap = ["env", "OCF_ROOT=" + root]
+        sh(c, name, "mkdir /run/thing")
+    return c
+
+
+def test_a_reload_stops_the_writers_before_it_remounts_their_file_system(servers, switch, disk):  # noqa: F811
+    c = switch.cluster = servers(groups=[WRITERS], extra=switch.text())
+    for server in c.server.values():
+        disk(server)
+    c.start()
+    c.wait_group("reports", "alpha", timeout=60)
+    c.reconfigure(c.text.replace("/var/disk", "/var/disk  options = noatime"))
+    c["alpha"].haven("reload")
+    wait_for(lambda: "a reload changed group files" in events(c["alpha"]), 90, "both groups are restarted")
+    assert "noatime" in c["alpha"].sh("findmnt -no OPTIONS /var/data").stdout
+    c["beta"].haven("reload")
+    c.haven("stop", "reports")
+    c.haven("stop", "files")
+    assert c["alpha"].sh("ls -A /var/data").stdout == "", "rows were written to the bare mount point"
+
+
+def test_a_resource_that_refuses_to_stop_is_not_started_on_another_node(agent_pair):
+    c = agent_pair
+    sh(c, "beta", ": >/run/thing/runs; echo 6 >/run/thing/stop.exit")
+    c.start(wait=False)
+    wait_for(lambda: c["beta"].status() and "cannot be stopped" in events(c["beta"]), 90, "the stop fails")
+    assert runs_on(c) == ["beta"]
+    sh(c, "beta", "rm /run/thing/stop.exit")
+    c.wait_group("db", "alpha", timeout=90)
+    assert runs_on(c) == ["alpha"]
+
+
+def test_maintenance_defers_a_reload_and_ends_with_one_instance(agent_pair):
+    c = agent_pair
+    c.start()
+    c.wait_group("db", "alpha")
+    c.haven("maintenance", "on")
+    c.wait_status(lambda s: s["maintenance"]["on"], "both nodes are in maintenance")
+    sh(c, "alpha", ": >/run/thing/calls")
+    c.reconfigure(c.text.replace("word = one", "word = two"))
+    for node in c.nodes.values():
+        node.haven("reload")
+        assert "takes effect when maintenance ends" in events(node)
+    sh(c, "alpha", "rm /run/thing/runs")
+    sh(c, "beta", ": >/run/thing/runs; echo 1 >/run/thing/stop.exit")
+    assert sh(c, "alpha", "cat /run/thing/calls") == ""
+
+    c.haven("maintenance", "off")
+    wait_for(lambda: "cannot be stopped" in events(c["beta"]) and "cannot start: waiting until" in events(c["alpha"]), 90,
+             "alpha waits for beta")
+    assert runs_on(c) == ["beta"]
+    sh(c, "beta", "rm /run/thing/stop.exit")
+    wait_for(lambda: "alpha" in runs_on(c), 90, "alpha starts it")
+    assert runs_on(c) == ["alpha"] and "start two" in sh(c, "alpha", "cat /run/thing/calls")

@@ -1,0 +1,181 @@
+/* test_maintenance.c - nothing is stopped during maintenance, and nothing runs twice after it. This node is alpha. */
+#include "stage.h"
+
+#include "base/text.h"
+
+#include <string.h>
+
+static const struct engine_epoch epoch = {3, 7};
+static struct stage s;
+static char note[2][160]; /* of alpha and beta; "": none */
+
+static char *note_named(const char *name)
+{
+        assert_true(strcmp(name, "running/g/alpha") == 0 || strcmp(name, "running/g/beta") == 0);
+        return note[strstr(name, "beta") != NULL];
+}
+
+static int put(void *user, const char *name, const char *text)
+{
+        text_copy(note_named(name), sizeof(note[0]), text ? text : "");
+        return 0;
+}
+
+static const char *get(void *user, const char *name)
+{
+        return note_named(name)[0] ? note_named(name) : NULL;
+}
+
+/* Scripts a and b, whose health checks do not come by themselves, and which are running or stopped here. */
+static void begin(bool running)
+{
+        static const struct engine_notes notes = {.put = put, .get = get};
+        static struct config_node nodes[] = {{.name = "alpha"}, {.name = "beta"}};
+
+        memset(note, 0, sizeof(note));
+        stage_init(&s, false);
+        stage_script(&s, "a")->status_interval = span_s(3600);
+        stage_script(&s, "b")->status_interval = span_s(3600);
+        s.resource[1].stop_timeout = span_s(2);
+        s.config.node = nodes;
+        s.config.node_count = s.group.node_count = 2;
+        s.group.node[1] = 1;
+        s.notes = &notes;
+        stage_open(&s);
+        if (running)
+                engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        else
+                engine_stop(s.engine, 0);
+        stage_await(&s, running ? ENGINE_STARTED : ENGINE_STOPPED);
+        stage_unflag(&s, "log");
+        engine_maintenance(s.engine, true);
+}
+
+static bool is_confirmed(struct stage *stage)
+{
+        return !note[0][0];
+}
+
+static bool is_waiting(struct stage *stage)
+{
+        return strstr(engine_resource(stage->engine, 0, 0).text, "waiting until") != NULL;
+}
+
+static void the_standby_stops_what_was_started_there_and_then_confirms(void **state)
+{
+        begin(false);
+        assert_string_equal(note[0], "probe");
+        stage_flag(&s, "a.run");
+        stage_flag(&s, "b.run");
+        engine_maintenance(s.engine, false);
+        assert_non_null(strstr(stage_await(&s, ENGINE_NOTE), "was found running on this node"));
+        stage_until(&s, is_confirmed);
+        assert_non_null(strstr(stage_log(&s), "status, b stop, a stop"));
+        stage_done(&s);
+}
+
+static void a_standby_that_runs_nothing_is_only_probed(void **state)
+{
+        begin(false);
+        engine_maintenance(s.engine, false);
+        stage_until(&s, is_confirmed);
+        assert_non_null(strstr(stage_log(&s), "b status"));
+        assert_null(strstr(stage_log(&s), "stop"));
+        assert_int_equal(stage_reported(&s, ENGINE_NOTE), 0);
+        stage_done(&s);
+}
+
+static void the_standby_does_not_confirm_while_a_stop_fails(void **state)
+{
+        begin(false);
+        stage_flag(&s, "b.run");
+        stage_flag(&s, "b.hang-stop");
+        engine_maintenance(s.engine, false);
+        while (!strstr(stage_await(&s, ENGINE_NOTE), "cannot be stopped"))
+                ;
+        assert_string_equal(note[0], "probe script b");
+        assert_true(engine_resource(s.engine, 0, 1).stray);
+        stage_unflag(&s, "b.run");
+        stage_until(&s, is_confirmed);
+        stage_done(&s);
+}
+
+static void the_next_core_finishes_the_probe(void **state)
+{
+        begin(false);
+        stage_flag(&s, "a.run");
+        stage_close(&s);
+        stage_open(&s);
+        engine_maintenance(s.engine, false);
+        stage_until(&s, is_confirmed);
+        assert_false(stage_flagged(&s, "a.run"));
+        stage_done(&s);
+}
+
+static void the_active_node_restarts_a_resource_only_after_the_others_have_confirmed(void **state)
+{
+        begin(true);
+        assert_string_equal(note[0], "");
+        strcpy(note[1], "probe script a");
+        stage_unflag(&s, "a.run");
+        engine_maintenance(s.engine, false);
+        stage_until(&s, is_waiting);
+        assert_non_null(strstr(engine_resource(s.engine, 0, 0).text, "script a has stopped on beta"));
+        assert_null(strstr(stage_log(&s), "start"));
+        note[1][0] = '\0';
+        stage_await(&s, ENGINE_RESTARTED);
+        assert_non_null(strstr(stage_log(&s), "b stop, a stop, a start, b start"));
+        stage_done(&s);
+}
+
+static void a_reload_takes_effect_when_maintenance_ends(void **state)
+{
+        struct config_resource changed[3];
+
+        begin(true);
+        changed[0] = *stage_script(&s, "c");
+        changed[1] = s.resource[0];
+        changed[2] = s.resource[1];
+        s.group.resource = changed;
+        assert_int_equal(engine_reload(s.engine, &s.config), 0);
+        assert_non_null(strstr(stage_await(&s, ENGINE_NOTE), "takes effect when maintenance ends"));
+        assert_string_equal(engine_resource(s.engine, 0, 0).state, "unknown");
+        assert_string_equal(engine_resource(s.engine, 0, 2).state, "started");
+        engine_maintenance(s.engine, false);
+        stage_await(&s, ENGINE_RESTARTED);
+        assert_non_null(strstr(stage_log(&s), "b stop, a stop, c start, a start, b start"));
+        stage_done(&s);
+}
+
+static void the_next_core_starts_nothing_during_maintenance(void **state)
+{
+        begin(true);
+        stage_unflag(&s, "a.run");
+        stage_close(&s);
+        stage_open(&s);
+        engine_maintenance(s.engine, true);
+        engine_adopt(s.engine, 0, epoch);
+        assert_non_null(strstr(stage_await(&s, ENGINE_BROKEN), "during maintenance"));
+        assert_false(stage_flagged(&s, "a.run"));
+        assert_true(stage_flagged(&s, "b.run"));
+        engine_maintenance(s.engine, false);
+        stage_await(&s, ENGINE_RESTARTED);
+        assert_true(stage_flagged(&s, "a.run"));
+        stage_done(&s);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_teardown(name, stage_clear)
+        const struct CMUnitTest tests[] = {
+                TEST(the_standby_stops_what_was_started_there_and_then_confirms),
+                TEST(a_standby_that_runs_nothing_is_only_probed),
+                TEST(the_standby_does_not_confirm_while_a_stop_fails),
+                TEST(the_next_core_finishes_the_probe),
+                TEST(the_active_node_restarts_a_resource_only_after_the_others_have_confirmed),
+                TEST(a_reload_takes_effect_when_maintenance_ends),
+                TEST(the_next_core_starts_nothing_during_maintenance),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
