@@ -51,7 +51,7 @@ const char *origin_of(const char *url, char text[static ORIGIN_TEXT])
         const char *at = host ? memrchr(host + 3, '@', n) : NULL;
 
         if (host == NULL)
-                return strcpy(text, "its url");
+                return strcpy(text, "the configured URL");
         host += 3;
         text_format(text, ORIGIN_TEXT, "%.*s%.*s", (int)(host - url), url,
                     (int)(at ? host + n - at - 1 : (long)n), at ? at + 1 : host);
@@ -104,7 +104,8 @@ static bool read_message(struct message *m)
         m->json = text ? json_loadb(text, n, 0, &error) : NULL;
         free(text);
         if (!json_is_object(m->json)) {
-                fail("message", "it is no JSON object; haven-alert is started by haven, not by hand");
+                fail("message", "not a JSON object; haven-alert is an internal helper of havend; do not "
+                                "run it directly");
                 return false;
         }
         return true;
@@ -196,7 +197,7 @@ static int call_webhook(struct message *m)
         if (status == 0)
                 return fail(origin, m->error[0] ? m->error : curl_easy_strerror(r));
         bool words = answer.words[0] != '\0' && answer.words[0] != '<'; /* not a page for browsers */
-        printf("%s: status %ld, wanted 200-299%s%s\n", origin, status, words ? ": " : "",
+        printf("%s: status %ld, expected 200-299%s%s\n", origin, status, words ? ": " : "",
                words ? text_clean(answer.words) : "");
         return is_final(status) ? TELL_REFUSED : TELL_LATER;
 }
@@ -248,7 +249,7 @@ static int write_log(const struct message *m)
         {
                 int r = log_one(m, one);
                 if (r != 0)
-                        return fail("the system's log", strerror(-r));
+                        return fail("system log", strerror(-r));
         }
         return EXIT_SUCCESS;
 }
@@ -272,7 +273,7 @@ int main(void)
         curl_global_init(CURL_GLOBAL_DEFAULT);
         prepare(&m);
         if (!m.curl)
-                return fail("libcurl", "cannot be used");
+                return fail("libcurl", "initialization failed");
         r = strcmp(text_of(&m, "kind"), "mail") == 0 ? send_mail(&m) : call_webhook(&m);
         curl_easy_cleanup(m.curl);
         return r;

@@ -41,7 +41,7 @@ static void put_notice(FILE *to, enum webhook_style style, const struct notice *
                 fputc('\n', to);
         }
         put(to, style, n->text);
-        fprintf(to, "%sseen by %s, %s\n", n->text[0] != '\0' ? "\n" : "", n->node,
+        fprintf(to, "%sreported by %s, %s\n", n->text[0] != '\0' ? "\n" : "", n->node,
                 notice_time(n->wall_us, when));
 }
 

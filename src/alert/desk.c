@@ -3,6 +3,7 @@
 #include "alert/deliver.h"
 #include "alert/order.h"
 #include "alert/sent.h"
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
 
@@ -145,9 +146,9 @@ static void make_room(struct desk *d)
                 }
         if (least == NULL)
                 return;
-        log_error("alert %s: %d messages wait: one was dropped and nobody got it%s%s: %s %s: %s", drop.alert,
-                  DESK_NOTICES_MAX, drop.only[0] ? " of " : "", drop.only, alert_on_name(drop.on),
-                  drop.subject, drop.text);
+        log_error("alert %s: the queue is full (%d messages); dropped an undelivered message%s%s: %s %s: %s",
+                  drop.alert, DESK_NOTICES_MAX, drop.only[0] ? " for " : "", drop.only,
+                  alert_on_name(drop.on), drop.subject, drop.text);
         struct teller *t = teller_of(d, drop.alert, "");
         if (t != NULL)
                 t->dropped++;
@@ -174,8 +175,8 @@ void desk_take(struct desk *d, int alert, unsigned on, const char *kind, const c
                 make_room(d);
         int error = board_put(d->board, key, BOARD_NOTICE, bytes, notice_encode(&n, bytes), wall_s());
         if (error != 0)
-                log_error("alert %s: cannot be kept: %s, never told: %s %s: %s", a->name, strerror(-error),
-                          alert_on_name(on), subject, text);
+                log_error("alert %s: cannot queue a message: %s; it will not be delivered: %s %s: %s",
+                          a->name, strerror(-error), alert_on_name(on), subject, text);
         d->hooks.on_change(d->hooks.user);
         desk_look(d);
 }
@@ -249,11 +250,12 @@ static void note_sent(struct teller *t)
 static void failed(struct teller *t, const char *why)
 {
         struct desk *d = t->desk;
-        char text[DELIVER_REASON + 96], wait[SPAN_TEXT];
+        char text[DELIVER_REASON + 96], wait[DURATION_TEXT];
 
         t->delay = t->delay.us == 0 ? d->retry_first : span_min(span_times(t->delay, 2), RETRY_MOST);
         t->retry = instant_add(instant_now(), t->delay);
-        snprintf(text, sizeof(text), "%s; not told, trying again in %s", why, span_format(t->delay, wait));
+        snprintf(text, sizeof(text), "%s; not delivered, retrying in %s", why,
+                 duration_readable(t->delay, wait));
         if (strcmp(t->trouble, why) != 0)
                 d->hooks.on_trouble(d->hooks.user, t->name, text);
         else
@@ -297,7 +299,7 @@ static void refused(struct teller *t, const char *why)
         struct desk *d = t->desk;
         char text[DELIVER_REASON + 96];
 
-        log_info("alert %s: %s; refused for good, %zu in it", t->name, why, t->count);
+        log_info("alert %s: %s; permanently rejected (alerts in the message: %zu)", t->name, why, t->count);
         t->delay = SPAN_ZERO;
         if (t->count > 1) {
                 t->most = (t->count + 1) / 2;
@@ -305,7 +307,8 @@ static void refused(struct teller *t, const char *why)
         } else if (!t->bare) {
                 t->bare = true;
         } else {
-                text_format(text, sizeof(text), "%s; refused for good, also in bare words: never told", why);
+                text_format(text, sizeof(text),
+                            "%s; permanently rejected, even without its text; the alert was dropped", why);
                 d->hooks.on_trouble(d->hooks.user, t->name, text);
                 t->dropped++;
                 t->most = 0;
@@ -330,11 +333,12 @@ static void on_done(void *user, enum delivery_end end, const char *why, const ch
                 return;
         }
         if (t->bare)
-                d->hooks.on_trouble(d->hooks.user, t->name, "told without its text, which was refused");
+                d->hooks.on_trouble(d->hooks.user, t->name,
+                                    "delivered without its text, which the recipient rejected");
         else if (why[0] != '\0')
                 d->hooks.on_trouble(d->hooks.user, t->name, why);
         else if (t->trouble[0] != '\0')
-                d->hooks.on_trouble(d->hooks.user, t->name, "told at last");
+                d->hooks.on_trouble(d->hooks.user, t->name, "delivered after retrying");
         if (t->bare)
                 t->most = 0;
         finish_batch(t, left);
@@ -381,7 +385,7 @@ static void tell(struct teller *t, const struct config_alert *a)
                 return;
         if (t->bare)
                 text_copy(notice[0].text, sizeof(notice[0].text),
-                          "'haven events' says more: its text was refused");
+                          "the recipient rejected the text of this alert; see 'haven events'");
         snprintf(id, sizeof(id), "%016llx", (unsigned long long)t->batch[0]);
         int error = deliver(&setup, &t->delivery);
         if (error != 0) {
@@ -607,14 +611,14 @@ static void view_limit(const struct desk *d, const struct config_alert *a, bool 
 {
         span wait = allowed_in(d, a, news);
         time_t next = (time_t)((wall_now_us() + wait.us) / 1000000);
-        char text[96], at[16], window[SPAN_TEXT];
+        char text[128], at[16], window[DURATION_TEXT];
         struct tm tm;
 
         if (wait.us == 0)
                 return;
         strftime(at, sizeof(at), "%H:%M", localtime_r(&next, &tm));
-        snprintf(text, sizeof(text), "limit of %d in %s reached%s, next at %s", a->most,
-                 span_format(a->most_window, window), news ? " for news" : "", at);
+        snprintf(text, sizeof(text), "rate limit of %d in %s reached%s; next delivery at %s", a->most,
+                 duration_readable(a->most_window, window), news ? " for informational alerts" : "", at);
         add_trouble(v, a->name, text);
 }
 

@@ -178,7 +178,7 @@ static int report(const struct message *m, const struct talk *t, CURLcode r)
         origin_of(text_of(m, "server"), origin);
         if (r == CURLE_OK) {
                 if (t->missed[0])
-                        printf("%s: not all of its addresses were taken: %s\n%s", origin, t->missed, t->left);
+                        printf("%s: some recipients were rejected: %s\n%s", origin, t->missed, t->left);
                 return EXIT_SUCCESS;
         }
         const char *why = m->error[0] ? m->error : curl_easy_strerror(r);

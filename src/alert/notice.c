@@ -120,10 +120,13 @@ char *notices_body(const char *cluster, const struct notice *n, size_t count)
         FILE *to = text_open(&text, &size);
 
         for (size_t i = 0; i < count; i++)
-                fprintf(to, "%s  %s  %s\n    %s\n    seen by %s\n\n", notice_time(n[i].wall_us, when),
+                fprintf(to, "%s  %s  %s\n    %s\n    reported by %s\n\n", notice_time(n[i].wall_us, when),
                         alert_on_name(n[i].on), n[i].subject[0] ? n[i].subject : n[i].kind, n[i].text,
                         n[i].node);
-        fprintf(to, "-- \ncluster %s: 'haven status' and 'haven checks' show what is now\n", cluster);
+        fprintf(to,
+                "-- \n"
+                "cluster %s: run 'haven status' and 'haven checks' to see the current state\n",
+                cluster);
         fclose(to);
         return text;
 }

@@ -126,7 +126,8 @@ static bool write_kept(void)
                 return false;
         if (sink.lost) {
                 char text[96];
-                snprintf(text, sizeof(text), "%s: %u lines are missing here: nobody took them", sink.name,
+                snprintf(text, sizeof(text),
+                         "%s: %u log messages were dropped because the log was not being read", sink.name,
                          sink.lost);
                 write_line(LOG_LEVEL_WARNING, text);
                 sink.lost = 0;

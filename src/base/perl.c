@@ -43,7 +43,7 @@ struct perl *perl_new(const char *expect, char *why, size_t why_size)
 
         assert(perl_is(expect));
         if (!context) {
-                snprintf(why, why_size, "no memory");
+                snprintf(why, why_size, "out of memory");
                 return NULL;
         }
         pcre2_set_newline(context, PCRE2_NEWLINE_LF);

@@ -33,11 +33,12 @@ static int parse_network(const char *text, struct route *r, char *why, size_t si
                 return 0; /* of the gateway's family */
         if (ip_parse_prefix(text, &r->to, &r->bits) < 0)
                 return wrong(why, size,
-                             "does not begin with a network: write \"default\", or one such as 10.9.0.0/16");
+                             "does not begin with a network; write \"default\" or a network such as "
+                             "10.9.0.0/16");
         network = ip_network(&r->to, r->bits);
         if (!ip_equal(&network, &r->to)) {
-                snprintf(why, size, "is no network: that of this length begins with %s/%u",
-                         ip_format(&network, ip), r->bits);
+                snprintf(why, size, "has host bits set in its network; write %s/%u", ip_format(&network, ip),
+                         r->bits);
                 return -EINVAL;
         }
         return 0;
@@ -47,25 +48,25 @@ static int parse_network(const char *text, struct route *r, char *why, size_t si
 static const char *reason_not(const char *word)
 {
         if (strcmp(word, "dev") == 0)
-                return "holds 'dev': leave it out, the way is over the address's own interface";
+                return "must not contain 'dev'; the route always uses the interface of the address";
         if (strcmp(word, "src") == 0 || strcmp(word, "from") == 0)
-                return "holds a source: leave it out, it is the address itself";
+                return "must not specify a source; the route always uses the address as its source";
         if (strcmp(word, "table") == 0)
-                return "holds 'table': write table = NUMBER beside it, once for all routes of the address";
-        return "is not understood: write NETWORK via GATEWAY, and metric NUMBER where it is needed";
+                return "must not contain 'table'; set table = NUMBER in the address section, for all of "
+                       "its routes";
+        return "is not a valid route; write NETWORK via GATEWAY, optionally followed by metric NUMBER";
 }
 
 static int parse_pair(const char *word, const char *value, struct route *r, char *why, size_t size)
 {
         if (strcmp(word, "via") == 0 && value) {
                 if (ip_parse(value, &r->via) < 0)
-                        return wrong(why, size,
-                                     "names no gateway behind 'via': write its address in numbers");
+                        return wrong(why, size, "has no valid gateway after 'via'; write an IP address");
                 return 0;
         }
         if (strcmp(word, "metric") == 0 && value) {
                 if (parse_metric(value, &r->metric) < 0)
-                        return wrong(why, size, "has a metric that is no number");
+                        return wrong(why, size, "has a metric that is not a number");
                 return 0;
         }
         return wrong(why, size, reason_not(word));
@@ -84,18 +85,20 @@ int route_parse(const char *text, struct route *ret_route, char *why, size_t siz
                 if (w[0] != '\0' && count < COUNT(word) - 1)
                         word[count++] = w;
         if (count == 0)
-                return wrong(why, size, "is empty: write NETWORK via GATEWAY");
+                return wrong(why, size, "is empty; write NETWORK via GATEWAY");
         if (parse_network(word[0], &r, why, size) < 0)
                 return -EINVAL;
         for (size_t i = 1; i < count; i += 2)
                 if (parse_pair(word[i], word[i + 1], &r, why, size) < 0)
                         return -EINVAL;
         if (r.bits == 0 && r.via.family == 0)
-                return wrong(why, size, "names no gateway: write default via ADDRESS");
+                return wrong(why, size, "has no gateway; write default via ADDRESS");
         if (r.to.family == 0)
                 r.to.family = r.via.family;
         if (r.via.family != 0 && r.via.family != r.to.family)
-                return wrong(why, size, "mixes IPv4 and IPv6: network and gateway are of one kind");
+                return wrong(why, size,
+                             "mixes IPv4 and IPv6; the network and the gateway must have the same "
+                             "address family");
         *ret_route = r;
         return 0;
 }

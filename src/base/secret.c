@@ -12,13 +12,13 @@ const char *secret_line(char *text, size_t n, size_t size)
         size_t mark = strncmp(text, MARK, strlen(MARK)) == 0 ? strlen(MARK) : 0, end = strcspn(text, "\r\n");
 
         if (n >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0))
-                return "is written in UTF-16: save it as UTF-8";
+                return "is encoded in UTF-16; save it as UTF-8";
         if (end < n && text[end] == '\0')
-                return "holds a NUL byte and is not a text file";
+                return "contains a NUL byte and is not a text file";
         if (end == n && n == size - 1)
                 return "has a first line that is too long for a secret";
         if (end == mark)
-                return "has no first line";
+                return "is empty or begins with an empty line";
         memmove(text, text + mark, end - mark);
         text[end - mark] = '\0';
         return NULL;

@@ -233,7 +233,7 @@ int child_status_error(int status)
 const char *child_status_format(int status, char text[static CHILD_STATUS_TEXT])
 {
         if (child_status_error(status))
-                snprintf(text, CHILD_STATUS_TEXT, "not run: %s", strerror(child_status_error(status)));
+                snprintf(text, CHILD_STATUS_TEXT, "cannot execute: %s", strerror(child_status_error(status)));
         else if (WIFSIGNALED(status))
                 snprintf(text, CHILD_STATUS_TEXT, "killed by signal %d (%s)", WTERMSIG(status),
                          strsignal(WTERMSIG(status)));

@@ -28,8 +28,7 @@ __attribute__((constructor)) static void tell_release(int argc, char **argv)
         if (release ? strcmp(release, HAVEN_VERSION) == 0 : !is_socket(CORE_FD))
                 return;
         fprintf(stderr,
-                "%s %s was started by havend %s: type 'haven restart', and havend is of the installed "
-                "release "
-                "too\n",
+                "%s %s was started by havend %s; run 'haven restart' to switch havend to the installed "
+                "release\n",
                 program_invocation_short_name, HAVEN_VERSION, release ? release : "of an earlier release");
 }

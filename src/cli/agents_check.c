@@ -66,7 +66,7 @@ static void complain_unknown(struct subject *s, struct config_place where, const
                     name, meant, title[0] ? " (" : "", TITLE, title, title[0] ? ")" : "");
         else
                 say(s, where,
-                    "ocf %s: %s has no parameter '%s': 'haven agents %s' explains those that it has", r->name,
+                    "ocf %s: %s has no parameter '%s'; run 'haven agents %s' to list its parameters", r->name,
                     r->agent, name, r->agent);
 }
 
@@ -109,7 +109,7 @@ static const char *wrong_with(const json_t *parameter, const char *text)
                 return "a number";
         if (strcmp(type, "boolean") == 0 && !is_boolean(text))
                 return "yes or no";
-        return is_choice(parameter, text) ? NULL : "one of those that 'haven agents' lists";
+        return is_choice(parameter, text) ? NULL : "one of the values that 'haven agents' lists";
 }
 
 static void check_parameter(struct subject *s, const char *setting, struct config_place where)
@@ -157,7 +157,7 @@ static void check_required(struct subject *s)
                     value_of(r, name))
                         continue;
                 s->good = false;
-                say(s, r->place, "ocf %s: %s needs %s: %.*s", r->name, r->agent, name, TITLE,
+                say(s, r->place, "ocf %s: %s requires the parameter %s: %.*s", r->name, r->agent, name, TITLE,
                     cli_text(p, "title"));
         }
 }
@@ -169,7 +169,7 @@ static void note_time(const struct subject *s, const char *word, span own, const
         char text[SPAN_TEXT], needed[SPAN_TEXT];
 
         if (own.us > 0 && own.us < least.us)
-                say(s, s->resource->place, "ocf %s: %s: %s is less than its agent recommends, %s",
+                say(s, s->resource->place, "ocf %s: %s = %s is shorter than the %s that the agent recommends",
                     s->resource->name, word, span_format(own, text), span_format(least, needed));
 }
 
@@ -187,8 +187,9 @@ static void note_same(const struct subject *s, const struct config_resource *oth
                            *its = value_of(other, name);
                 if (own && its && json_is_true(json_object_get(p, "unique")) && strcmp(own, its) == 0)
                         say(s, r->place,
-                            "ocf %s: %s is that of ocf %s, too, and %s wants another one for each", r->name,
-                            name, other->name, r->agent);
+                            "ocf %s: parameter %s has the same value as in ocf %s, but %s requires a "
+                            "unique value",
+                            r->name, name, other->name, r->agent);
         }
 }
 
@@ -217,14 +218,14 @@ static void say_missing(const struct subject *s, const char *why)
         char path[AGENT_PATH];
 
         if (meant && strcmp(meant, r->agent) != 0)
-                say(s, r->place, "ocf %s: there is no agent %s on this machine: did you mean %s?", r->name,
-                    r->agent, meant);
+                say(s, r->place, "ocf %s: agent %s is not installed on this machine; did you mean %s?",
+                    r->name, r->agent, meant);
         else if (meant)
-                say(s, r->place, "ocf %s: %s does not say what its parameters are: %s", r->name, r->agent,
-                    why);
+                say(s, r->place, "ocf %s: cannot read the metadata of agent %s: %s", r->name, r->agent, why);
         else
                 say(s, r->place,
-                    "ocf %s: there is no agent %s on this machine, so its parameters were not checked: %s",
+                    "ocf %s: agent %s is not installed on this machine, so its parameters were not "
+                    "checked (%s)",
                     r->name, r->agent, agent_path(r->agent, path));
         agents_free(installed);
 }

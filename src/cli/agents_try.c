@@ -4,6 +4,7 @@
 #include "cli/connection.h"
 
 #include "agent/run.h"
+#include "base/duration.h"
 #include "base/text.h"
 #include "config/ocf.h"
 
@@ -29,14 +30,14 @@ static const struct step {
         int expected;
         const char *rule;
 } steps[] = {
-        {"monitor", AGENT_NOT_RUNNING, "it does not run yet"},
-        {"start", AGENT_SUCCESS, "it is started"},
-        {"monitor", AGENT_SUCCESS, "it runs"},
-        {"start", AGENT_SUCCESS, "starting what runs is right"},
-        {"monitor", AGENT_SUCCESS, "and changes nothing"},
-        {"stop", AGENT_SUCCESS, "it is stopped"},
-        {"monitor", AGENT_NOT_RUNNING, "it does not run any more"},
-        {"stop", AGENT_SUCCESS, "stopping what does not run is right"},
+        {"monitor", AGENT_NOT_RUNNING, "reports that the resource is not running yet"},
+        {"start", AGENT_SUCCESS, "starts the resource"},
+        {"monitor", AGENT_SUCCESS, "reports that the resource is running"},
+        {"start", AGENT_SUCCESS, "succeeds if the resource is already running"},
+        {"monitor", AGENT_SUCCESS, "reports that the resource is still running"},
+        {"stop", AGENT_SUCCESS, "stops the resource"},
+        {"monitor", AGENT_NOT_RUNNING, "reports that the resource is no longer running"},
+        {"stop", AGENT_SUCCESS, "succeeds if the resource is already stopped"},
 };
 
 static span limit_of(const struct trial *t, const char *action)
@@ -69,12 +70,12 @@ static int call(struct trial *t, const char *action, char text[static AGENT_TEXT
                 free(*e);
         free((void *)run.env);
         if (error) {
-                snprintf(text, AGENT_TEXT, "cannot be run: %s", strerror(-error));
+                snprintf(text, AGENT_TEXT, "cannot run the agent: %s", strerror(-error));
                 return -1;
         }
         bool exited = run.status != -1 && WIFEXITED(run.status);
         if (run.status == -1)
-                snprintf(said, sizeof(said), "did not end in time");
+                snprintf(said, sizeof(said), "timed out");
         else
                 snprintf(said, sizeof(said), "status %d",
                          exited ? WEXITSTATUS(run.status) : 128 + WTERMSIG(run.status));
@@ -92,26 +93,32 @@ static bool is_expected(const struct step *s, int code)
 
 static enum cli_status run_steps(struct trial *t)
 {
-        char text[AGENT_TEXT], took[SPAN_TEXT];
+        char text[AGENT_TEXT], took[DURATION_TEXT];
 
         for (size_t i = 0; i < COUNT(steps); i++) {
                 instant begin = instant_now();
                 int code = call(t, steps[i].action, text);
-                span time = span_us(span_between(begin, instant_now()).us / 10000 * 10000);
+                span time = span_between(begin, instant_now());
                 bool good = is_expected(&steps[i], code);
                 printf("%-4s  %-7s  %6s  %s%s%s\n", good ? "ok" : "BAD", steps[i].action,
-                       span_format(time, took), steps[i].rule, good ? "" : ": no, ", good ? "" : text);
+                       duration_readable(time, took), steps[i].rule,
+                       good ? "" : ": FAILED: ", good ? "" : text);
                 fflush(stdout);
                 if (good)
                         continue;
                 if (i == 0 && code == AGENT_SUCCESS)
-                        return cli_fail("it runs here already, and was left alone");
+                        return cli_fail(
+                                "the resource is already running on this machine, so it was not tested; "
+                                "stop it first");
                 if (i > 0 && call(t, "stop", text) != AGENT_SUCCESS)
-                        return cli_fail("it was to be stopped after that, and may still run: %s", text);
-                return cli_fail("%s does not do what a cluster relies on; nothing of it runs now",
+                        return cli_fail("cannot stop the resource after the failed test, so it may still be "
+                                        "running: %s",
+                                        text);
+                return cli_fail("agent %s failed the test and is not safe to use in a cluster; the "
+                                "resource is not running now",
                                 t->resource->agent);
         }
-        printf("%s can be trusted with %s on this machine\n", t->resource->agent, t->resource->name);
+        printf("agent %s passed all tests for %s on this machine\n", t->resource->agent, t->resource->name);
         return CLI_DONE;
 }
 
@@ -148,11 +155,14 @@ static bool agreed(const struct arguments *a, const struct config_resource *r)
         if (!ocf_owns_data(r) || a->given[OPTION_YES])
                 return true;
         if (!isatty(STDIN_FILENO)) {
-                cli_fail("%s has data that another machine may be using now: add --yes if none is", r->agent);
+                cli_fail("agent %s manages data that another machine may be using; make sure that none "
+                         "is, then add --yes",
+                         r->agent);
                 return false;
         }
-        printf("This starts %s here. If another machine uses its data now, that ruins it.\nType yes to go "
-               "on: ",
+        printf("This test starts %s on this machine. If another machine is using its data, the data "
+               "will be corrupted.\n"
+               "Type yes to continue: ",
                r->agent);
         fflush(stdout);
         return fgets(answer, sizeof(answer), stdin) && strcmp(answer, "yes\n") == 0;
@@ -165,12 +175,12 @@ static enum cli_status try_resource(const struct arguments *a, const struct conf
         enum cli_status status = CLI_NOT_DONE;
 
         if (group) {
-                cli_fail("haven runs it in group %s: 'haven stop %s' first", group, group);
+                cli_fail("the resource is in use in group %s; run 'haven stop %s' first", group, group);
                 free(group);
                 return status;
         }
         if (geteuid() != 0)
-                return cli_fail("agents are run by root");
+                return cli_fail("only root can test an agent; try again with sudo");
         if (!agreed(a, r))
                 return CLI_NOT_DONE;
         gethostname(host, sizeof(host) - 1);
@@ -213,7 +223,8 @@ enum cli_status agents_try(const struct arguments *a, const char *what, const ch
         bool is_section = strchr(what, '{') != NULL;
 
         if (is_section && strncmp(what + strspn(what, " \t\r\n"), "ocf", 3) != 0)
-                return cli_fail("'%s' is no ocf section: write 'ocf NAME { agent = PROVIDER:TYPE }'", what);
+                return cli_fail("'%s' is not an ocf section; write 'ocf NAME { agent = PROVIDER:TYPE }'",
+                                what);
         struct config *c = is_section ? read_section(what) : offline_config_at(path);
         enum cli_status status = CLI_NOT_DONE;
         const struct config_resource *found = NULL;
@@ -229,7 +240,7 @@ enum cli_status agents_try(const struct arguments *a, const char *what, const ch
         if (found && check_agent(c, found))
                 status = try_resource(a, found);
         else if (!found)
-                cli_fail("there is no ocf %s in %s", is_section ? "section" : what,
+                cli_fail("ocf %s not found in %s", is_section ? "section" : what,
                          is_section ? "--try" : c->path);
         config_free(c);
         return status;

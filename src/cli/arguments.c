@@ -9,35 +9,44 @@ static const struct {
         const char *value; /* what it takes; NULL nothing */
         const char *help;
 } options[OPTIONS] = {
-        [OPTION_HELP] = {"help", 'h', NULL, "this text"},
-        [OPTION_JSON] = {"json", 0, NULL, "print JSON, for programs"},
-        [OPTION_LINKS] = {"links", 0, NULL, "show which way each link works"},
-        [OPTION_FOLLOW] = {"follow", 'f', NULL, "go on with new events as they happen"},
-        [OPTION_COUNT] = {"count", 'n', "NUMBER", "show the last NUMBER events, 1000 at most (20)"},
-        [OPTION_PRINT] = {"print", 0, NULL, "print the configuration in full, with every default"},
-        [OPTION_SECRETS] = {"secrets", 0, NULL, "with --print: passwords, too, so that it can be read back"},
-        [OPTION_RUNNING] = {"against-running", 0, NULL, "compare it with what this machine has now"},
-        [OPTION_NODE] = {"node", 'n', "NODE", "the node's name (the host name)"},
+        [OPTION_HELP] = {"help", 'h', NULL, "show this help"},
+        [OPTION_JSON] = {"json", 0, NULL, "print the output as JSON"},
+        [OPTION_LINKS] = {"links", 0, NULL, "show the state of each link in both directions"},
+        [OPTION_FOLLOW] = {"follow", 'f', NULL, "keep printing new events as they occur"},
+        [OPTION_COUNT] = {"count", 'n', "NUMBER", "show the last NUMBER events (default 20, maximum 1000)"},
+        [OPTION_PRINT] = {"print", 0, NULL, "print the complete configuration, including defaults"},
+        [OPTION_SECRETS] = {"secrets", 0, NULL,
+                            "with --print: include passwords, so that the output can be loaded"},
+        [OPTION_RUNNING] = {"against-running", 0, NULL,
+                            "compare the configuration with the current state of this machine"},
+        [OPTION_NODE] = {"node", 'n', "NODE", "name of this node (default: the host name)"},
         [OPTION_REMOVE] = {"remove", 0, NULL, "print the command that removes the rules"},
-        [OPTION_CONFIRM] = {"confirm", 0, "DURATION", "go back to the old one unless confirmed in time"},
-        [OPTION_STATE_DIR] = {"state-dir", 0, "DIR", "where havend keeps its state (" CLI_STATE_DIR ")"},
-        [OPTION_FORCE] = {"force", 0, NULL, "overwrite what is there already"},
-        [OPTION_CONFIG] = {"config", 'c', "FILE", "the configuration (" CLI_CONFIG ")"},
+        [OPTION_CONFIRM] = {"confirm", 0, "DURATION",
+                            "revert to the previous configuration unless confirmed within DURATION"},
+        [OPTION_STATE_DIR] = {"state-dir", 0, "DIR",
+                              "state directory of havend (default: " CLI_STATE_DIR ")"},
+        [OPTION_FORCE] = {"force", 0, NULL, "overwrite existing data"},
+        [OPTION_CONFIG] = {"config", 'c', "FILE", "configuration file (default: " CLI_CONFIG ")"},
         [OPTION_YES] = {"yes", 'y', NULL, "do not ask for confirmation"},
-        [OPTION_NODES] = {"nodes", 0, "NUMBER", "room for NUMBER nodes, 16 at most (as configured)"},
-        [OPTION_TRY] = {"try", 0, "SECTION", "run it once, now: 'KIND { ... }'"},
-        [OPTION_ROTATE] = {"rotate", 0, NULL, "take the next of three steps to a new key"},
-        [OPTION_WAIT] = {"wait", 'w', NULL, "wait until the group runs here"},
-        [OPTION_GRACE] = {"grace", 0, "DURATION", "from SIGTERM to SIGKILL when COMMAND has to end (10s)"},
-        [OPTION_WAIT_FOR] = {"wait", 'w', "SECONDS", "wait so long while another has it, or 5m, 2h"},
-        [OPTION_WITHIN] = {"within", 0, "DURATION", "how long the word is good, an hour at most (10m)"},
-        [OPTION_OUTPUT] = {"output", 'o', "FILE", "write to FILE, which must be new (standard output)"},
-        [OPTION_ALL] = {"all", 'a', NULL, "show the events of all nodes that can be reached"},
+        [OPTION_NODES] = {"nodes", 0, "NUMBER",
+                          "reserve space for NUMBER nodes (default: as configured, maximum 16)"},
+        [OPTION_TRY] = {"try", 0, "SECTION", "run SECTION, written as 'TYPE { ... }', once as a test"},
+        [OPTION_ROTATE] = {"rotate", 0, NULL, "perform the next of the three steps of a key rotation"},
+        [OPTION_WAIT] = {"wait", 'w', NULL, "wait until the group runs on this node"},
+        [OPTION_GRACE] = {"grace", 0, "DURATION",
+                          "time between SIGTERM and SIGKILL when COMMAND must stop (default 10s)"},
+        [OPTION_WAIT_FOR] = {"wait", 'w', "SECONDS",
+                             "wait this long for a lock that is held (also accepts 5m, 2h)"},
+        [OPTION_WITHIN] = {"within", 0, "DURATION", "how long the token is valid (default 10m, maximum 1h)"},
+        [OPTION_OUTPUT] = {"output", 'o', "FILE",
+                           "write to FILE, which must not exist (default: standard output)"},
+        [OPTION_ALL] = {"all", 'a', NULL, "show the events of all reachable nodes"},
         [OPTION_PORT] = {"port", 'p', "PORT",
-                         "ask this TCP port (that of the group's first tcp or tls check)"},
+                         "TCP port to test (default: that of the group's first tcp or tls check)"},
         [OPTION_ACCEPT_LOSS] = {"accept-loss", 0, NULL,
-                                "go on with the data that NODE has, whatever is lost"},
-        [OPTION_RECEIVER] = {"receiver", 0, "NAME", "print the file that this server, no node, needs"},
+                                "continue with the data on the node, even though newer data is lost"},
+        [OPTION_RECEIVER] = {"receiver", 0, "NAME",
+                             "print the mirror configuration for NAME, a server outside the cluster"},
         [OPTION_NO_WAIT] = {"no-wait", 0, NULL, "do not wait until the group has moved"},
 };
 
@@ -77,8 +86,7 @@ static enum cli_status take_option(const struct command *c, int argc, char **arg
                 if (i == -1 && a->count > 1 && strstr(c->arguments, "COMMAND..."))
                         return command_usage_error(
                                 c,
-                                "'%s' is no option of haven's: '--' stands before a COMMAND that "
-                                "has options",
+                                "unknown option '%s'; put '--' before a COMMAND that has options of its own",
                                 word);
                 if (i == -1)
                         return command_usage_error(c, "unknown option '%s'", word);
@@ -86,7 +94,8 @@ static enum cli_status take_option(const struct command *c, int argc, char **arg
                 a->given[i] = true;
                 if (!options[i].value) {
                         if (is_long && *p)
-                                return command_usage_error(c, "--%s takes no value", options[i].name);
+                                return command_usage_error(c, "--%s does not accept a value",
+                                                           options[i].name);
                         continue;
                 }
                 if (*p)
@@ -94,7 +103,8 @@ static enum cli_status take_option(const struct command *c, int argc, char **arg
                 else if (*at + 1 < argc)
                         a->value[i] = argv[++*at];
                 else
-                        return command_usage_error(c, "--%s needs a %s", options[i].name, options[i].value);
+                        return command_usage_error(c, "--%s requires a %s", options[i].name,
+                                                   options[i].value);
                 break;
         } while (*p);
         return CLI_DONE;
@@ -115,14 +125,14 @@ static enum cli_status say_too_many(const struct command *c, const char *word)
 {
         if (strcmp(c->name, "status") == 0)
                 return command_usage_error(
-                        c, "'%s' is one word too many: 'haven explain %s' is about one group", word, word);
+                        c, "unexpected argument '%s'; for one group, use 'haven explain %s'", word, word);
         if (strcmp(c->name, "restart") == 0)
                 return command_usage_error(
                         c,
-                        "'%s' is one word too many: it is havend that restarts; of a group, "
+                        "unexpected argument '%s'; this command restarts havend; to restart a group, run "
                         "'haven stop %s', then 'haven start %s'",
                         word, word, word);
-        return command_usage_error(c, "'%s' is one word too many", word);
+        return command_usage_error(c, "unexpected argument '%s'", word);
 }
 
 enum cli_status arguments_parse(const struct command *c, int argc, char **argv, struct arguments *a)
@@ -161,8 +171,8 @@ enum cli_status command_usage_error(const struct command *c, const char *format,
         va_start(args, format);
         vfprintf(stderr, format, args);
         va_end(args);
-        fprintf(stderr, "; usage: haven %s%s%s, more with 'haven %s --help'\n", c->name,
-                *c->arguments ? " " : "", c->arguments, c->name);
+        fprintf(stderr, "; usage: haven %s%s%s (see 'haven %s --help')\n", c->name, *c->arguments ? " " : "",
+                c->arguments, c->name);
         return CLI_USAGE;
 }
 
@@ -196,10 +206,11 @@ void usage_print(FILE *to)
                 fprintf(to, "  %-*s%s", fits ? 38 : 0, left, fits ? "" : "\n");
                 fprintf(to, "%*s%s\n", fits ? 0 : 40, "", c->summary);
         }
-        fputs("\n  -s, --socket SOCKET    where havend listens (HAVEN_SOCKET, " CLI_SOCKET ")\n"
-              "  -h, --help             this text; 'haven COMMAND --help' says more and gives examples\n"
-              "      --version\n"
-              "\nExit status: 0 done, 1 not done and why on stderr, 2 usage, 3 no daemon.\n",
+        fputs("\n  -s, --socket SOCKET    control socket of havend (default: $HAVEN_SOCKET or " CLI_SOCKET
+              ")\n"
+              "  -h, --help             show this help; 'haven COMMAND --help' shows details and examples\n"
+              "      --version          show the version\n\n"
+              "Exit status: 0 success, 1 failure, 2 usage error, 3 havend is not running.\n",
               to);
 }
 

@@ -24,9 +24,8 @@ static void look_at_units(const struct config_resource *r)
         for (size_t i = 0; i < found.gl_pathc; i++) {
                 const char *unit = strrchr(found.gl_pathv[i], '/') + 1;
                 fprintf(stderr,
-                        "on this machine: %s %s: systemd starts %s, too, and haven is to do that alone: "
-                        "systemctl "
-                        "disable --now %.*s\n",
+                        "on this machine: %s %s: %s is enabled in systemd, but only haven may start it; "
+                        "run: systemctl disable --now %.*s\n",
                         resource_kind_name(r->kind), r->name, unit, (int)(strrchr(unit, '.') - unit), unit);
         }
         globfree(&found);
@@ -36,7 +35,7 @@ static void look_at_units(const struct config_resource *r)
 static void look_at_drbd(const struct config_resource *r)
 {
         if (access("/usr/sbin/drbdadm", X_OK) == -1 && access("/sbin/drbdadm", X_OK) == -1)
-                fprintf(stderr, "on this machine: drbd %s: there is no drbdadm: install drbd-utils\n",
+                fprintf(stderr, "on this machine: drbd %s: drbdadm is not installed; install drbd-utils\n",
                         r->name);
         if (access(r->disk, F_OK) == -1)
                 fprintf(stderr, "on this machine: drbd %s: %s is missing\n", r->name, r->disk);
@@ -47,7 +46,9 @@ static void look_at(const struct config_resource *r)
         const char *kind = resource_kind_name(r->kind);
 
         if (!getpwnam(r->user))
-                fprintf(stderr, "on this machine: %s %s: there is no user %s: install the server's package\n",
+                fprintf(stderr,
+                        "on this machine: %s %s: user %s does not exist; install the database "
+                        "server package\n",
                         kind, r->name, r->user);
         if (r->settings[0] && access(r->settings, F_OK) == -1)
                 fprintf(stderr, "on this machine: %s %s: %s is missing\n", kind, r->name, r->settings);

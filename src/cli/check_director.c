@@ -67,8 +67,9 @@ static void look_at_forwarding(const struct config_group *g, const struct config
                 FILE *f = behind ? fopen(setting[i].path, "re") : NULL;
                 if (f && fgetc(f) == '0')
                         fprintf(stderr,
-                                "on this machine: group %s: director %s: %s is 0, and clients get no answer from %s "
-                                "then: sysctl -w %s=1, and a file in /etc/sysctl.d\n",
+                                "on this machine: group %s: director %s: %s is 0, so responses from %s "
+                                "cannot reach clients; run 'sysctl -w %s=1' and add the setting to "
+                                "/etc/sysctl.d\n",
                                 g->name, r->name, setting[i].name, behind->name, setting[i].name);
                 if (f)
                         fclose(f);
@@ -99,30 +100,31 @@ static void print_told(const struct config_group *g, const struct config_directo
         bool early = g->failback == FAILBACK_AUTO ||
                      (g->failback == FAILBACK_AFTER && g->failback_after.us < TOLD_AGAIN.us);
 
-        printf("established connections go on at another node, which is told of them on %s",
+        printf("established connections survive a failover (they are synchronized over %s)",
                d->sync_interface);
         if (early)
-                printf("; when a node comes back, all of them with failback = \"after 15s\" only");
+                printf("; to keep all of them during a failback, set failback = \"after 15s\"");
 }
 
 static void print_untold(const struct config_director *d)
 {
         if (d->virtual_count > 0 && hashed(d) == d->virtual_count)
-                printf("established TCP connections go on at another node, by the hash of their client");
+                printf("established TCP connections survive a failover, because servers are chosen by a "
+                       "hash of the client");
         else
-                printf("established connections end when another node takes over%s: no sync-interface",
-                       hashed(d) ? ", but for TCP with scheduler sh or mh" : "");
+                printf("established connections are lost in a failover%s, because sync-interface is not set",
+                       hashed(d) ? " (except TCP with scheduler sh or mh)" : "");
 }
 
 static void print_nft(const struct config_director *d)
 {
         if (d->masquerade)
-                printf("by nftables; established connections end when another node takes over");
+                printf("uses nftables; established connections are lost in a failover");
         else if (d->virtual_count > 0 && hashed(d) == d->virtual_count)
-                printf("by nftables; established TCP connections mostly go on at another node");
+                printf("uses nftables; most established TCP connections survive a failover");
         else
-                printf("by nftables; of established TCP connections only those go on at another node whose "
-                       "server is heard before the client, or whose scheduler is sh or mh");
+                printf("uses nftables; an established TCP connection survives a failover only if its "
+                       "server sends before the client does, or with scheduler sh or mh");
 }
 
 void check_print_directors(const struct config_group *g)

@@ -54,7 +54,7 @@ static const char *read_secret(const char *path, struct stat *ret_st)
         ssize_t n = S_ISREG(ret_st->st_mode) ? read(fd, text, sizeof(text) - 1) : -1;
         close(fd);
         const char *wrong =
-                n < 0 ? "is no file that can be read" : secret_line(text, (size_t)n, sizeof(text));
+                n < 0 ? "is not a readable regular file" : secret_line(text, (size_t)n, sizeof(text));
         explicit_bzero(text, sizeof(text));
         return wrong;
 }
@@ -77,7 +77,9 @@ static bool secret_is_good(const char *what, const char *name, const char *path,
         }
         if ((st.st_mode & 077) == 0 && (st.st_uid == 0 || st.st_uid == geteuid()))
                 return true;
-        fprintf(stderr, "%s %s: others may read %s (uid %u, mode %04o): chown root: %s && chmod 600 %s\n",
+        fprintf(stderr,
+                "%s %s: other users can read %s (uid %u, mode %04o); run: chown root: %s && chmod "
+                "600 %s\n",
                 what, name, path, st.st_uid, st.st_mode & 07777, path, path);
         return !strict;
 }
@@ -90,7 +92,8 @@ static void look_at_own_addresses(const struct config *c, int self)
         for (int l = 0; self >= 0 && l < (int)c->link_count; l++) {
                 const struct ip *own = config_link_ip(c, l, self);
                 if (own && !client_is_own(ip_format(own, text)))
-                        fprintf(stderr, "on this machine: node %s: no interface has %s now\n",
+                        fprintf(stderr,
+                                "on this machine: node %s: address %s is not configured on any interface\n",
                                 c->node[self].name, text);
         }
 }
@@ -104,7 +107,7 @@ static void look_at_interfaces(const struct config *c, int self)
                         if (r->device[0] && memchr(c->group[g].node, self, c->group[g].node_count) &&
                             if_nametoindex(r->device) == 0)
                                 fprintf(stderr,
-                                        "on this machine: group %s: %s %s: there is no interface %s now\n",
+                                        "on this machine: group %s: %s %s: interface %s does not exist\n",
                                         c->group[g].name, resource_kind_name(r->kind), r->name, r->device);
                 }
 }
@@ -120,15 +123,15 @@ static void look_at_disks(const struct config_group *g, int self)
                 if (r->kind != RESOURCE_FILESYSTEM)
                         continue;
                 if (here && is_absent(r->disk) && config_volume_group(r->disk) == 0 && !config_copy(g))
-                        fprintf(stderr, "on this machine: filesystem %s: there is no %s now\n", r->name,
+                        fprintf(stderr, "on this machine: filesystem %s: device %s does not exist\n", r->name,
                                 r->disk);
                 if (!r->key[0])
                         continue;
                 if (is_absent(r->key))
                         fprintf(stderr, "on this machine: filesystem %s: %s is missing\n", r->name, r->key);
                 else if (stat(r->key, &st) == 0 && st.st_mode & 077)
-                        fprintf(stderr, "filesystem %s: others may read %s: chmod 600 %s\n", r->name, r->key,
-                                r->key);
+                        fprintf(stderr, "filesystem %s: other users can read %s; run: chmod 600 %s\n",
+                                r->name, r->key, r->key);
         }
 }
 
@@ -144,10 +147,10 @@ static void look_at_trees(const struct config_group *g, int self)
                         continue;
                 if (is_absent(path))
                         fprintf(stderr,
-                                "on this machine: mirror %s: there is no such directory: mkdir -p %s\n", path,
-                                path);
+                                "on this machine: mirror %s: the directory does not exist; run: mkdir -p %s\n",
+                                path, path);
                 else if (stat(path, &st) == 0 && !S_ISDIR(st.st_mode))
-                        fprintf(stderr, "on this machine: mirror %s: it is no directory\n", path);
+                        fprintf(stderr, "on this machine: mirror %s: not a directory\n", path);
                 else
                         check_tree(path);
         }
@@ -158,7 +161,7 @@ static void look_at_people(const char *what, const struct config_person *list, s
 {
         for (size_t i = 0; i < count; i++)
                 if (list[i].id == -1 && strcmp(list[i].name, PEOPLE_ALL) != 0)
-                        fprintf(stderr, "on this machine: %s: there is no %s in /etc/%s\n", what,
+                        fprintf(stderr, "on this machine: %s: %s is not listed in /etc/%s\n", what,
                                 list[i].name, list[i].name[0] == '@' ? "group" : "passwd");
 }
 
@@ -170,7 +173,7 @@ static void look_at_web(const struct config_web *w)
         for (size_t i = 0; i < sizeof(path) / sizeof(path[0]); i++)
                 if (path[i][0] && is_absent(path[i]))
                         fprintf(stderr, "on this machine: web: %s is missing%s\n", path[i],
-                                path[i] == w->users ? ": 'haven password NAME' makes its lines" : "");
+                                path[i] == w->users ? "; create its entries with 'haven password NAME'" : "");
                 else if (path[i][0] && stat(path[i], &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0)
                         fprintf(stderr, "on this machine: web: %s is empty\n", path[i]);
 }

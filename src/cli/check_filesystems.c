@@ -14,9 +14,11 @@
 static const char *guard_text(const struct config_resource *r)
 {
         switch (r->guard) {
-        case DISK_GUARD_RESERVATION: return "the disk shuts out every node but the group's";
-        case DISK_GUARD_LEASE: return "the cluster, and a sign of life beside it";
-        default: return "the cluster alone decides who mounts it";
+        case DISK_GUARD_RESERVATION:
+                return "protected by a SCSI reservation, which blocks all nodes except the "
+                       "active one";
+        case DISK_GUARD_LEASE: return "protected by the cluster and by a disk heartbeat";
+        default: return "protected only by the cluster, which decides which node mounts it";
         }
 }
 
@@ -44,7 +46,7 @@ void check_print_filesystems(const struct config_group *g)
                 if (r->kind != RESOURCE_FILESYSTEM)
                         continue;
                 if (config_copy(g)) {
-                        printf("  filesystem %s: on drbd %s, of which each node has a copy\n", r->name,
+                        printf("  filesystem %s: on drbd %s, which is replicated to each node\n", r->name,
                                config_copy(g)->name);
                         continue;
                 }

@@ -48,9 +48,11 @@ static void compare_address(struct comparison *c, const struct config_group *g,
 
         ip_format(&r->ip, text);
         if (here->bits != r->prefix)
-                differs(c, g, "%s/%u is here, and the file says /%u", text, here->bits, r->prefix);
+                differs(c, g, "this machine has %s/%u, but the configuration specifies /%u", text, here->bits,
+                        r->prefix);
         if (r->device[0] && strcmp(r->device, here->device) != 0)
-                differs(c, g, "%s is on %s here, and the file says %s", text, here->device, r->device);
+                differs(c, g, "%s is on interface %s, but the configuration specifies %s", text, here->device,
+                        r->device);
 }
 
 /* True: all of its addresses are here. */
@@ -71,8 +73,10 @@ static bool compare_addresses(struct comparison *c, const struct config_group *g
                 found = here ? r->name : found;
         }
         if (missing && found)
-                differs(c, g, "%s is here and %s is not: haven has all of a group on one node", found,
-                        missing);
+                differs(c, g,
+                        "this machine has %s but not %s; haven keeps all addresses of a group on "
+                        "one node",
+                        found, missing);
         return found && !missing;
 }
 
@@ -84,13 +88,15 @@ static void compare_tables(struct comparison *c, const struct config_group *g, c
 
         if (changes_between(wanted, actual, NULL, false, &changes) == 0) {
                 for (size_t i = 0; i < changes.count; i++)
-                        differs(c, g, "its table would become another: %s",
+                        differs(c, g, "haven would change the IPVS table: %s",
                                 change_format(&changes.change[i], text));
                 if (changes.count == 0)
-                        printf("group %s: its table is as the file says, %zu virtual services\n", g->name,
-                               wanted->count);
+                        printf("group %s: the IPVS table matches the configuration (%zu virtual services)\n",
+                               g->name, wanted->count);
                 if (changes.foreign)
-                        differs(c, g, "%zu virtual services here are not in the file: ipvsadm -Sn shows all",
+                        differs(c, g,
+                                "%zu virtual services on this machine are not in the configuration; list "
+                                "them with 'ipvsadm -Sn'",
                                 changes.foreign);
         }
         changes_free(&changes);
@@ -110,7 +116,7 @@ static void compare_director(struct comparison *c, const struct config_group *g,
                 ipvs_close(&kernel);
         }
         if (error)
-                differs(c, g, "this kernel shows no table of IPVS: %s", strerror(-error));
+                differs(c, g, "cannot read the kernel's IPVS table: %s", strerror(-error));
         if (!error && plan_from_config(d, &plan, why) == 0) {
                 struct farm *farm = farm_new(&plan);
                 if (farm)
@@ -132,17 +138,19 @@ static void compare_group(struct comparison *c, const struct config_group *g)
         bool here = compare_addresses(c, g, &count);
 
         if (count == 0)
-                printf("group %s has no address: who owns it now cannot be seen\n", g->name);
+                printf("group %s has no virtual IP, so its current node cannot be determined\n", g->name);
         else if (here && !listed)
-                differs(c, g, "it is here, and the file does not give it to %s", self);
+                differs(c, g,
+                        "the group is active on this machine, but its nodes setting does not include %s",
+                        self);
         else if (here && g->node[0] != c->self)
-                differs(c, g, "it is on %s, and haven would have it on %s, the first of its nodes", self,
-                        first);
+                differs(c, g, "the group is active on %s, but haven would run it on its preferred node %s",
+                        self, first);
         else if (!here && g->node[0] == c->self)
-                differs(c, g, "it is not here, and haven would have it here, on the first of its nodes");
+                differs(c, g, "the group is not active on this machine, which is its preferred node");
         else
-                printf("group %s: %s, as haven would have it\n", g->name,
-                       here ? "it is here" : "it is not here");
+                printf("group %s: %s, which matches the configuration\n", g->name,
+                       here ? "active on this machine" : "not active on this machine");
         here |= count == 0 && g->node[0] == c->self; /* a director alone, as ldirectord runs by itself */
         for (size_t i = 0; here && i < g->resource_count; i++)
                 if (g->resource[i].director)
@@ -175,7 +183,8 @@ static void find_others(struct comparison *c)
                         more |= b->ip.family == a->ip.family && strcmp(a->device, b->device) == 0 &&
                                 ip_same_network(&a->ip, &b->ip, b->bits);
                 if (more && !is_in_file(c->config, &a->ip))
-                        differs(c, NULL, "%s/%u on %s is here and in no group of the file",
+                        differs(c, NULL,
+                                "this machine has %s/%u on %s, which is not in any group of the configuration",
                                 ip_format(&a->ip, text), a->bits, a->device);
         }
 }
@@ -196,6 +205,6 @@ bool check_running(const struct arguments *a, const struct config *config)
         find_others(&c);
         import_free(&c.machine);
         if (c.differences == 0)
-                printf("%s has now what haven would give it\n", self);
+                printf("the current state of %s matches the configuration\n", self);
         return c.differences == 0;
 }

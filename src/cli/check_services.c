@@ -55,18 +55,21 @@ static void look_at(const struct config_group *g, const struct config_resource *
                 return; /* no systemd runs here */
         if (strcmp(property(output, "LoadState"), "not-found") == 0)
                 fprintf(stderr,
-                        "on this machine: group %s: service %s: systemd knows no %s: is its package installed?\n",
+                        "on this machine: group %s: service %s: systemd unit %s does not exist; install "
+                        "its package\n",
                         g->name, r->name, r->unit);
         if (strcmp(property(output, "LoadState"), "masked") == 0)
-                fprintf(stderr, "on this machine: group %s: service %s: %s is masked: systemctl unmask %s\n",
+                fprintf(stderr,
+                        "on this machine: group %s: service %s: %s is masked; run: systemctl "
+                        "unmask %s\n",
                         g->name, r->name, r->unit, r->unit);
         text_copy(wants, sizeof(wants), property(output, "Wants"));
         const char *instance =
                 strcmp(property(output, "Type"), "oneshot") == 0 ? find_instance(r->unit, wants) : NULL;
         if (instance)
                 fprintf(stderr,
-                        "on this machine: group %s: service %s: %s runs nothing itself, and would seem well when its server "
-                        "is dead: name the unit that does, %s\n",
+                        "on this machine: group %s: service %s: %s only starts other units, so a failure "
+                        "of the server would go unnoticed; use %s instead\n",
                         g->name, r->name, r->unit, instance);
 }
 

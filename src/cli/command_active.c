@@ -22,9 +22,10 @@ bool here_directory(const char *socket, char *directory, size_t size)
 void here_say(const char *directory, const char *group, int error)
 {
         if (error == -ENOENT)
-                cli_fail("there is no group '%s': 'haven status' lists them", group);
+                cli_fail("group '%s' does not exist; 'haven status' lists the groups", group);
         else if (error && isatty(STDERR_FILENO)) /* a timer asks each minute, also where havend is stopped */
-                cli_fail("no havend runs here (%s), so nothing of %s does", directory, group);
+                cli_fail("havend is not running on this machine (%s), so group %s is not active here",
+                         directory, group);
 }
 
 enum cli_status command_active(const struct command *command, const struct arguments *a)

@@ -69,7 +69,7 @@ static void print_parameter(const json_t *p)
 
 static void print_times(const json_t *meta)
 {
-        const char *before = "\nTimes that it recommends: ";
+        const char *before = "\nRecommended timeouts: ";
         const json_t *action;
         char text[SPAN_TEXT];
         size_t i;
@@ -95,7 +95,10 @@ static void print_example(const char *agent, const json_t *meta)
         const json_t *p;
         size_t i;
 
-        printf("\nIn a group:\n\n  ocf NAME {\n      agent = %s\n", agent);
+        printf("\nExample for a group section:\n\n"
+               "  ocf NAME {\n"
+               "      agent = %s\n",
+               agent);
         json_array_foreach(json_object_get(meta, "parameters"), i, p)
         {
                 if (!json_is_true(json_object_get(p, "required")))
@@ -113,7 +116,7 @@ static enum cli_status say_missing(const char *agent, char *why)
         const char *meant = agents_meant(installed, agent);
 
         if (meant && strcmp(meant, agent) != 0)
-                cli_fail("there is no agent %s on this machine: did you mean %s?", agent, meant);
+                cli_fail("agent %s is not installed on this machine; did you mean %s?", agent, meant);
         else
                 cli_fail("%s", text_clean(why));
         agents_free(installed);
@@ -164,10 +167,8 @@ static enum cli_status list(bool as_json)
                 json_dumpf(all, stdout, JSON_INDENT(2));
                 putchar('\n');
         } else if (!installed[0]) {
-                status = cli_fail(
-                        "there is no agent below %s/resource.d: the package resource-agents has some "
-                        "hundred",
-                        agent_root());
+                status = cli_fail("no agents found in %s/resource.d; install the package resource-agents",
+                                  agent_root());
         }
         json_decref(all);
         agents_free(installed);
@@ -179,7 +180,7 @@ enum cli_status command_agents(const struct command *command, const struct argum
         const char *word = a->count ? a->word[0] : NULL;
 
         if (a->given[OPTION_TRY] && a->given[OPTION_JSON])
-                return command_usage_error(command, "--json does not go with --try");
+                return command_usage_error(command, "--json cannot be combined with --try");
         if (a->given[OPTION_TRY])
                 return agents_try(a, a->value[OPTION_TRY], word);
         if (!word)

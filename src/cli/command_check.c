@@ -1,5 +1,6 @@
 #include "cli/agents.h"
 
+#include "base/duration.h"
 #include "cluster/pace.h"
 #include "config/source.h"
 
@@ -47,9 +48,9 @@ struct config *offline_config(const struct arguments *a)
 
 static void print_span(const char *before, span s)
 {
-        char text[SPAN_TEXT];
+        char text[DURATION_TEXT];
 
-        printf("%s%s", before, span_format(s, text));
+        printf("%s%s", before, duration_readable(s, text));
 }
 
 /* havend -n may say it; whoever starts havend plainly hears it here. */
@@ -58,9 +59,7 @@ static void print_self(const struct config *c)
         char host[HOST_NAME_MAX + 1] = "";
 
         if (gethostname(host, sizeof(host) - 1) == 0 && config_find_host(c, host) < 0)
-                printf("no node is called %s, as this machine is: havend needs to be told its node, with "
-                       "-n\n",
-                       host);
+                printf("no node matches the host name %s; start havend with -n NODE on this machine\n", host);
 }
 
 const char *offline_what_frees(const struct config *c, const struct config_group *g, bool *ret_by_hand)
@@ -71,15 +70,17 @@ const char *offline_what_frees(const struct config *c, const struct config_group
         for (size_t i = 0; i < g->node_count; i++)
                 all_fenced &= config_can_fence(c, g->node[i]);
         if (g->accept_split && weak)
-                return "it starts elsewhere at once, which a split makes two";
+                return "the group fails over immediately, and can run on both sides of a network "
+                       "partition (split brain)";
         if (config_disks_shut_out(c, g))
-                return "it starts elsewhere at once, and its disk lets the dead node write nothing any more";
+                return "the group fails over immediately, and a disk reservation blocks writes from the "
+                       "failed node";
         if (all_fenced)
-                return "it starts elsewhere once the node's power is off";
+                return "the group fails over after the node has been fenced (powered off)";
         if (c->watchdog.present && !weak)
-                return "it starts elsewhere once the node's watchdog has reset it";
+                return "the group fails over after the watchdog has reset the node";
         *ret_by_hand = true;
-        return "it is blocked until 'haven confirm-off NODE' or the node is back";
+        return "the group is blocked until the node returns or you run 'haven confirm-off NODE'";
 }
 
 /* What the failure of a node costs a group with a database. */
@@ -90,16 +91,16 @@ static void print_copy(const struct config *c, const struct config_group *g,
 
         printf("\n  %s %s, %s on each node: ", resource_kind_name(copy->kind), copy->name, copy->data);
         if (g->node_count == 1) {
-                printf("there is one copy: while its node is gone nobody is served, and with its disk all is "
-                       "lost\n");
+                printf("no replica; the database is unavailable while its node is down, and a disk "
+                       "failure loses all data\n");
                 return;
         }
-        printf("when a node fails, no confirmed write is lost");
+        printf("no acknowledged write is lost when a node fails");
         if (weak)
-                printf(", except where a network split lets both sides write: one side's writes are lost "
-                       "then");
-        print_span("; writes wait for about ", span_add(c->dead, c->heartbeat));
-        printf(", and where it was the one that is written, until another has taken over\n");
+                printf(", unless a network partition lets both sides accept writes (split brain), which "
+                       "loses the writes of one side");
+        print_span("; writes pause for about ", span_add(c->dead, c->heartbeat));
+        printf(", or until the failover is complete if the primary failed\n");
 }
 
 /* What a takeover may cost of files that each node has on a disk of its own. */
@@ -108,9 +109,9 @@ static void print_mirrors(const struct config_group *g)
         for (size_t i = 0; i < g->resource_count && g->node_count > 1; i++) {
                 if (g->resource[i].kind != RESOURCE_MIRROR)
                         continue;
-                printf("  mirror %s: a planned move has every change with it", g->resource[i].name);
-                print_span("; after a failure the last ", g->resource[i].loss);
-                printf(" may be missing, and where it is more the group waits\n");
+                printf("  mirror %s: a switchover loses no changes", g->resource[i].name);
+                print_span("; a failover can lose the changes of the last ", g->resource[i].loss);
+                printf(", and the group does not start on a copy that lags by more\n");
         }
 }
 
@@ -123,17 +124,18 @@ static void print_group(const struct config *c, const struct config_group *g)
         for (size_t i = 0; i < g->node_count; i++)
                 printf("%s%s", i ? g->everywhere ? ", " : ", then " : "", c->node[g->node[i]].name);
         if (g->everywhere) {
-                printf("; on each of them at once\n");
+                printf("; runs on all of these nodes at the same time\n");
                 return;
         }
         if (g->node_count > 1) {
                 switch (g->failback) {
                 case FAILBACK_AUTO:
-                        printf("; it goes back by itself as soon as %s is well", c->node[g->node[0]].name);
+                        printf("; fails back automatically as soon as %s is healthy",
+                               c->node[g->node[0]].name);
                         break;
-                case FAILBACK_MANUAL: printf("; stays where it is until 'haven move %s'", g->name); break;
+                case FAILBACK_MANUAL: printf("; no automatic failback (use 'haven move %s')", g->name); break;
                 case FAILBACK_AFTER:
-                        printf("; it goes back by itself when %s has been well for",
+                        printf("; fails back automatically when %s has been healthy for",
                                c->node[g->node[0]].name);
                         print_span(" ", g->failback_after);
                         break;
@@ -144,9 +146,9 @@ static void print_group(const struct config *c, const struct config_group *g)
                 return;
         }
         switch (g->exclusive) {
-        case EXCLUSIVE_ADDRESS: printf("; exclusive in its address"); break;
+        case EXCLUSIVE_ADDRESS: printf("; fails over without fencing (exclusive = address)"); break;
         case EXCLUSIVE_DATA:
-                printf("; exclusive in its data, after a silent death %s",
+                printf("; exclusive = data: if its node becomes unreachable, %s",
                        offline_what_frees(c, g, &by_hand));
                 break;
         }
@@ -163,18 +165,20 @@ static void print_promise(const struct config *c)
         if (c->node_count < 2)
                 return;
         if (c->node_count % 2)
-                printf("a majority of the nodes decides: never two owners; an even number of them wants an "
-                       "arbiter, named while havend is stopped on all\n");
+                printf("quorum: a majority of the nodes, which prevents split brain; an even number of "
+                       "nodes would need an arbiter, which can be added only while havend is stopped on "
+                       "all nodes\n");
         else if (arbiter_kind_is_strong(c->arbiter.kind))
-                printf("arbiter %s (strong): a majority of nodes and arbiter decides: never two owners; an "
-                       "odd "
-                       "number of nodes has none, left out while havend is stopped on all\n",
+                printf("arbiter %s (strong): quorum is a majority of the nodes and the arbiter, which "
+                       "prevents split brain; an odd number of nodes uses no arbiter, which can be "
+                       "removed only while havend is stopped on all nodes\n",
                        kind);
         else if (c->arbiter.kind == ARBITER_NONE)
-                printf("arbiter none (weak): a network split can run both; an arbiter witness, disk, etcd or "
-                       "fence, or a third node, rules that out\n");
+                printf("arbiter none (weak): a network partition can run a group on both sides (split "
+                       "brain); to prevent this, add a node or a witness, disk, etcd or fence arbiter\n");
         else
-                printf("arbiter %s (weak): a network split can run both\n", kind);
+                printf("arbiter %s (weak): a network partition can run a group on both sides (split brain)\n",
+                       kind);
 }
 
 /* What a death costs whoever asks for an address. Measured, what follows the silence takes some milliseconds
@@ -184,18 +188,18 @@ static void print_takeover(const struct config *c)
         if (c->node_count < 2 || c->group_count == 0)
                 return;
         bool chosen = c->pace || c->no_times;
-        print_span("a node that dies is missed after ", chosen ? config_dead_least(c) : c->dead);
+        print_span("a node failure is detected after ", chosen ? config_dead_least(c) : c->dead);
         if (chosen) {
                 print_span(" to ", PACE_MOST);
-                print_span(", as short as the machines let it be (it begins with ", c->dead);
+                print_span("; this timeout is tuned automatically (initially ", c->dead);
                 if (c->no_times)
-                        printf(", where a cluster stays that was founded with other times or by an earlier release, "
-                               "until profile = auto");
-                printf("; 'haven status' says how long it is)");
+                        printf("; a cluster that was created with other timing settings or by an earlier "
+                               "release keeps that value until you set profile = auto");
+                printf("; 'haven status' shows the current value)");
         } else if (c->dead.us <= PACE_MOST.us && config_dead_least(c).us < c->dead.us) {
-                printf(", or as soon as the machines permit with profile = auto");
+                printf(" (profile = auto would tune this timeout automatically)");
         }
-        printf("; what may start elsewhere answers a few milliseconds later, or once its services have started\n");
+        printf("; a failover then takes a few milliseconds plus the start time of the services\n");
 }
 
 /* What the arbiter's disk must be able to, and what a takeover by it costs. */
@@ -205,14 +209,15 @@ static void print_disk(const struct config *c)
 
         if (c->arbiter.kind != ARBITER_DISK)
                 return;
-        printf("disk %s: when a vote is first missing, what runs stops unless a write and a reading of it "
-               "take "
-               "less than",
+        printf("disk %s: when a node fails, groups keep running only if the first write and read of "
+               "this disk take less than",
                c->arbiter.device);
         print_span(" ", need.first);
-        print_span("; as long as it is missing, each may take ", need.each);
-        print_span("; a takeover takes up to ", span_add(c->dead, c->heartbeat));
-        print_span(" and two or three such operations, from who led by the disk ", need.dead);
+        print_span("; while the node is down, each further write and read may take ", need.each);
+        print_span("; a failover takes up to ", span_add(c->dead, c->heartbeat));
+        print_span(" plus two or three such operations; if the failed leader depended on the disk's vote, "
+                   "it takes ",
+                   need.dead);
         putchar('\n');
 }
 
@@ -226,13 +231,13 @@ static void print_lines(const struct config *c)
                                         continue;
                                 const struct config_serial *s = config_link_serial(c, l, n, m);
                                 span takes = config_serial_time(c, s->baud);
-                                printf("serial line %s %s to %s %s, %d baud: a heartbeat takes",
+                                printf("serial line %s %s to %s %s, %d baud: sending a heartbeat takes",
                                        c->node[n].name, s->device, c->node[m].name,
                                        config_link_serial(c, l, m, n)->device, s->baud);
                                 print_span(" ", span_us(takes.us / 1000 * 1000));
                                 if (takes.us > c->heartbeat.us)
-                                        printf(", more than heartbeat: only some of them fit, the newest "
-                                               "ones");
+                                        printf(", which is longer than the heartbeat interval, so only the newest "
+                                               "heartbeats are sent");
                                 putchar('\n');
                         }
 }
@@ -253,7 +258,7 @@ static void print_watch_check(const struct config_watch_check *w)
 
         printf("%s%s%s", kind, named ? " " : "", named ? w->name : "");
         print_span(" every ", k->interval);
-        print_span(", down within ",
+        print_span(", detects a failure within ",
                    span_add(span_add(k->interval, span_times(k->quick, k->fall - 1)), k->timeout));
 }
 
@@ -267,20 +272,20 @@ static void print_service(const struct config_watch *w, const struct config_serv
                 print_watch_check(&s->check[i]);
         }
         for (size_t i = 0; i < s->period_count; i++)
-                printf("%s%s", i ? ", " : "; told ", period_format(&s->period[i], period));
-        print_depends("; quiet while one of these is down: ", s->depends);
+                printf("%s%s", i ? ", " : "; alerts during ", period_format(&s->period[i], period));
+        print_depends("; no alerts while one of these is down: ", s->depends);
         putchar('\n');
 }
 
 /* What is looked at, from where, and whether anybody is told. */
 static void print_watch(const struct config_watch *w)
 {
-        printf("watch %s: %zu host%s, from ", w->name, w->host_count, w->host_count == 1 ? "" : "s");
+        printf("watch %s: %zu host%s, checked from ", w->name, w->host_count, w->host_count == 1 ? "" : "s");
         if (w->group[0])
-                printf("where group %s runs", w->group);
+                printf("the node that runs group %s", w->group);
         else
                 printf("the leader");
-        print_depends("; quiet while one of these is down: ", w->depends);
+        print_depends("; no alerts while one of these is down: ", w->depends);
         putchar('\n');
         for (size_t i = 0; i < w->service_count; i++)
                 print_service(w, &w->service[i]);
@@ -301,24 +306,24 @@ static void print_watches(const struct config *c)
 static void print_reload(const struct config *c)
 {
         struct timespec used;
+        char least[SPAN_TEXT];
 
         if (clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used) == -1)
                 return;
         span holds = span_ms((used.tv_sec * 1000 + used.tv_nsec / 1000000) * 2 / 5);
         if (holds.us < HOLDS_LITTLE.us || 2 * holds.us < c->dead.us)
                 return;
-        print_span("a reload of so much holds a node's heartbeats up for about ", holds);
-        print_span(", and a node is dead after ", c->dead);
-        print_span(": let dead be ", span_times(holds, 2));
-        printf(" or longer\n");
+        print_span("reloading a configuration of this size delays heartbeats by about ", holds);
+        print_span(", but the failure timeout is ", c->dead);
+        printf("; set dead = %s or more\n", span_format(span_times(holds, 2), least));
 }
 
 enum cli_status command_check(const struct command *command, const struct arguments *a)
 {
         if (a->given[OPTION_SECRETS] && !a->given[OPTION_PRINT])
-                return command_usage_error(command, "--secrets goes with --print");
+                return command_usage_error(command, "--secrets requires --print");
         if (a->given[OPTION_RUNNING] && a->given[OPTION_PRINT])
-                return command_usage_error(command, "--against-running compares, and prints no file");
+                return command_usage_error(command, "--against-running cannot be combined with --print");
         struct config *c = offline_config(a);
         if (!c)
                 return CLI_NOT_DONE;
@@ -332,8 +337,7 @@ enum cli_status command_check(const struct command *command, const struct argume
         bool itself = a->given[OPTION_PRINT] || check_agents(c); /* what agents are given stands in it */
         if (!good || !itself) {
                 if (itself)
-                        fprintf(stderr,
-                                "%s itself has no mistake; what is said above has to be mended beside it\n",
+                        fprintf(stderr, "%s is valid, but the problems listed above must be fixed\n",
                                 c->path);
                 config_free(c);
                 return CLI_NOT_DONE;
@@ -343,12 +347,12 @@ enum cli_status command_check(const struct command *command, const struct argume
         } else if (a->given[OPTION_PRINT]) {
                 config_print_for_all(c, stdout);
         } else {
-                printf("%s is good: cluster %s, %zu node%s, %zu group%s", c->path, c->cluster, c->node_count,
+                printf("%s is valid: cluster %s, %zu node%s, %zu group%s", c->path, c->cluster, c->node_count,
                        c->node_count == 1 ? "" : "s", c->group_count, c->group_count == 1 ? "" : "s");
                 if (!c->pace) {
-                        print_span("; heartbeat ", c->heartbeat);
-                        print_span(", dead after ", c->dead);
-                        fputs(c->no_times ? " at first" : "", stdout);
+                        print_span("; heartbeat interval ", c->heartbeat);
+                        print_span(", failure timeout ", c->dead);
+                        fputs(c->no_times ? " (initial values)" : "", stdout);
                 }
                 putchar('\n');
                 fputs(c->notes ? c->notes : "", stdout);

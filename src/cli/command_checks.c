@@ -3,6 +3,7 @@
 
 #include "api/view_json.h"
 #include "api/view_text.h"
+#include "base/duration.h"
 #include "base/instant.h"
 #include "base/text.h"
 
@@ -30,8 +31,7 @@ static const char *age_of(const json_t *object, const char *key, char text[stati
         int64_t us = json_integer_value(json_object_get(object, key));
 
         text[0] = '\0';
-        return us < 0 ? text
-                      : span_format(us >= 1000000 ? span_us(us / 1000000 * 1000000) : span_us(us), text);
+        return us < 0 ? text : duration_readable(span_us(us), text);
 }
 
 static void print_own(const json_t *c)
@@ -65,7 +65,7 @@ static void print_mark(const json_t *m)
 
         print_part("%s  %s by %s", cli_text(m, "about"), cli_text(m, "kind"), cli_text(m, "who"));
         if (age_of(m, "left_us", left)[0])
-                print_part(", for %s more", left);
+                print_part(", expires in %s", left);
         print_part("%s%s", cli_text(m, "text")[0] ? ": " : "", cli_text(m, "text"));
         putchar('\n');
 }
@@ -92,8 +92,8 @@ static enum cli_status print_all(const json_t *view, const json_t *checks)
                 view_print_checks(v, cli_colour(), stdout);
         free(v);
         if (error)
-                return cli_fail("havend's answer has no status in it: 'haven version' shows whether the "
-                                "releases differ");
+                return cli_fail("the response from havend contains no status; run 'haven version' to "
+                                "check for a version mismatch");
         json_array_foreach(own, i, one)
         {
                 print_own(one);

@@ -1,6 +1,7 @@
 /* haven disk: prepares the area of the disk arbiter, and shows what is in it. */
 #include "cli/offline.h"
 
+#include "base/duration.h"
 #include "base/text.h"
 #include "disk/area.h"
 #include "pill/pill.h"
@@ -137,30 +138,32 @@ static enum cli_status refuse_init(const struct area *a, const char *path, uint8
         uint8_t node;
 
         if (a->block_device && is_in_use(path))
-                return cli_fail("%s is mounted or otherwise in use: nothing was written", path);
+                return cli_fail("%s is mounted or otherwise in use; nothing was written", path);
         if (a->bytes < DISK_BYTES(nodes))
-                return cli_fail("%s has %llu KiB, an area for %u nodes takes %llu: nothing was written", path,
-                                (unsigned long long)a->bytes / 1024, nodes,
+                return cli_fail("%s is too small: it has %llu KiB, but %u nodes require %llu KiB; nothing "
+                                "was written",
+                                path, (unsigned long long)a->bytes / 1024, nodes,
                                 (unsigned long long)DISK_BYTES(nodes) / 1024);
         if (read_header(a, &h, &is)) {
                 if (!force)
                         return cli_fail(
-                                "%s is prepared for the cluster %s already, %u nodes; what its nodes have "
-                                "promised there would be forgotten: stop havend on all of them, then "
+                                "%s is already initialized for cluster %s (%u nodes); initializing it "
+                                "again erases the recorded votes, so stop havend on all nodes, then add "
                                 "--force",
                                 path, h.cluster, h.node_count);
                 if (written_meanwhile(a, &h, &node))
                         return cli_fail(
-                                "%s: node %u of the cluster %s is writing to it now: stop havend on all its "
+                                "%s: node %u of cluster %s is currently writing to it; stop havend on all "
                                 "nodes first; nothing was written",
                                 path, node + 1u, h.cluster);
                 return CLI_DONE;
         }
         if (!force && area_recognise(a, what))
-                return cli_fail("%s holds %s: nothing was written; --force destroys it", path, what);
+                return cli_fail("%s contains %s; nothing was written; use --force to overwrite it", path,
+                                what);
         if (!force && is != DISK_BLANK)
-                return cli_fail("%s is not empty (its first block is not zero): nothing was written; --force "
-                                "destroys what is there",
+                return cli_fail("%s is not empty (its first block is not zero); nothing was written; use "
+                                "--force to overwrite it",
                                 path);
         return CLI_DONE;
 }
@@ -203,20 +206,21 @@ static enum cli_status prepare(const struct arguments *a, const struct config *c
         uint8_t nodes = wanted_room(a, c);
 
         if (nodes == 0)
-                return cli_fail("--nodes %s: %zu, as the configuration has, to %d", a->value[OPTION_NODES],
-                                c->node_count, DISK_NODES_MAX);
+                return cli_fail("invalid --nodes %s: the value must be between %zu (the configured number "
+                                "of nodes) and %d",
+                                a->value[OPTION_NODES], c->node_count, DISK_NODES_MAX);
         int error = make_file(path, DISK_BYTES(nodes));
         if (error)
-                return cli_fail("%s: cannot be made: %s", path, strerror(-error));
+                return cli_fail("cannot create %s: %s", path, strerror(-error));
         if (area_open(&area, path, true, why) != 0)
                 return cli_fail("%s %s", path, why);
         enum cli_status status = refuse_init(&area, path, nodes, a->given[OPTION_FORCE]);
         if (status == CLI_DONE) {
                 error = write_area(&area, c, nodes, path);
                 if (error)
-                        status = cli_fail("%s: cannot be written: %s", path, strerror(-error));
+                        status = cli_fail("cannot write %s: %s", path, strerror(-error));
                 else
-                        printf("%s: prepared for the cluster %s, %u nodes, %llu KiB\n", path, c->cluster,
+                        printf("%s: initialized for cluster %s, %u nodes, %llu KiB\n", path, c->cluster,
                                nodes, (unsigned long long)DISK_BYTES(nodes) / 1024);
         }
         area_close(&area);
@@ -245,34 +249,36 @@ static span since(uint64_t then, time_t now)
 
 static void show_life(uint8_t i, const struct slot *s, time_t now)
 {
-        char age[SPAN_TEXT], watchdog[SPAN_TEXT];
+        char age[DURATION_TEXT], watchdog[DURATION_TEXT];
 
         if (s->life_is == DISK_BLANK)
                 return;
         if (s->life_is != DISK_OK)
                 printf("node %u, poison pills: %s\n", i + 1u, disk_refusal_text(s->life_is));
         else if (s->life.taken)
-                printf("node %u has taken a poison pill, %s ago: its watchdog takes %s\n", i + 1u,
-                       span_format(since(s->life.written, now), age),
-                       span_format(s->life.watchdog, watchdog));
+                printf("node %u accepted a poison pill %s ago; its watchdog timeout is %s\n", i + 1u,
+                       duration_readable(since(s->life.written, now), age),
+                       duration_readable(s->life.watchdog, watchdog));
         else
-                printf("node %u has read its poison pills %s ago, %s%s\n", i + 1u,
-                       span_format(since(s->life.written, now), age),
-                       s->life.watchdog.us ? "its watchdog takes "
-                                           : "no watchdog is armed: it can be given none",
-                       s->life.watchdog.us ? span_format(s->life.watchdog, watchdog) : "");
+                printf("node %u last checked for poison pills %s ago; %s%s\n", i + 1u,
+                       duration_readable(since(s->life.written, now), age),
+                       s->life.watchdog.us
+                               ? "its watchdog timeout is "
+                               : "it has no armed watchdog, so it cannot be fenced with a poison pill",
+                       s->life.watchdog.us ? duration_readable(s->life.watchdog, watchdog) : "");
 }
 
 static void show_text(const char *path, const struct disk_header *h, const struct slot *slot)
 {
-        char uuid[37], made[32] = "", age[SPAN_TEXT];
+        char uuid[37], made[32] = "", age[DURATION_TEXT];
         time_t at = (time_t)h->made, now = time(NULL);
         struct tm tm;
 
         print_uuid(h->uuid, uuid);
         if (localtime_r(&at, &tm))
                 strftime(made, sizeof(made), "%Y-%m-%d %H:%M:%S", &tm);
-        printf("%s: cluster %s, %u nodes, prepared %s, %s\n", path, h->cluster, h->node_count, made, uuid);
+        printf("%s: cluster %s, %u nodes, initialized %s, UUID %s\n", path, h->cluster, h->node_count, made,
+               uuid);
         for (uint8_t i = 0; i < h->node_count; i++) {
                 const struct disk_record *r = &slot[i].record;
                 if (slot[i].is != DISK_OK) {
@@ -281,9 +287,10 @@ static void show_text(const char *path, const struct disk_header *h, const struc
                         continue;
                 }
                 int64_t seconds = (int64_t)now - (int64_t)r->written;
-                printf("node %u: %s of term %u, number %llu, %s ago, document %u.%u.%u, %u bytes\n", i + 1u,
-                       kind_names[r->kind], r->term, (unsigned long long)r->seq,
-                       span_format(span_s(seconds > 0 ? seconds : 0), age), r->version.term,
+                printf("node %u: %s of term %u, sequence number %llu, written %s ago, cluster state "
+                       "version %u.%u.%u, %u bytes\n",
+                       i + 1u, kind_names[r->kind], r->term, (unsigned long long)r->seq,
+                       duration_readable(span_s(seconds > 0 ? seconds : 0), age), r->version.term,
                        r->version.author, r->version.n, r->document_n);
                 show_life(i, &slot[i], now);
         }
@@ -292,7 +299,7 @@ static void show_text(const char *path, const struct disk_header *h, const struc
 static json_t *slot_json(uint8_t i, const struct slot *s)
 {
         const struct disk_record *r = &s->record;
-        json_t *j = json_pack("{s:i, s:s}", "node", i + 1, "state", disk_refusal_text(s->is));
+        json_t *j = json_pack("{s:i, s:s}", "node", i + 1, "state", disk_refusal_name(s->is));
 
         if (s->life_is == DISK_OK)
                 json_object_set_new(j, "pills",
@@ -343,11 +350,12 @@ static enum cli_status show(const struct arguments *a, const char *path)
         bool known = error == -EINVAL && area_recognise(&area, what);
         area_close(&area);
         if (is != DISK_OK)
-                return known ? cli_fail("%s holds %s, no arbiter's area", path, what)
-                             : cli_fail("%s holds no arbiter's area (%s): prepare it with haven disk init",
-                                        path, disk_refusal_text(is));
+                return known ? cli_fail("%s is not an arbiter disk: it contains %s", path, what)
+                             : cli_fail(
+                                       "%s is not an arbiter disk (%s); initialize it with 'haven disk init'",
+                                       path, disk_refusal_text(is));
         if (error)
-                return cli_fail("%s cannot be read: %s", path, strerror(-error));
+                return cli_fail("cannot read %s: %s", path, strerror(-error));
         if (a->given[OPTION_JSON])
                 show_json(path, &h, slot);
         else
@@ -360,12 +368,13 @@ enum cli_status command_disk(const struct command *command, const struct argumen
         if (strcmp(a->word[0], "clear") == 0)
                 return disk_clear(a, a->word[1]);
         if (a->count > 2)
-                return command_usage_error(command, "'%s' is too much", a->word[2]);
+                return command_usage_error(command, "unexpected argument '%s'", a->word[2]);
         if (strcmp(a->word[0], "init") == 0)
                 return init(a, a->word[1]);
         if (strcmp(a->word[0], "show") == 0)
                 return show(a, a->word[1]);
         if (strcmp(a->word[0], "measure") == 0)
                 return disk_measure(a, a->word[1]);
-        return command_usage_error(command, "'%s' is none of init, show, measure, clear", a->word[0]);
+        return command_usage_error(command, "unknown action '%s'; use init, show, measure or clear",
+                                   a->word[0]);
 }

@@ -4,6 +4,7 @@
 
 #include "api/view_json.h"
 #include "api/view_text.h"
+#include "base/duration.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -55,11 +56,11 @@ static enum cli_status open_client(struct drill *d, const char *target)
         int port = 0;
 
         if (sscanf(target, "%63s %d", address, &port) != 2 || strcmp(address, "none") == 0)
-                return cli_fail("%s has no address that a client could ask", d->group);
+                return cli_fail("group %s has no virtual IP that the drill could test", d->group);
         if (!client_is_own(address))
-                return cli_fail(
-                        "%s is not an address of this machine: type this on %s itself, in havend's network",
-                        address, d->from);
+                return cli_fail("%s is not an address of this machine; run the drill on %s, in the network "
+                                "namespace of havend",
+                                address, d->from);
         if (wanted)
                 port = atoi(wanted);
         d->client = client_new(address, port);
@@ -67,9 +68,9 @@ static enum cli_status open_client(struct drill *d, const char *target)
                 pause_ms(20);
         if (d->client && client_answered(d->client))
                 return CLI_DONE;
-        return cli_fail(
-                "nobody answers at %s, port %d, before anything is done: name the service's port with --port",
-                address, port);
+        return cli_fail("no response from %s port %d, so the drill was not started; specify the port of the "
+                        "service with --port",
+                        address, port);
 }
 
 /* Where the group is started now, into `node`; "" while it is not. `ret_lost`: the other node could not start
@@ -122,7 +123,7 @@ static enum cli_status wait_served(const struct drill *d, const char *node, span
  * served. */
 static enum cli_status recover(struct drill *d)
 {
-        char text[200], outage[AGE_TEXT];
+        char text[200], outage[DURATION_TEXT];
         json_t *answer;
 
         enum cli_status status = step(d, "end", SPAN_ZERO, text, sizeof(text));
@@ -133,13 +134,13 @@ static enum cli_status recover(struct drill *d)
                 return status;
         json_decref(answer);
         if (wait_served(d, NULL, MOVES_WITHIN) != CLI_DONE)
-                return cli_fail(
-                        "%s could not take %s over, and it is not served: 'haven explain %s' says why", d->to,
-                        d->group, d->group);
+                return cli_fail("drill failed: %s could not take over %s, and the group is not running; see "
+                                "'haven explain %s'",
+                                d->to, d->group, d->group);
         return cli_fail(
-                "%s could not take %s over: 'haven events' there says why; it is served again, after %s "
-                "without an answer",
-                d->to, d->group, age_format(client_longest(d->client).us, outage));
+                "drill failed: %s could not take over %s (see 'haven events' on that node); the group "
+                "is running again after an outage of %s",
+                d->to, d->group, duration_readable(client_longest(d->client), outage));
 }
 
 /* The group fails, and is served by another node. */
@@ -152,7 +153,7 @@ static enum cli_status fail_over(struct drill *d)
         status = step(d, "begin", SPAN_ZERO, d->to, sizeof(d->to));
         if (status != CLI_DONE)
                 return status;
-        printf("%s fails on %s, %s takes it over\n", d->group, d->from, d->to);
+        printf("simulating a failure of %s on %s; failing over to %s\n", d->group, d->from, d->to);
         fflush(stdout);
         status = wait_served(d, d->to, MOVES_WITHIN);
         if (status != CLI_DONE)
@@ -177,7 +178,7 @@ static enum cli_status go_back(struct drill *d)
                 return status;
         json_decref(answer);
         status = wait_served(d, d->from, MOVES_WITHIN);
-        return status == CLI_NOT_DONE ? cli_fail("%s has not come back to %s: 'haven explain %s' says why",
+        return status == CLI_NOT_DONE ? cli_fail("%s did not move back to %s; see 'haven explain %s'",
                                                  d->group, d->from, d->group)
                                       : status;
 }
@@ -185,7 +186,7 @@ static enum cli_status go_back(struct drill *d)
 enum cli_status command_drill(const struct command *command, const struct arguments *a)
 {
         struct drill d = {.a = a, .group = a->word[0]};
-        char text[200], outage[AGE_TEXT];
+        char text[200], outage[DURATION_TEXT];
         const char *port = a->value[OPTION_PORT];
         bool lost;
 
@@ -199,15 +200,15 @@ enum cli_status command_drill(const struct command *command, const struct argume
         if (status == CLI_DONE)
                 status = fail_over(&d);
         if (status == CLI_DONE) {
-                printf("a client had no answer for %s; a node that dies silently is missed after 'dead' "
-                       "only, so add that\n",
-                       age_format(d.outage.us, outage));
+                printf("failover complete: the outage lasted %s; after a real node failure, add the "
+                       "failure timeout ('dead')\n",
+                       duration_readable(d.outage, outage));
                 fflush(stdout);
                 status = go_back(&d);
         }
         if (status == CLI_DONE)
-                printf("%s is back on %s, after %s without an answer\n", d.group, d.from,
-                       age_format(client_longest(d.client).us, outage));
+                printf("%s is back on %s after an outage of %s\n", d.group, d.from,
+                       duration_readable(client_longest(d.client), outage));
         client_free(d.client);
         return status;
 }

@@ -59,14 +59,13 @@ static void print_past(const struct reading *r, const json_t *silent)
         json_array_foreach(silent, i, one)
         {
                 fprintf(stderr,
-                        "haven: %s does not answer: it cannot be reached, or is of a release that cannot "
-                        "tell its "
-                        "events to others; 'haven events' there shows them\n",
+                        "haven: no events received from %s: it is unreachable or runs an older release; "
+                        "run 'haven events' on that node\n",
                         json_string_value(one));
         }
         if (r->about && r->most > 0 && json_array_size(r->past) == 0)
                 fprintf(stderr,
-                        "haven: none of the events that are kept is about '%s'; 'haven status' shows groups and nodes\n",
+                        "haven: no recorded event concerns '%s'; 'haven status' lists the groups and nodes\n",
                         r->about);
 }
 
@@ -103,7 +102,8 @@ static json_t *next_line(struct reading *r, enum cli_status *ret_status)
                 }
         }
         if (bad)
-                *ret_status = cli_fail("what listens on %s does not speak havend's language", r->a->socket);
+                *ret_status =
+                        cli_fail("invalid response on %s; is it the control socket of havend?", r->a->socket);
         return line;
 }
 
@@ -152,7 +152,7 @@ enum cli_status command_events(const struct command *command, const struct argum
         char *end;
 
         if (all && follow)
-                return command_usage_error(command, "--follow shows this node alone: leave out --all");
+                return command_usage_error(command, "--follow cannot be combined with --all");
         if (count) {
                 n = strtol(count, &end, 10);
                 if (*end || end == count || n < 0 || n > most)

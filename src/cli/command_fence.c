@@ -18,7 +18,7 @@ static bool agreed(const char *question, const char *node)
 {
         char answer[128];
 
-        printf("%s\nType the node's name to go on: ", question);
+        printf("%s\nType the name of the node to continue: ", question);
         fflush(stdout);
         if (!fgets(answer, sizeof(answer), stdin))
                 return false;
@@ -31,8 +31,9 @@ static enum cli_status make_sure(const struct arguments *a, const char *question
         if (a->given[OPTION_YES])
                 return CLI_DONE;
         if (!isatty(STDIN_FILENO))
-                return cli_fail("nobody can confirm this here: add --yes to do it without a question");
-        return agreed(question, a->word[0]) ? CLI_DONE : cli_fail("nothing was done");
+                return cli_fail("cannot ask for confirmation because standard input is not a terminal; "
+                                "add --yes to proceed");
+        return agreed(question, a->word[0]) ? CLI_DONE : cli_fail("canceled; nothing was done");
 }
 
 static enum cli_status send_order(const struct command *command, const struct arguments *a)
@@ -80,21 +81,23 @@ static enum cli_status wait_for_end(const struct arguments *a)
                 if (!look(a, power, &status))
                         return status;
                 if (strcmp(power, "off") == 0) {
-                        printf("%s is off: its fence device confirms it\n", a->word[0]);
+                        printf("%s is powered off, as confirmed by its fence device\n", a->word[0]);
                         return CLI_DONE;
                 }
                 if (strcmp(power, "fencing") == 0 && !begun) {
-                        printf("the leader is switching %s off...\n", a->word[0]);
+                        printf("fencing %s...\n", a->word[0]);
                         fflush(stdout);
                         begun = true;
                 } else if (power[0] == '\0' && (begun || waited >= BEGIN_S * 1000)) {
-                        return cli_fail("%s could not be switched off for certain: 'haven events' on the "
-                                        "leader says why",
-                                        a->word[0]);
+                        return cli_fail(
+                                "fencing of %s failed: the node may still be running; run 'haven events "
+                                "--all' to see the cause",
+                                a->word[0]);
                 }
                 nanosleep(&pause, NULL);
         }
-        return cli_fail("the leader has not finished switching %s off after %d s", a->word[0], FENCE_S);
+        return cli_fail("fencing of %s has not finished after %d s; see 'haven events --all'", a->word[0],
+                        FENCE_S);
 }
 
 enum cli_status command_fence(const struct command *command, const struct arguments *a)
@@ -102,7 +105,7 @@ enum cli_status command_fence(const struct command *command, const struct argume
         char question[160];
 
         snprintf(question, sizeof(question),
-                 "This switches off the power of node %.32s, whatever runs there.", a->word[0]);
+                 "This powers off node %.32s immediately, without stopping its services.", a->word[0]);
         enum cli_status status = make_sure(a, question);
         if (status == CLI_DONE)
                 status = send_order(command, a);
@@ -114,13 +117,13 @@ enum cli_status command_confirm_off(const struct command *command, const struct 
         char question[256];
 
         snprintf(question, sizeof(question),
-                 "Is node %.32s off, for certain? If it still runs, what starts elsewhere now may destroy "
-                 "its data.",
+                 "Are you sure that node %.32s is powered off? If it is still running, starting its "
+                 "groups on another node may corrupt their data.",
                  a->word[0]);
         enum cli_status status = make_sure(a, question);
         if (status == CLI_DONE)
                 status = send_order(command, a);
         if (status == CLI_DONE)
-                printf("haven treats %s as off until it is heard again\n", a->word[0]);
+                printf("%s is considered powered off until it sends a heartbeat again\n", a->word[0]);
         return status;
 }

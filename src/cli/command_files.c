@@ -73,18 +73,19 @@ static enum cli_status show(const struct config_resource *r, json_t *all)
                         first = first[0] ? first : aside[i];
                 } else if (errno == EACCES) {
                         json_decref(files);
-                        return cli_fail("%s cannot be looked at: become root", aside[i]);
+                        return cli_fail("cannot read %s: permission denied; run as root", aside[i]);
                 }
         }
         if (all)
                 json_array_append_new(
                         all, json_pack("{s:s, s:s, s:o}", "mirror", r->name, "aside", first, "files", files));
         else if (found.files)
-                printf("  %llu files, %llu bytes: changes that no owner had. Whoever misses one copies it back into %s\n"
-                       "  on the node that has the group; what nobody needs can be deleted.\n",
+                printf("  %llu quarantined files, %llu bytes. These changes never reached the active "
+                       "node. To restore a file, copy it\n"
+                       "  into %s on the active node. Files that are not needed can be deleted.\n",
                        found.files, found.bytes, r->name);
         else
-                puts("  nothing is kept aside on this node");
+                puts("  no quarantined files on this node");
         return CLI_DONE;
 }
 
@@ -92,8 +93,8 @@ static enum cli_status order(const char *path, const char *word)
 {
         int error = apart_order(path, word);
 
-        return error ? cli_fail("%s cannot be told: %s%s", path, strerror(-error),
-                                error == -EPERM ? ": become root" : "")
+        return error ? cli_fail("cannot record the request for mirror %s: %s%s", path, strerror(-error),
+                                error == -EPERM ? "; run as root" : "")
                      : CLI_DONE;
 }
 
@@ -119,7 +120,7 @@ enum cli_status command_files(const struct command *command, const struct argume
         size_t count = 0;
 
         if (orders && a->count == 0)
-                return command_usage_error(command, "name the directory, too");
+                return command_usage_error(command, "this option requires a DIRECTORY");
         struct config *c = offline_config_at(NULL);
         if (c && a->given[OPTION_RECEIVER]) {
                 status = files_print_receiver(c, a->value[OPTION_RECEIVER]);
@@ -145,10 +146,13 @@ enum cli_status command_files(const struct command *command, const struct argume
         }
         json_decref(all);
         if (c && count == 0)
-                status = a->count ? cli_fail("%s has no mirror%s %s", c->path, orders ? "" : " or drbd",
-                                             a->word[0])
-                                  : cli_fail("%s has no mirror: write mirror /srv/www { } into a group",
-                                             c->path);
+                status =
+                        a->count
+                                ? cli_fail("%s has no mirror%s %s", c->path, orders ? "" : " or drbd",
+                                           a->word[0])
+                                : cli_fail(
+                                          "%s has no mirror; to add one, write 'mirror /srv/www { }' in a group",
+                                          c->path);
         config_free(c);
         return c ? status : CLI_NOT_DONE;
 }

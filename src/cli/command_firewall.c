@@ -17,7 +17,7 @@ enum cli_status command_firewall(const struct command *command, const struct arg
         int self = config_find_node(c, node);
         enum cli_status status = CLI_DONE;
         if (self == -1)
-                status = cli_fail("%s has no node '%s': name one with -n", c->path, node);
+                status = cli_fail("%s has no node '%s'; specify the node with -n", c->path, node);
         else
                 firewall_print(c, self, stdout);
         config_free(c);

@@ -9,9 +9,10 @@
 static enum cli_status say_unwritten(const char *path, int error)
 {
         if (error == -ENOENT)
-                return cli_fail("cannot write %s: its directory is missing, make it with 'mkdir -p'", path);
+                return cli_fail("cannot write %s: its directory does not exist; create it with 'mkdir -p'",
+                                path);
         if (error == -EACCES || error == -EPERM)
-                return cli_fail("cannot write %s: %s, try again with sudo", path, strerror(-error));
+                return cli_fail("cannot write %s: %s; try again with sudo", path, strerror(-error));
         return cli_fail("cannot write %s: %s", path, strerror(-error));
 }
 
@@ -24,15 +25,15 @@ static const char *take_step(struct keyring *keys)
         if (keys->count == 1) {
                 key_generate(first.number + 1, &keys->key[1]);
                 keys->count = 2;
-                return "step 1 of 3: a new key is accepted, too";
+                return "step 1 of 3: added a new key, which is accepted but not yet used for sending";
         }
         if (keys->key[1].number > first.number) {
                 keys->key[0] = keys->key[1];
                 keys->key[1] = first;
-                return "step 2 of 3: the new key seals, the old one is still accepted";
+                return "step 2 of 3: the new key is used for sending, and the old key is still accepted";
         }
         keys->count = 1;
-        return "step 3 of 3: the old key is gone";
+        return "step 3 of 3: removed the old key";
 }
 
 static enum cli_status rotate(const char *path)
@@ -49,8 +50,8 @@ static enum cli_status rotate(const char *path)
         if (error)
                 return say_unwritten(path, error);
         printf("%s: %s\n"
-               "now copy it to every node, and type 'haven reload' on each%s\n",
-               path, step, last ? "" : "; when all have it, 'haven keygen --rotate' here again");
+               "now copy the file to every node and run 'haven reload' on each%s\n",
+               path, step, last ? "" : "; then run 'haven keygen --rotate' here again");
         return CLI_DONE;
 }
 
@@ -63,15 +64,14 @@ enum cli_status command_keygen(const struct command *command, const struct argum
                 return rotate(path);
 
         if (access(path, F_OK) == 0)
-                return cli_fail(
-                        "%s is there already, and the cluster may be using it: move it away first, or name "
-                        "another file",
-                        path);
+                return cli_fail("%s already exists and may be in use by the cluster; move it away first, or "
+                                "specify another file",
+                                path);
         key_generate(1, &keys.key[0]);
         int error = key_save(path, &keys);
         key_wipe(&keys);
         if (error)
                 return say_unwritten(path, error);
-        printf("%s written; every node needs the same file, readable by root alone\n", path);
+        printf("created %s; copy it to every node, and keep it readable only by root\n", path);
         return CLI_DONE;
 }

@@ -34,8 +34,9 @@ static struct view *read_view(const json_t *answer, enum cli_status *ret_status)
         *ret_status = CLI_DONE;
         if (view_from_json(json_object_get(answer, "view"), v) == 0)
                 return v;
-        *ret_status = cli_fail(
-                "havend's answer has no status in it: 'haven version' shows whether the releases differ");
+        *ret_status =
+                cli_fail("the response from havend contains no status; run 'haven version' to check for a "
+                         "version mismatch");
         free(v);
         return NULL;
 }
@@ -107,14 +108,16 @@ static bool is_hopeless(const struct view *v, const struct wish *w, const struct
                 snprintf(text, size, "%s will move when maintenance ends", g->name);
         else if (w->node && cli_has_word(g->failed_on, w->node))
                 snprintf(text, size,
-                         "%s did not start on %s: 'haven events' says why; when the cause is mended: haven "
-                         "clear %s",
+                         "%s failed to start on %s; see 'haven events --all' for the cause, fix it, then "
+                         "run 'haven clear %s'",
                          g->name, w->node, g->name);
         else if (still && !is_started(g))
                 snprintf(text, size, "%s is %s: %.200s", g->name, g->state,
-                         g->text[0] ? g->text : "'haven events' says why");
+                         g->text[0] ? g->text : "see 'haven events' for the cause");
         else if (still && p->given)
-                snprintf(text, size, "%s is on %s again, for %s did not take it: 'haven events' says why",
+                snprintf(text, size,
+                         "%s is back on %s because %s did not take it over; see 'haven events' "
+                         "for the cause",
                          g->name, g->node, w->node ? w->node : "the other node");
         else
                 return false;
@@ -140,7 +143,7 @@ static bool is_over(const struct view *v, const struct wish *w, struct progress 
         if (is_hopeless(v, w, g, p, why, sizeof(why)))
                 *ret_status = cli_fail("%s", why);
         else if (span_between(p->start, now).us >= span_s(PATIENCE_S).us)
-                *ret_status = cli_fail("%s has not moved after %d s: 'haven explain %s' says why", w->group,
+                *ret_status = cli_fail("%s has not moved after %d s; see 'haven explain %s'", w->group,
                                        PATIENCE_S, w->group);
         return *ret_status != CLI_DONE;
 }
@@ -157,7 +160,7 @@ static void explain(const struct arguments *a, const struct wish *w, struct prog
                 &answer) != CLI_DONE)
                 return;
         const char *text = json_string_value(json_object_get(answer, "text"));
-        printf("%s does not move yet:\n%s\n", w->group, text ? text : "");
+        printf("%s has not started to move yet:\n%s\n", w->group, text ? text : "");
         fflush(stdout);
         json_decref(answer);
 }
@@ -208,9 +211,10 @@ enum cli_status command_move(const struct command *command, const struct argumen
         json_t *answer, *request;
 
         if (a->count == 3 && !has_to)
-                return command_usage_error(command, "'%s' is one word too many", a->word[2]);
+                return command_usage_error(command, "unexpected argument '%s'", a->word[2]);
         if (a->given[OPTION_ACCEPT_LOSS] && !w.node)
-                return command_usage_error(command, "--accept-loss needs NODE: whose data is kept?");
+                return command_usage_error(command,
+                                           "--accept-loss requires the NODE whose data is to be kept");
         enum cli_status status = a->given[OPTION_NO_WAIT] ? CLI_DONE : note_owner(a, &w);
 
         if (status != CLI_DONE)

@@ -54,8 +54,8 @@ enum cli_status command_node_order(const struct command *command, const struct a
         if (a->count > 1) {
                 bool has_for = strcmp(a->word[1], "for") == 0;
                 if (a->count != (has_for ? 3 : 2))
-                        return command_usage_error(command,
-                                                   "after the node comes 'for' and a duration such as 2h");
+                        return command_usage_error(
+                                command, "expected 'for' and a duration such as 2h after the node name");
                 lasts = a->word[has_for ? 2 : 1];
                 if (!is_duration(lasts))
                         return command_usage_error(command, "'%s' is not a duration such as 90s, 20m or 2h",
@@ -81,9 +81,9 @@ enum cli_status command_maintenance(const struct command *command, const struct 
         char words[4096];
 
         if (!on && strcmp(a->word[0], "off") != 0)
-                return command_usage_error(command, "'%s' is neither on nor off", a->word[0]);
+                return command_usage_error(command, "expected 'on' or 'off', not '%s'", a->word[0]);
         if (!on && a->count > 1)
-                return command_usage_error(command, "'off' takes neither duration nor text");
+                return command_usage_error(command, "'off' does not accept a duration or a text");
         json_t *r = json_pack("{s:s, s:b}", "command", command->name, "on", on);
         if (a->count > 1 && is_duration(a->word[1])) {
                 r = with(r, "for", a->word[1]);

@@ -75,18 +75,17 @@ enum cli_status command_password(const struct command *command, const struct arg
 
         if (!text_is_clean(name) || !name[0] || strpbrk(name, ": #") || strlen(name) > NAME_MAX_BYTES)
                 return cli_fail(
-                        "'%s' is no name for a login: up to %d letters, digits and signs, without a blank, "
-                        "':' and '#'",
+                        "'%s' is not a valid user name: use up to %d characters, without spaces, ':' or '#'",
                         name, NAME_MAX_BYTES);
         if (read_line("password: ", password, sizeof(password)) < SHORTEST)
-                return cli_fail("a password has at least %d characters", SHORTEST);
+                return cli_fail("the password must have at least %d characters", SHORTEST);
         if (isatty(STDIN_FILENO)) {
-                read_line("once more: ", again, sizeof(again));
+                read_line("repeat the password: ", again, sizeof(again));
                 if (strcmp(password, again) != 0)
-                        return cli_fail("the two differ; nothing was made");
+                        return cli_fail("the passwords do not match");
         }
         if (sodium_init() < 0 || crypto_pwhash_str(hash, password, strlen(password), PASSES, MEMORY) != 0)
-                return cli_fail("there is no memory for it");
+                return cli_fail("cannot hash the password: out of memory");
         sodium_memzero(password, sizeof(password));
         sodium_memzero(again, sizeof(again));
         printf("%s:%s\n", name, hash);

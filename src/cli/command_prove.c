@@ -23,7 +23,7 @@ static const char *case_name(const struct report *r, const struct prove_case *c,
         const char *b = c->failed_count > 1 ? r->settings->node_name[c->failed[1]] : "";
 
         if (c->failed_count == 0)
-                snprintf(text, size, "all well");
+                snprintf(text, size, "(none)");
         else if (c->failed_count == 1)
                 snprintf(text, size, "%s", a);
         else
@@ -41,7 +41,7 @@ static bool any_lost(const struct report *r, const struct prove_case *c)
 
 static const char *why_lost(const struct prove_case *c, uint8_t g)
 {
-        return c->quorum ? placement_reason_text(c->group[g].why) : "no majority is left";
+        return c->quorum ? placement_reason_text(c->group[g].why) : "no quorum";
 }
 
 /* --- for people --- */
@@ -101,7 +101,7 @@ static void print_case(const struct report *r, const struct prove_case *c)
                 if (prove_lost(c, s, g))
                         printf("%-*s  %s stops: %s\n", r->first_width, "", s->group[g].name, why_lost(c, g));
         if (!c->quorum && any_lost(r, c))
-                printf("%-*s  everything stops: no majority is left\n", r->first_width, "");
+                printf("%-*s  all groups stop: no quorum\n", r->first_width, "");
 }
 
 /* Where a group goes is one half. What has data waits there until nothing writes it any more. */
@@ -120,7 +120,7 @@ static void tell_data(struct report *r, const struct config *c, json_t *to)
                                                             "filesystem", disk ? disk->name : "", "by_hand",
                                                             by_hand, "text", what));
                 else
-                        printf("%s%s%s: when its node dies silently, %s\n", g->name, disk ? " with " : "",
+                        printf("%s%s%s: if its node becomes unreachable, %s\n", g->name, disk ? " with " : "",
                                disk ? disk->name : "", what);
         }
 }
@@ -128,15 +128,15 @@ static void tell_data(struct report *r, const struct config *c, json_t *to)
 static void print_end(const struct report *r)
 {
         if (r->lost_by_none)
-                printf("not every group has a node even when all are well\n");
+                printf("at least one group cannot run even when all nodes are online\n");
         else if (r->lost_by_one)
-                printf("%u of %u nodes may not fail: a group would have no node\n", r->lost_by_one,
-                       r->settings->node_count);
+                printf("%u of %u nodes are single points of failure: without such a node, a group cannot run\n",
+                       r->lost_by_one, r->settings->node_count);
         else
-                printf("any %s%s\n",
-                       r->lost_by_two ? "one node may fail; not every two"
-                                      : "two nodes may fail, one after the other",
-                       r->by_hand ? "; but what is blocked then waits for a person" : "");
+                printf("the cluster survives the failure of any %s%s\n",
+                       r->lost_by_two ? "one node, but not of every pair of nodes"
+                                      : "two nodes, one after the other",
+                       r->by_hand ? "; blocked groups need manual intervention" : "");
 }
 
 /* --- for programs --- */

@@ -55,10 +55,10 @@ enum cli_status command_restart(const struct command *command, const struct argu
                 nanosleep(&pause, NULL);
                 core = core_number(a->socket, &boot_after);
                 if (core != -1 && (core != before || boot_after != boot)) {
-                        printf("havend was restarted, and nothing has moved\n");
+                        printf("havend was restarted; no group has moved\n");
                         return CLI_DONE;
                 }
         } while (instant_before(instant_now(), end));
-        return core == -1 ? cli_fail("havend does not answer: see the system's log")
-                          : cli_fail("havend was not restarted: the system's log says why");
+        return core == -1 ? cli_fail("havend does not respond after the restart; see the system log")
+                          : cli_fail("havend was not restarted; see the system log for the cause");
 }

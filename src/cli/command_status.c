@@ -2,6 +2,7 @@
 
 #include "api/view_json.h"
 #include "api/view_text.h"
+#include "base/duration.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -17,8 +18,8 @@ static enum cli_status print_view(const json_t *json, print_fn *print)
         if (!error)
                 print(v, cli_colour(), stdout);
         free(v);
-        return error ? cli_fail("havend's answer has no status in it: 'haven version' shows whether the "
-                                "releases differ")
+        return error ? cli_fail("the response from havend contains no status; run 'haven version' to "
+                                "check for a version mismatch")
                      : CLI_DONE;
 }
 
@@ -35,6 +36,7 @@ static void print_field(const json_t *object, const char *name, const char *befo
 static void print_witness(const json_t *witness)
 {
         const json_t *clusters = json_object_get(witness, "clusters"), *refused;
+        char age[DURATION_TEXT];
         size_t i;
         const json_t *c;
 
@@ -46,20 +48,20 @@ static void print_witness(const json_t *witness)
                 print_field(c, "name", "  ");
                 print_field(c, "state", ": ");
                 printf(", term %d", (int)json_integer_value(json_object_get(c, "term")));
-                print_field(c, "document", ", document ");
+                print_field(c, "document", ", cluster state version ");
                 if (silent < 0)
-                        printf(", not asked yet");
+                        printf(", no requests yet");
                 else
-                        printf(", asked %lld times, last %.1fs ago",
+                        printf(", %lld requests, last %s ago",
                                (long long)json_integer_value(json_object_get(c, "asked")),
-                               (double)silent / 1e6);
+                               duration_readable(span_us(silent), age));
                 print_field(c, "text", "\n      ");
                 putchar('\n');
         }
         refused = json_object_get(witness, "refused");
         json_array_foreach(refused, i, c)
         {
-                print_field(c, "reason", "  refused: ");
+                print_field(c, "reason", "  rejected: ");
                 printf(", %lld packets", (long long)json_integer_value(json_object_get(c, "count")));
                 print_field(c, "last_from", ", last from ");
                 putchar('\n');
@@ -98,6 +100,7 @@ static enum cli_status look(const struct arguments *a, print_fn *print)
 enum cli_status command_status(const struct command *command, const struct arguments *a)
 {
         if (a->given[OPTION_JSON] && a->given[OPTION_LINKS])
-                return command_usage_error(command, "--json shows the links already: leave out --links");
+                return command_usage_error(
+                        command, "--links cannot be combined with --json, which already includes the links");
         return look(a, a->given[OPTION_LINKS] ? view_print_links : view_print_status);
 }

@@ -1,6 +1,7 @@
 /* haven checks --try: one look by the real checker process, and what it saw. Needs no daemon. */
 #include "cli/cli.h"
 
+#include "base/duration.h"
 #include "config/config.h"
 #include "main/paths.h"
 #include "monitor/packet.h"
@@ -131,7 +132,7 @@ static const char *finding_name(enum finding finding)
 static void show(const struct config_check *check, const struct packet *report, bool as_json)
 {
         struct outcome o = report->outcome;
-        char target[CHECK_TARGET], text[REASON_TEXT], took[SPAN_TEXT];
+        char target[CHECK_TARGET], text[REASON_TEXT], took[DURATION_TEXT];
         const char *finding = finding_name(reason_finding(o.reason));
 
         o.said = report->said[0] != '\0' ? report->said : NULL;
@@ -148,7 +149,7 @@ static void show(const struct config_check *check, const struct packet *report, 
                 return;
         }
         printf("%s: %s\n  reason %s, took %s", finding, text, reason_name(o.reason),
-               span_format(o.took, took));
+               duration_readable(o.took, took));
         if (check->kind == CHECK_HTTP && o.reason == REASON_WORKS)
                 printf(", status %d", o.detail);
         putchar('\n');
@@ -178,9 +179,9 @@ enum cli_status command_try(const char *text, bool as_json)
         error = look_once(fd, check, &report);
         close(fd); /* it ends on that */
         if (error == -EPIPE || error == -ECONNRESET)
-                cli_fail("haven-checker ended before the check had a result");
+                cli_fail("haven-checker exited before the check had a result");
         else if (error)
-                cli_fail("haven-checker does not answer: %s", strerror(-error));
+                cli_fail("no response from haven-checker: %s", strerror(-error));
         else
                 show(check, &report, as_json);
         if (error)

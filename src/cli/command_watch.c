@@ -221,7 +221,8 @@ static enum cli_status take_views(struct watch *w)
                 if (status != CLI_DONE)
                         return status;
         }
-        return bad ? cli_fail("what listens on %s does not speak havend's language", w->socket) : CLI_DONE;
+        return bad ? cli_fail("invalid response on %s; is it the control socket of havend?", w->socket)
+                   : CLI_DONE;
 }
 
 static enum cli_status connect_and_ask(struct watch *w, bool quiet)
@@ -271,9 +272,10 @@ static enum cli_status watch_loop(struct watch *w)
 
         while (!ended && status == CLI_DONE) {
                 if (w->screen && w->connection.fd == -1)
-                        draw(w, "havend does not answer, trying again; what follows was true before. q ends");
+                        draw(w, "no response from havend, retrying; the status below is outdated. Press q "
+                                "to quit");
                 else if (w->screen && w->seen)
-                        draw(w, "q ends");
+                        draw(w, "Press q to quit");
                 status = watch_turn(w);
                 if (!w->screen && status == CLI_DONE)
                         status = cli_flush();

@@ -35,17 +35,17 @@ static void say_witness(const char *path)
         char witness[sizeof(((struct sockaddr_un *)0)->sun_path)];
 
         if (name_beside(path, PATH_WITNESS, witness, sizeof(witness)) && access(witness, F_OK) == 0)
-                fprintf(stderr, "; the witness that runs here answers to 'haven -s %s status'", witness);
+                fprintf(stderr, "; to query the witness on this machine, run 'haven -s %s status'", witness);
 }
 
 /* systemd starts no havend without its file, and calls that a success. */
 static const char *remedy(const char *path)
 {
         if (strcmp(path, CLI_SOCKET) == 0 && access(CLI_CONFIG, F_OK) == -1 && errno == ENOENT)
-                return "this machine is no node of a cluster, for " CLI_CONFIG
-                       " is not there: 'haven join' fetches it from a node, and 'man haven.conf' ends with one to "
-                       "begin with";
-        return "start it with 'haven check && systemctl start havend', or name its socket with -s";
+                return "this machine is not a cluster node, because " CLI_CONFIG
+                       " does not exist; use 'haven join' to join a cluster, or see the example in 'man "
+                       "haven.conf'";
+        return "start havend with 'haven check && systemctl start havend', or specify its socket with -s";
 }
 
 static enum cli_status say_no_daemon(const char *path, int error)
@@ -54,8 +54,8 @@ static enum cli_status say_no_daemon(const char *path, int error)
         case ENOENT:
                 if (havend_lives(path)) {
                         fprintf(stderr,
-                                "haven: havend runs, but its socket %s was deleted: 'systemctl reload havend' makes it "
-                                "anew, and nothing stops\n",
+                                "haven: havend is running, but its socket %s was deleted; 'systemctl "
+                                "reload havend' recreates it without stopping any group\n",
                                 path);
                         return CLI_NO_DAEMON;
                 }
@@ -63,13 +63,13 @@ static enum cli_status say_no_daemon(const char *path, int error)
         case ECONNREFUSED:
         case ENOTSOCK:
         case ENOTDIR:
-                fprintf(stderr, "haven: no havend listens on %s (%s): %s", path, strerror(error),
+                fprintf(stderr, "haven: cannot connect to havend at %s (%s): %s", path, strerror(error),
                         remedy(path));
                 say_witness(path);
                 fputc('\n', stderr);
                 return CLI_NO_DAEMON;
         case EACCES:
-        case EPERM: return cli_fail("%s is for root and its group only: try again with sudo", path);
+        case EPERM: return cli_fail("permission denied on %s; try again with sudo", path);
         default: return cli_fail("cannot connect to %s: %s", path, strerror(error));
         }
 }
@@ -116,7 +116,7 @@ enum cli_status connection_again(struct connection *c, const char *path)
                 if (connection_open(c, path, true) == CLI_DONE)
                         return CLI_DONE;
         } while (instant_before(instant_now(), until));
-        fprintf(stderr, "haven: havend has ended: see 'systemctl status havend'\n");
+        fprintf(stderr, "haven: havend has exited; see 'systemctl status havend'\n");
         return CLI_NO_DAEMON;
 }
 
@@ -184,15 +184,16 @@ enum cli_status say_lost(int error, int patience_s)
 {
         if (error == -EAGAIN)
                 return cli_fail(
-                        "havend has not answered within %d s: is the machine overloaded? 'haven events' "
-                        "and the system's log tell more",
+                        "havend did not respond within %d s; the machine may be overloaded; see 'haven "
+                        "events' and the system log",
                         patience_s);
         if (error == -ENODATA || error == -ECONNRESET || error == -EPIPE) {
                 fprintf(stderr,
-                        "haven: havend ended before it answered: 'haven status' shows what was done\n");
+                        "haven: havend exited before it responded; run 'haven status' to see whether the "
+                        "command took effect\n");
                 return CLI_NO_DAEMON;
         }
-        return cli_fail("talking to havend: %s", strerror(-error));
+        return cli_fail("communication with havend failed: %s", strerror(-error));
 }
 
 json_t *ask_quietly(const char *socket, const char *command)
@@ -218,7 +219,8 @@ bool release_differs(const json_t *answer, char text[static RELEASE_TEXT])
         if (runs && strcmp(runs, HAVEN_VERSION) == 0)
                 return false;
         snprintf(text, RELEASE_TEXT,
-                 "havend %.24s runs, haven %s is installed: 'haven restart' changes over, and nothing moves",
+                 "havend %.24s is running, but haven %s is installed; run 'haven restart' to switch "
+                 "without moving any group",
                  runs ? runs : "of an earlier release", HAVEN_VERSION);
         return true;
 }
@@ -236,8 +238,8 @@ enum cli_status say_refused(const json_t *answer)
         char release[RELEASE_TEXT];
         bool differs = why && is_unknown(why) && release_differs(answer, release);
 
-        return cli_fail("%s%s%s%s", why ? why : "havend refused this without a reason", differs ? " (" : "",
-                        differs ? release : "", differs ? ")" : "");
+        return cli_fail("%s%s%s%s", why ? why : "havend rejected the request without giving a reason",
+                        differs ? " (" : "", differs ? release : "", differs ? ")" : "");
 }
 
 enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t **ret_answer)
@@ -249,7 +251,7 @@ enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t 
         *ret_answer = NULL;
         if (!request)
                 return cli_fail(
-                        "there are letters in it that are no UTF-8: 'locale' says what this terminal writes");
+                        "an argument is not valid UTF-8; check the encoding of the terminal with 'locale'");
         enum cli_status status = connection_open(&c, socket, false);
         if (status != CLI_DONE) {
                 json_decref(request);
@@ -261,7 +263,7 @@ enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t 
                 error = connection_fill(&c); /* havend may have told us why it closes */
         connection_close(&c);
         if (bad)
-                return cli_fail("what listens on %s does not speak havend's language", socket);
+                return cli_fail("invalid response on %s; is it the control socket of havend?", socket);
         if (!answer)
                 return say_lost(error, patience_s);
         if (json_is_true(json_object_get(answer, "ok"))) {

@@ -59,8 +59,8 @@ static enum cli_status clear(const struct config *c, const char *path, int node)
         if (area_identify(&area, c->cluster, (uint8_t)c->node_count, &h, why) != 0 || node > h.node_count) {
                 area_close(&area);
                 return why[0] ? cli_fail("%s %s", path, why)
-                              : cli_fail("%s has room for %u nodes: there is no node %d", path, h.node_count,
-                                         node);
+                              : cli_fail("%s is initialized for %u nodes, so node %d does not exist", path,
+                                         h.node_count, node);
         }
         for (uint8_t i = 0; i < h.node_count && n >= 0; i++) {
                 n = clear_of(&area, &h, &keys, i, (uint8_t)(node - 1));
@@ -70,7 +70,7 @@ static enum cli_status clear(const struct config *c, const char *path, int node)
         sodium_memzero(&keys, sizeof(keys));
         if (n < 0)
                 return cli_fail("%s: %s", path, strerror(-n));
-        printf("%s: %d pill%s taken back\n", path, count, count == 1 ? "" : "s");
+        printf("%s: removed %d poison pill%s\n", path, count, count == 1 ? "" : "s");
         return CLI_DONE;
 }
 
@@ -81,7 +81,8 @@ enum cli_status disk_clear(const struct arguments *a, const char *path)
 
         if (node < 1 || node > DISK_NODES_MAX)
                 return cli_fail(
-                        "which node? haven disk clear DEVICE NUMBER, as haven disk show numbers them");
+                        "a node number is required: haven disk clear DEVICE NUMBER; 'haven disk show' "
+                        "lists the numbers");
         struct config *c = offline_config_at(a->given[OPTION_CONFIG] ? a->value[OPTION_CONFIG] : NULL);
         if (!c)
                 return CLI_NOT_DONE;

@@ -1,6 +1,7 @@
 /* haven disk measure: how long the arbiter's disk takes, beside how long it may. */
 #include "cli/offline.h"
 
+#include "base/duration.h"
 #include "cluster/timing.h"
 #include "disk/area.h"
 
@@ -80,36 +81,34 @@ static span share(const span *of, size_t count, size_t percent)
 
 static void print_line(const char *what, const span *of, size_t count)
 {
-        char half[SPAN_TEXT], most[SPAN_TEXT], slowest[SPAN_TEXT];
+        char half[DURATION_TEXT], most[DURATION_TEXT], slowest[DURATION_TEXT];
 
-        printf("%s: half within %s, 99 of 100 within %s, the slowest %s\n", what,
-               span_format(span_us(of[count / 2].us / 10 * 10), half),
-               span_format(span_us(share(of, count, 99).us / 10 * 10), most),
-               span_format(span_us(of[count - 1].us / 10 * 10), slowest));
+        printf("%s: median %s, 99th percentile %s, maximum %s\n", what,
+               duration_readable(of[count / 2], half), duration_readable(share(of, count, 99), most),
+               duration_readable(of[count - 1], slowest));
 }
 
 /* So that a renewal may take twice what the slowest did. */
 static enum cli_status judge(const struct config *c, span slowest)
 {
         struct disk_needs need = offline_disk_needs(c);
-        char first[SPAN_TEXT], each[SPAN_TEXT], took[SPAN_TEXT], better[SPAN_TEXT];
+        char first[DURATION_TEXT], each[DURATION_TEXT], took[DURATION_TEXT], better[SPAN_TEXT];
         span twice = span_times(slowest, 2);
 
-        span_format(span_ms(span_to_ms(slowest)), took);
-        printf("%s leaves it %s when a vote is first missing, then %s each time\n", c->path,
-               span_format(need.first, first), span_format(need.each, each));
+        duration_readable(span_ms(span_to_ms(slowest)), took);
+        printf("%s allows %s for the first operation after a node failure, and %s for each further one\n",
+               c->path, duration_readable(need.first, first), duration_readable(need.each, each));
         if (need.first.us < slowest.us)
-                return cli_fail(
-                        "the slowest took %s: what runs stops for as long when a node is lost; cluster: "
-                        "dead = %s or more",
-                        took,
-                        span_format(span_ms(span_to_ms(span_add(span_us(c->heartbeat.us * 2),
-                                                                span_us(twice.us * 5 / 4)))),
-                                    better));
+                return cli_fail("the disk is too slow (maximum %s): groups would be interrupted when a node "
+                                "fails; set dead = %s or more in the cluster section",
+                                took,
+                                span_format(span_ms(span_to_ms(span_add(span_us(c->heartbeat.us * 2),
+                                                                        span_us(twice.us * 5 / 4)))),
+                                            better));
         if (need.each.us < twice.us)
                 return cli_fail(
-                        "the slowest took %s: what runs stops when one takes more than twice that; arbiter "
-                        "disk: dead = %s or more",
+                        "the disk is too slow (maximum %s): groups would stop if an operation took twice "
+                        "as long; set dead = %s or more in the arbiter disk section",
                         took,
                         span_format(span_s((twice.us * 5 / 2 + c->heartbeat.us) / 1000000 + 1), better));
         return CLI_DONE;
@@ -144,17 +143,18 @@ static enum cli_status measure(const struct arguments *a, const struct config *c
         int error = take(&area, &h, &s);
         area_close(&area);
         if (error || s.count == 0)
-                return cli_fail("%s: cannot be written and read: %s", path, strerror(-error));
+                return cli_fail("cannot write and read %s: %s", path, strerror(-error));
         qsort(s.took, s.count, sizeof(s.took[0]), by_length);
         qsort(s.wrote, s.count, sizeof(s.wrote[0]), by_length);
         if (a->given[OPTION_JSON]) {
                 print_json(path, &s);
                 return CLI_DONE;
         }
-        printf("%s: written and read %zu times%s\n", path, s.count,
-               area.direct ? "" : ", through the page cache: good for this kernel alone");
-        print_line("a write", s.wrote, s.count);
-        print_line("a write, and all read", s.took, s.count);
+        printf("%s: measured %zu operations%s\n", path, s.count,
+               area.direct ? ""
+                           : " through the page cache, which is safe only if all nodes share this kernel");
+        print_line("write", s.wrote, s.count);
+        print_line("write and read all records", s.took, s.count);
         return judge(c, s.took[s.count - 1]);
 }
 

@@ -56,13 +56,16 @@ enum cli_status files_print_receiver(const struct config *c, const char *receive
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
                         count += has_receiver(&c->group[g].resource[i], receiver);
         if (count == 0)
-                return cli_fail("%s has no mirror with receivers = {%s}: write that, and type 'haven reload'",
+                return cli_fail("%s has no mirror with receivers = {%s}; add that setting and run 'haven "
+                                "reload'",
                                 c->path, receiver);
         if (key_load(c->key_path, &keys, why) < 0)
                 return cli_fail("%s", why);
         key_for_data(&keys, data);
         secret_of_mirrors(data, secret);
-        printf("# /etc/haven/mirror.conf on %s, mode 0600: whoever has it can read these files\nreceiver = %s\n",
+        printf("# Install as /etc/haven/mirror.conf on %s with mode 0600. Its keys give read access "
+               "to the mirrored files.\n"
+               "receiver = %s\n",
                receiver, receiver);
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)

@@ -77,10 +77,11 @@ static void explain(const struct config_group *g, const struct snapshot *s)
         const struct config_resource *mounted = config_filesystem(g);
         const char *type = mounted && mounted->fstype[0] ? mounted->fstype : "ext4";
 
-        printf("  What only this node had, before it took over what the other one has. To look at it, and to remove it:\n"
+        printf("  A snapshot holds changes that only this node had before it was resynchronized. To "
+               "inspect and remove it:\n"
                "    mount -t %s -o ro%s /dev/%s/%s /mnt\n"
                "    lvremove %s/%s\n"
-               "  One that is 100 %% used has lost what was in it.\n",
+               "  A snapshot that is 100 %% used has overflowed, and its contents are lost.\n",
                type, strcmp(type, "xfs") == 0 ? ",nouuid" : "", s->group, s->name, s->group, s->name);
 }
 
@@ -98,10 +99,10 @@ static const char *ask_lvm(char said[static SAID])
                                 .size = SAID};
 
         if (geteuid() != 0)
-                return "become root";
+                return "permission denied; run as root";
         if (access(lvm, X_OK) == -1)
                 return NULL; /* without it there are none */
-        return agent_run(&run) == 0 && run.status == 0 ? NULL : "'lvs' fails, and says why";
+        return agent_run(&run) == 0 && run.status == 0 ? NULL : "'lvs' failed; run it to see the error";
 }
 
 enum cli_status files_show_snapshots(const struct config_group *g, const struct config_resource *r,
@@ -120,13 +121,13 @@ enum cli_status files_show_snapshots(const struct config_group *g, const struct 
         free(said);
         if (unknown && count == 0) {
                 json_decref(snapshots);
-                return cli_fail("the snapshots of %s cannot be looked at: %s", r->disk, unknown);
+                return cli_fail("cannot list the snapshots of %s: %s", r->disk, unknown);
         }
         if (all)
                 json_array_append_new(all, json_pack("{s:s, s:o}", "drbd", r->name, "snapshots", snapshots));
         else if (count > 0)
                 explain(g, &last);
         else
-                puts("  nothing is kept aside on this node");
+                puts("  no snapshots on this node");
         return CLI_DONE;
 }

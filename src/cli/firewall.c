@@ -143,7 +143,7 @@ void firewall_print_removal(FILE *to)
 
 void firewall_print(const struct config *c, int self, FILE *to)
 {
-        fprintf(to, "# cluster %s, node %s: the heartbeat and the ping are for the cluster's nodes alone\n",
+        fprintf(to, "# cluster %s, node %s: accept heartbeats and pings only from cluster nodes\n",
                 c->cluster, c->node[self].name);
         firewall_print_removal(to);
         fputs("table inet haven {\n", to);

@@ -62,12 +62,11 @@ static int say_unreachable(const char *where, const char *port, int error)
 {
         if (error == -ECONNREFUSED)
                 return fail(
-                        "%s, port %s: nobody is invited there. Type 'haven invite' on that server, and here, "
-                        "within its time, the line that it prints",
+                        "no invitation is open at %s port %s; run 'haven invite' on that server, then run "
+                        "the command that it prints here before it expires",
                         where, port);
-        return fail("%s, port %s (TCP): %s. Is that the address which 'haven invite' has printed? A firewall "
-                    "must "
-                    "let this machine through to it",
+        return fail("cannot connect to %s, TCP port %s: %s; use the address that 'haven invite' printed, "
+                    "and check the firewall",
                     where, port, strerror(-error));
 }
 
@@ -79,7 +78,7 @@ static int find(const char *where, const char *port)
 
         int r = getaddrinfo(where, port, &hints, &all);
         if (r != 0) {
-                fail("%s: %s: type the address itself, as 'haven invite' has printed it", where,
+                fail("cannot resolve %s: %s; use the IP address that 'haven invite' printed", where,
                      r == EAI_SYSTEM ? strerror(errno) : gai_strerror(r));
                 return -1;
         }
@@ -106,14 +105,13 @@ static bool agree(int fd, const char *word, const char *where, struct join_keys 
         if (!error)
                 error = join_read(fd, answer, sizeof(answer), until);
         if (error == -ENODATA || error == -ECONNRESET || error == -EPIPE)
-                fail("%s does not know this word: it is good once, for some minutes, and until 'haven "
-                     "invite' has "
-                     "ended there. Type the line that was printed last, or 'haven invite' again",
+                fail("%s rejected the token: it is wrong, expired or already used; use the latest command "
+                     "that 'haven invite' printed, or run 'haven invite' again",
                      where);
         else if (error)
                 fail("%s: %s", where, strerror(-error));
         else if (!join_agree(&asking, answer, ret_keys))
-                fail("what answers at %s does not know the word: nothing was sent to it, and nothing taken",
+                fail("the server at %s failed to prove that it knows the token; no data was exchanged",
                      where);
         else
                 return true;
@@ -138,7 +136,7 @@ static int talk(const char *word, char *hello)
                 error = join_wire_hear(fd, &keys, JOIN_BYTES_MAX, instant_add(instant_now(), PARCEL_TIME),
                                        &parcel);
         if (error)
-                return fail("%s: the connection has ended (%s): type 'haven invite' there again", where,
+                return fail("the connection to %s was lost (%s); run 'haven invite' there again", where,
                             strerror(-error));
         join_talk_say(JOIN_TALK_FD, parcel.kind, parcel.bytes, parcel.n);
         if (parcel.kind == JOIN_PARCEL && join_talk_hear(JOIN_TALK_FD, &outcome) == 0)

@@ -33,7 +33,8 @@ static bool add_node(struct invitation *v, const char *name, char *const *addres
 
         for (size_t i = 0; i < count; i++)
                 if (ip_parse(address[i], &ip) != 0) {
-                        cli_fail("'%s' is no address: type the new server's own one, such as 192.168.0.2",
+                        cli_fail("'%s' is not an IP address; specify the address of the new server, such "
+                                 "as 192.168.0.2",
                                  address[i]);
                         return false;
                 }
@@ -45,7 +46,7 @@ static bool add_node(struct invitation *v, const char *name, char *const *addres
         v->text = join_edit(v->config, v->old_text, name, address, count);
         struct config *with = config_parse(v->text, v->path, on_mistake, NULL);
         if (!with) {
-                cli_fail("so it would be with node %s in it; nothing was changed", name);
+                cli_fail("adding node %s would cause the errors above; nothing was changed", name);
                 return false;
         }
         config_free(v->config);
@@ -66,11 +67,11 @@ static bool arbiter_stays(const struct invitation *v, size_t nodes)
         bool stays = !runs || strcmp(runs, wants) == 0;
 
         if (!stays)
-                cli_fail(
-                        "havend runs with arbiter %s, and %zu nodes would have arbiter %s: that changes only "
-                        "while havend is stopped on all nodes. Stop it, %s%s%stype this again, then start it",
-                        runs, nodes, wants, leaves ? "take the arbiter out of " : "", leaves ? v->path : "",
-                        leaves ? ", " : "");
+                cli_fail("havend is running with arbiter %s, but %zu nodes require arbiter %s, and the "
+                         "arbiter cannot change while the cluster runs; stop havend on all nodes, "
+                         "%s%s%srepeat this command, then start havend",
+                         runs, nodes, wants, leaves ? "remove the arbiter from " : "", leaves ? v->path : "",
+                         leaves ? ", " : "");
         json_decref(answer);
         return stays;
 }
@@ -82,18 +83,19 @@ static bool choose_named(struct invitation *v, const char *name, char *const *ad
 
         v->guest = config_find_host(v->config, name);
         if (v->guest < 0 && ip_parse(name, &ip) == 0) {
-                cli_fail("'%s' is an address: say first how the new server is called, as in 'haven invite "
-                         "web2 %s'",
+                cli_fail("'%s' is an address; specify the name of the new server first, as in 'haven "
+                         "invite web2 %s'",
                          name, name);
                 return false;
         }
         if (!text_is_name(name) || strlen(name) >= NAME_SIZE) {
-                cli_fail("'%s' cannot be the name of a node: up to 31 letters, digits, '.', '_', '-'", name);
+                cli_fail("'%s' is not a valid node name: use up to 31 letters, digits, '.', '_' or '-'",
+                         name);
                 return false;
         }
         if (v->guest < 0 && count == 0) {
-                cli_fail("%s has no node '%s': say its address too, as in 'haven invite %s 192.168.0.2', and "
-                         "it will",
+                cli_fail("%s has no node '%s'; to add it, specify its address, as in 'haven invite %s "
+                         "192.168.0.2'",
                          v->path, name, name);
                 return false;
         }
@@ -104,22 +106,23 @@ static bool choose_named(struct invitation *v, const char *name, char *const *ad
         v->guest = config_find_host(v->config, name);
         if (has_addresses(&v->config->node[v->guest], address, count))
                 return true;
-        cli_fail("%s has node %s with another address: change that first, or leave the address out", v->path,
-                 name);
+        cli_fail("%s already has node %s with a different address; change the file first, or omit the "
+                 "address",
+                 v->path, name);
         return false;
 }
 
 bool invite_choose(struct invitation *v, const struct arguments *a, const char *self)
 {
         if (config_find_node(v->config, self) < 0)
-                cli_fail("%s has no node '%s': name one with -n", v->path, self);
+                cli_fail("%s has no node '%s'; specify the local node with -n", v->path, self);
         else if (a->count > 0 && config_is_host(self, a->word[0]))
-                cli_fail("%s is this server itself", self);
+                cli_fail("cannot invite %s: it is the local node", self);
         else if (a->count > 0)
                 return choose_named(v, a->word[0], a->word + 1, a->count - 1);
         else if (v->config->node_count == 1)
-                cli_fail("%s has no node but this one: say how the new server is called and its address, as "
-                         "in 'haven invite web2 192.168.0.2'",
+                cli_fail("%s has no other node; specify the name and address of the new server, as in "
+                         "'haven invite web2 192.168.0.2'",
                          v->path);
         else
                 return arbiter_stays(v, v->config->node_count);
@@ -151,20 +154,24 @@ int invite_judge(const struct invitation *v, const char *host, char *why, size_t
 
         if (v->guest >= 0 && node != v->guest)
                 snprintf(why, size,
-                         "%s has invited %s, and this machine is called '%s': type 'hostnamectl set-hostname "
-                         "%s', then the same line again",
+                         "%s invited %s, but the host name of the joining machine is '%s'; run "
+                         "'hostnamectl set-hostname %s' on it, then repeat the join command",
                          self, c->node[v->guest].name, host, c->node[v->guest].name);
         else if (node < 0)
                 snprintf(why, size,
-                         "cluster %s has no node '%s', as this machine is called: type 'hostnamectl "
-                         "set-hostname' with the name it has there, and the same line again; or on %s 'haven "
-                         "invite %s ADDRESS'",
+                         "cluster %s has no node '%s' (the host name of the joining machine); rename the "
+                         "machine with 'hostnamectl set-hostname' and repeat the join command, or on %s "
+                         "run 'haven invite %s ADDRESS'",
                          c->cluster, host, self, host);
         else if (node == v->self)
-                snprintf(why, size, "this machine is called '%s', as the one that has invited it: rename it",
+                snprintf(why, size,
+                         "the joining machine has the same host name as the inviting node ('%s'); "
+                         "rename it",
                          host);
         else if (is_online(v, c->node[node].name))
-                snprintf(why, size, "node %s is in the cluster already: is another machine called so?",
+                snprintf(why, size,
+                         "node %s is already online in the cluster; do two machines have the same "
+                         "host name?",
                          c->node[node].name);
         else
                 return node;

@@ -5,6 +5,7 @@
 #include "cli/join_word.h"
 #include "cli/offline.h"
 
+#include "base/duration.h"
 #include "base/file.h"
 #include "base/text.h"
 #include "config/source.h"
@@ -33,10 +34,10 @@ static int answer(const struct invitation *v, int fd, char *asks)
         int node = invite_judge(v, host, why, sizeof(why));
         uint8_t *bytes = node < 0 ? NULL : invite_pack(v, node, &n);
         if (node >= 0 && !bytes)
-                snprintf(why, sizeof(why), "%s cannot read its configuration any more",
+                snprintf(why, sizeof(why), "%s can no longer read its configuration",
                          v->config->node[v->self].name);
         if (!bytes) {
-                printf("%s knows the word, and is not let in: %s\n", host, why);
+                printf("%s has the correct token but was rejected: %s\n", host, why);
                 join_talk_say_text(fd, JOIN_REFUSED, why);
                 return -1;
         }
@@ -87,10 +88,10 @@ static void tell_the_others(const struct invitation *v, int node, bool runs)
 
         for (int i = 0; i < (int)c->node_count; i++)
                 if (i != v->self && i != node)
-                        printf("%s needs the new file too: scp -p %s %s:%s && ssh %s %s\n", c->node[i].name,
-                               v->path, c->node[i].name, v->path, c->node[i].name,
+                        printf("%s also needs the new configuration: scp -p %s %s:%s && ssh %s %s\n",
+                               c->node[i].name, v->path, c->node[i].name, v->path, c->node[i].name,
                                runs ? "haven reload" : "'haven reload || systemctl start havend'");
-        printf("where rules of 'haven firewall' are loaded, load them again\n");
+        printf("if you use 'haven firewall', load its rules again on each node\n");
 }
 
 static enum cli_status welcome(const struct invitation *v, int node)
@@ -98,15 +99,16 @@ static enum cli_status welcome(const struct invitation *v, int node)
         const char *name = v->config->node[node].name;
         bool led = invite_cluster_runs(v), runs = true;
 
-        printf("%s has the configuration and the key%s\n", name,
-               v->text || v->config->node_count < 3 ? "" : "; for a node that has not: 'haven invite' again");
+        printf("%s has received the configuration and the key%s\n", name,
+               v->text || v->config->node_count < 3 ? ""
+                                                    : "; run 'haven invite' again for each remaining node");
         if (v->text && !write_text(v))
                 return cli_fail(
-                        "%s has changed meanwhile, or cannot be written: write node %s into it, as it "
-                        "stands on %s, and type 'haven reload'",
+                        "%s was modified in the meantime or is not writable; copy the section of node %s "
+                        "from the configuration on %s, then run 'haven reload'",
                         v->path, name, name);
         if (v->text) {
-                printf("node %s is in %s now\n", name, v->path);
+                printf("added node %s to %s\n", name, v->path);
                 runs = reload(v->socket);
                 tell_the_others(v, node, runs);
         }
@@ -120,33 +122,33 @@ static enum cli_status welcome(const struct invitation *v, int node)
 static enum cli_status wait_for_guest(const struct invitation *v, int fd)
 {
         enum cli_status status = CLI_NOT_DONE;
-        char lasts[SPAN_TEXT];
+        char lasts[DURATION_TEXT];
         struct join_message m;
         int node = -1;
 
         for (bool over = false; !over; free(m.bytes)) {
                 fflush(stdout);
                 if (join_talk_hear(fd, &m) != 0)
-                        return cli_fail("haven-join has ended: nobody is invited any more");
+                        return cli_fail("haven-join exited unexpectedly; the invitation is canceled");
                 char *text = text_clean((char *)m.bytes);
                 over = m.kind != JOIN_TRIED && m.kind != JOIN_ASKS;
                 if (m.kind == JOIN_TRIED)
-                        fprintf(stderr, "haven: %s has tried a wrong word\n", text);
+                        fprintf(stderr, "haven: rejected a wrong token from %s\n", text);
                 else if (m.kind == JOIN_ASKS)
                         node = answer(v, fd, text);
                 else if (m.kind == JOIN_OUTCOME && node >= 0 && !text[0])
                         status = welcome(v, node);
                 else if (m.kind == JOIN_OUTCOME)
-                        cli_fail("the new server has taken nothing: %s", text);
+                        cli_fail("the new server could not join: %s", text);
                 else if (m.kind == JOIN_LOST)
-                        cli_fail("%s was given key and configuration, and was not heard any more: look there "
-                                 "with 'haven check'; nothing was changed here",
+                        cli_fail("the connection to %s was lost after it received the key and the "
+                                 "configuration; run 'haven check' there; nothing was changed on this node",
                                  text);
                 else if (m.kind == JOIN_LATE)
-                        cli_fail("nobody has come within %s: nobody is invited any more",
-                                 span_format(v->lasts, lasts));
+                        cli_fail("the invitation has expired: no server joined within %s",
+                                 duration_readable(v->lasts, lasts));
                 else
-                        cli_fail("too many wrong words: nobody is invited any more");
+                        cli_fail("too many attempts with a wrong token; the invitation is canceled");
         }
         return status;
 }
@@ -160,7 +162,8 @@ static bool open_door(struct invitation *v)
         int yes = 1, error = 0;
 
         if (self->address_count == 0) {
-                cli_fail("node %s has no address in %s: give the new server the file and the key by hand",
+                cli_fail("node %s has no IP address in %s; copy the configuration and the key to the new "
+                         "server manually",
                          self->name, v->path);
                 return false;
         }
@@ -195,17 +198,17 @@ static void print_line(const struct invitation *v, const char *word)
 {
         const struct config *c = v->config;
         const char *before = "";
-        char lasts[SPAN_TEXT];
+        char lasts[DURATION_TEXT];
 
         for (int i = 0; i < (int)c->node_count; i++)
                 if (i != v->self && (v->guest < 0 || i == v->guest)) {
                         printf("%s%s", before, c->node[i].name);
                         before = " or ";
                 }
-        printf(" may join cluster %s, once, within %s. Type there:\n\n"
+        printf(" can join cluster %s once within %s. Run this command on the new server:\n\n"
                "    haven join %s %s\n\n"
-               "Waiting for it; Ctrl-C takes the invitation back.\n",
-               c->cluster, span_format(v->lasts, lasts), v->where, word);
+               "Waiting for the server to join. Press Ctrl-C to cancel the invitation.\n",
+               c->cluster, duration_readable(v->lasts, lasts), v->where, word);
 }
 
 static enum cli_status invite(struct invitation *v)
@@ -244,7 +247,7 @@ static bool has_key(const struct invitation *v)
                 error = key_save(c->key_path, &keys);
                 snprintf(why, sizeof(why), "%s: %s", c->key_path, strerror(-error));
                 if (!error)
-                        printf("%s written: the cluster's key\n", c->key_path);
+                        printf("created the cluster key %s\n", c->key_path);
         }
         key_wipe(&keys);
         if (error)
@@ -262,7 +265,7 @@ enum cli_status command_invite(const struct command *command, const struct argum
 
         if (within &&
             (span_parse(within, &v.lasts) != 0 || v.lasts.us < span_s(1).us || v.lasts.us > LASTS_MOST.us))
-                return command_usage_error(command, "'%s' is not a duration up to an hour, such as 30m",
+                return command_usage_error(command, "'%s' is not a duration between 1s and 1h, such as 30m",
                                            within);
         v.config = offline_config_at(NULL);
         if (!v.config || sodium_init() == -1)

@@ -20,7 +20,7 @@ int main(int argc, char **argv)
         if (error) {
                 char cause[PRIVILEGE_TEXT];
 
-                fprintf(stderr, "haven-join: cannot give up its privileges: %s\n",
+                fprintf(stderr, "haven-join: cannot drop privileges: %s\n",
                         privilege_explain_user_switch(error, cause));
                 return EXIT_FAILURE;
         }
@@ -30,6 +30,7 @@ int main(int argc, char **argv)
                 return join_listen(lasts);
         if (argc == 2 && strcmp(argv[1], "call") == 0)
                 return join_call();
-        fprintf(stderr, "haven-join is started by 'haven invite' and 'haven join', not by hand\n");
+        fprintf(stderr, "haven-join is an internal helper of 'haven invite' and 'haven join'; do not run "
+                        "it directly\n");
         return EXIT_FAILURE;
 }

@@ -61,8 +61,8 @@ static void undo(const struct place *p)
         if (p->fresh)
                 unlink(p->path);
         if (p->aside[0] && rename(p->aside, p->path) == -1)
-                fprintf(stderr, "haven: %s could not be given its name back: %s is the former one: %s\n",
-                        p->path, p->aside, strerror(errno));
+                fprintf(stderr, "haven: cannot restore %s from its backup %s: %s\n", p->path, p->aside,
+                        strerror(errno));
 }
 
 static int make_directory_of(const char *path)

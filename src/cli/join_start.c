@@ -63,6 +63,6 @@ void join_print_next(bool init)
 {
         bool systemd = access("/run/systemd/system", F_OK) == 0;
 
-        printf("next, here: %s%s\n", init ? "haven init && " : "",
+        printf("next, run on this node: %s%s\n", init ? "haven init && " : "",
                systemd ? "systemctl enable --now havend" : "havend");
 }

@@ -60,7 +60,7 @@ static bool take_word(const struct arguments *a, char word[static JOIN_WORD])
         if (a->count > 1)
                 return join_word_read(a->word[1], word);
         if (isatty(STDIN_FILENO))
-                fputs("word: ", stderr);
+                fputs("token: ", stderr);
         return fgets(typed, sizeof(typed), stdin) && join_word_read(typed, word);
 }
 
@@ -119,10 +119,11 @@ static bool put_configuration(struct taking *t)
         }
         t->config = config_load(first, on_mistake, NULL);
         if (!t->config)
-                return fail(t,
-                            "haven " HAVEN_VERSION
-                            " there does not take the configuration: is it older than that of %s?",
-                            t->parcel->from);
+                return fail(
+                        t,
+                        "haven " HAVEN_VERSION
+                        " on the joining machine rejects the configuration; is it older than haven on %s?",
+                        t->parcel->from);
         return true;
 }
 
@@ -156,13 +157,13 @@ static bool check(struct taking *t)
 {
         fflush(stdout);
         return command_check(command_find("check"), &(struct arguments){0}) == CLI_DONE ||
-               fail(t, "'haven check' there says no");
+               fail(t, "'haven check' failed on the joining machine");
 }
 
 static void print_needs(const struct taking *t)
 {
         const struct config *c = t->config;
-        const char *before = "left to haven to start: ";
+        const char *before = "services that only haven may start: ";
 
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t r = 0; r < c->group[g].resource_count; r++)
@@ -180,19 +181,20 @@ static enum cli_status take(const struct join_message *m, int fd)
         struct taking t = {.parcel = &p};
 
         if (join_parcel_decode(m->bytes, m->n, &p) != 0)
-                return cli_fail("what has come cannot be read: is haven here older than there?");
+                return cli_fail("cannot decode the received data; haven on this machine may be older than "
+                                "on the inviting node");
         bool good = put_configuration(&t) && put_key(&t) && forget_other_cluster(&t) && check(&t);
         if (!good)
                 places_undo(&t.places);
         join_talk_say_text(fd, JOIN_OUTCOME, t.why);
         if (!good) {
                 config_free(t.config);
-                return cli_fail("nothing was changed here: %s", t.why);
+                return cli_fail("cannot join, and nothing was changed on this machine: %s", t.why);
         }
-        printf("this is node %s of cluster %s now\n", p.node, p.cluster);
+        printf("this machine is now node %s of cluster %s\n", p.node, p.cluster);
         for (size_t i = 0; i < t.places.count; i++)
                 if (t.places.place[i].aside[0])
-                        printf("%s was here before: it is %s now\n", t.places.place[i].path,
+                        printf("the previous %s was saved as %s\n", t.places.place[i].path,
                                t.places.place[i].aside);
         print_needs(&t);
         join_print_next(!p.runs && !join_has_state());
@@ -216,7 +218,7 @@ static enum cli_status fetch(const char *word, const char *hello)
         join_talk_say_text(fd, JOIN_CALL, hello);
         int error = join_talk_hear(fd, &m);
         if (error) {
-                status = cli_fail("haven-join has ended without a word");
+                status = cli_fail("haven-join exited unexpectedly");
         } else {
                 status = m.kind == JOIN_PARCEL ? take(&m, fd) : cli_fail("%s", text_clean((char *)m.bytes));
                 sodium_memzero(m.bytes, m.n);
@@ -234,18 +236,18 @@ enum cli_status command_join_cluster(const struct command *command, const struct
         if (runs) {
                 json_decref(runs);
                 return cli_fail(
-                        "havend runs here, so this is a node already: stop it first, if it is to be one of "
-                        "another cluster");
+                        "havend is running, so this machine is already a cluster node; stop havend before "
+                        "joining another cluster");
         }
         if (geteuid() != 0)
-                return cli_fail("the key is root's: try again with sudo");
+                return cli_fail("only root can join a cluster; try again with sudo");
         if (!say_where(a->word[0], hello, sizeof(hello)))
-                return command_usage_error(command, "'%s' is no address", a->word[0]);
+                return command_usage_error(command, "'%s' is not a valid address", a->word[0]);
         if (sodium_init() == -1)
-                return cli_fail("there are no random numbers");
+                return cli_fail("cannot initialize the random number generator");
         if (!take_word(a, word))
                 return cli_fail(
-                        "this word is mistyped: compare it with the line that 'haven invite' has printed");
+                        "the token is mistyped; compare it with the command that 'haven invite' printed");
         enum cli_status status = fetch(word, hello);
         sodium_memzero(word, sizeof(word));
         return status;

@@ -59,7 +59,7 @@ static void print_server(const json_t *server, bool there, const char *before, F
         if (weight)
                 print_traffic(json_object_get(server, "traffic"), to);
         if (weight && wanted && cli_number(server, "weight") != cli_number(server, "weight_wanted"))
-                fprintf(to, "; wanted: weight %lld", cli_number(server, "weight_wanted"));
+                fprintf(to, "; intended weight %lld", cli_number(server, "weight_wanted"));
         putc('\n', to);
         print_checks(server, to);
 }
@@ -68,11 +68,11 @@ static void print_server(const json_t *server, bool there, const char *before, F
 static void print_standing(const json_t *service, FILE *to)
 {
         if (strcmp(cli_text(service, "standing"), "self") == 0)
-                fprintf(to,
-                        "; this node serves it, and has nobody but itself in the table until it takes over");
+                fprintf(to, "; this node is also a real server, and its table lists only itself until it "
+                            "becomes active");
         else if (strcmp(cli_text(service, "standing"), "out") == 0)
-                fprintf(to,
-                        "; its address is this node's own, so it is in the table after the takeover only");
+                fprintf(to, "; its address is a local address of this node, so it is added to the table only "
+                            "when this node becomes active");
 }
 
 /* `there`: in the kernel, if all is well. */
@@ -81,7 +81,7 @@ static void print_service(const json_t *service, bool there, FILE *to)
         const json_t *server, *fallback = json_object_get(service, "fallback");
         size_t i, count = json_array_size(json_object_get(service, "servers"));
 
-        fprintf(to, "  %s  %s, scheduler %s, %lld of %zu work", cli_text(service, "service"),
+        fprintf(to, "  %s  %s, scheduler %s, %lld of %zu servers up", cli_text(service, "service"),
                 cli_text(service, "state"), cli_text(service, "scheduler"), cli_number(service, "working"),
                 count);
         if (cli_number(service, "persistence_s"))
@@ -109,11 +109,11 @@ static void print_director(const json_t *director, FILE *to)
         fprintf(to, "director %s of group %s: %s", cli_text(director, "name"), cli_text(director, "group"),
                 cli_text(director, "state"));
         if (active && strcmp(cli_text(director, "backend"), "nft") == 0)
-                fprintf(to, " by nftables");
+                fprintf(to, " (nftables)");
         if (ready)
-                fprintf(to, ", ready to take over: its table is in the kernel");
+                fprintf(to, ", ready to take over (its table is loaded in the kernel)");
         if (cli_number(director, "foreign"))
-                fprintf(to, ", and %lld virtual services that are not haven's",
+                fprintf(to, "; %lld other virtual services are not managed by haven",
                         cli_number(director, "foreign"));
         putc('\n', to);
         if (cli_text(director, "trouble")[0])

@@ -73,7 +73,7 @@ static enum cli_status unknown_command(const char *name)
 {
         const char *meant = command_nearest(name);
 
-        fprintf(stderr, "haven: there is no command '%s'%s%s%s: 'haven --help' lists them\n", name,
+        fprintf(stderr, "haven: unknown command '%s'%s%s%s; 'haven --help' lists the commands\n", name,
                 meant ? " (did you mean '" : "", meant ? meant : "", meant ? "'?)" : "");
         return CLI_USAGE;
 }
@@ -114,8 +114,7 @@ enum cli_status cli_flush(void)
         if (fflush(stdout) == 0 && !ferror(stdout))
                 return CLI_DONE;
         int error = errno; /* 0: of an earlier line, and nobody knows any more */
-        return cli_fail("the output could not be written%s%s", error ? ": " : "",
-                        error ? strerror(error) : "");
+        return cli_fail("cannot write the output%s%s", error ? ": " : "", error ? strerror(error) : "");
 }
 
 /* What was printed may not have reached anybody: a full disk must not pass for success. */
@@ -149,7 +148,8 @@ int main(int argc, char **argv)
                         continue;
                 }
                 fprintf(stderr,
-                        "haven: unknown or incomplete option '%s': those of a command stand behind it, see 'haven --help'\n",
+                        "haven: unknown or incomplete option '%s'; the options of a command must follow "
+                        "its name; see 'haven --help'\n",
                         argv[i]);
                 return CLI_USAGE;
         }

@@ -16,15 +16,16 @@ bool offline_node(const struct arguments *a, const struct config *c, char node[N
         if (known >= 0)
                 return text_copy(node, NAME_SIZE, c->node[known].name);
         if (c && !a->given[OPTION_NODE]) {
-                cli_fail("%s has no node '%s', as this machine is called: name one with -n", c->path, name);
+                cli_fail("%s has no node that matches the host name '%s'; specify the node with -n", c->path,
+                         name);
                 return false;
         }
         if (strlen(host) >= NAME_SIZE)
                 host[strcspn(host, ".")] = '\0';
         if (text_is_name(name) && text_copy(node, NAME_SIZE, name))
                 return true;
-        cli_fail("'%s' cannot be the name of a node (up to 31 letters, digits, '.', '_', '-'): give it with "
-                 "-n",
+        cli_fail("'%s' is not a valid node name (up to 31 letters, digits, '.', '_' or '-'); specify "
+                 "the node with -n",
                  name);
         return false;
 }

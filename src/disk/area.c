@@ -183,7 +183,7 @@ static const struct mark {
         {0x8001, 5, "BEA01", "a UDF file system"},
         {0x1018, 8, "\xc6\x85\x73\xf6\x4e\x1a\x45\xca", "a bcache device"},
         {0x2000, 6, "OCFSV2", "an OCFS2 file system"},
-        {0, 8, "SBD_SBD_", "the devices of sbd"},
+        {0, 8, "SBD_SBD_", "an SBD header"},
         {0, 4, "\x10\x20\x21\x12", "a lease area of sanlock"},
         {0, 4, "\x10\x20\x15\x06", "a lease area of sanlock"},
 };
@@ -233,10 +233,10 @@ bool area_recognise(const struct area *a, char what[static AREA_TEXT])
                 if (!error && at == 0 && memcmp(bytes, DISK_MAGIC, sizeof(DISK_MAGIC) - 1) == 0)
                         return false;
                 if (error)
-                        snprintf(what, AREA_TEXT, "what cannot be read, from byte %llu on (%s)",
-                                 (unsigned long long)at, strerror(-error));
+                        snprintf(what, AREA_TEXT, "unreadable data at byte %llu (%s)", (unsigned long long)at,
+                                 strerror(-error));
                 else
-                        snprintf(what, AREA_TEXT, "somebody's data: it is not blank from byte %llu on",
+                        snprintf(what, AREA_TEXT, "unknown data at byte %llu",
                                  (unsigned long long)at + first_set(bytes));
                 return true;
         }
@@ -249,18 +249,17 @@ static int judge_header(const struct area *a, const struct disk_header *h, const
                         uint8_t node_count, char why[static AREA_TEXT])
 {
         if (strcmp(h->cluster, cluster) != 0)
-                snprintf(
-                        why, AREA_TEXT,
-                        "belongs to the cluster %s, not to %s: name another device, or prepare this one anew "
-                        "with haven disk init",
-                        h->cluster, cluster);
+                snprintf(why, AREA_TEXT,
+                         "belongs to cluster %s, not to %s; use another device, or reinitialize this one "
+                         "with 'haven disk init'",
+                         h->cluster, cluster);
         else if (h->node_count < node_count)
                 snprintf(why, AREA_TEXT,
-                         "was prepared for %u nodes, and %u have a number: stop the cluster, then haven disk "
-                         "init",
+                         "was initialized for %u nodes, but the cluster needs %u; stop the cluster, then "
+                         "run 'haven disk init'",
                          h->node_count, node_count);
         else if (a->bytes < DISK_BYTES(h->node_count))
-                snprintf(why, AREA_TEXT, "is shorter than it was when it was prepared");
+                snprintf(why, AREA_TEXT, "is smaller than when it was initialized");
         else
                 return 0;
         return -EINVAL;
@@ -282,12 +281,12 @@ int area_identify(const struct area *a, const char *cluster, uint8_t node_count,
         if (is == DISK_OK)
                 return judge_header(a, ret_header, cluster, node_count, why);
         if (has_mark(a, what))
-                snprintf(why, AREA_TEXT, "holds %.160s: that is not for an arbiter", what);
+                snprintf(why, AREA_TEXT, "contains %.160s and cannot be used as an arbiter disk", what);
         else if (is == DISK_NOT_OURS || is == DISK_BLANK)
-                snprintf(why, AREA_TEXT,
-                         "is not prepared: haven disk init DEVICE -c CONFIGURATION, once, on "
-                         "one node");
+                snprintf(
+                        why, AREA_TEXT,
+                        "is not initialized; run 'haven disk init DEVICE -c CONFIGURATION' once, on one node");
         else
-                snprintf(why, AREA_TEXT, "its header cannot be used: %s", disk_refusal_text(is));
+                snprintf(why, AREA_TEXT, "has an invalid header: %s", disk_refusal_text(is));
         return -EINVAL;
 }

@@ -1,5 +1,6 @@
 #include "disk/disk.h"
 
+#include "base/duration.h"
 #include "base/text.h"
 #include "child/child.h"
 #include "child/talk.h"
@@ -96,7 +97,8 @@ static void on_exit_of(void *user, int status)
         bool refused = d->phase == DISK_STARTING && d->x->why[0];
         process_forget(d);
         if (!refused) {
-                snprintf(text, sizeof(text), "haven-disk ended: %s", child_status_format(status, how));
+                snprintf(text, sizeof(text), "is unavailable: haven-disk exited (%s)",
+                         child_status_format(status, how));
                 set_state(d, false, text);
         }
         wait_ms(d, RETRY_MS);
@@ -146,8 +148,8 @@ static void process_start(struct disk *d)
         if (!error)
                 return;
         process_forget(d);
-        char text[128];
-        snprintf(text, sizeof(text), "haven-disk cannot be started: %s", strerror(-error));
+        char text[160];
+        snprintf(text, sizeof(text), "is unavailable: cannot start haven-disk: %s", strerror(-error));
         set_state(d, false, text);
         wait_ms(d, RETRY_MS);
 }
@@ -205,7 +207,7 @@ static bool operation_begin(struct disk *d)
 static void settle(struct disk *d)
 {
         instant now = instant_now();
-        char text[64], silent[SPAN_TEXT];
+        char text[64], silent[DURATION_TEXT];
 
         if (d->phase == DISK_IDLE && !operation_begin(d)) {
                 instant due = disk_voter_deadline(&d->voter);
@@ -218,8 +220,8 @@ static void settle(struct disk *d)
         if (d->phase != DISK_BUSY)
                 return;
         if (span_between(d->began, now).us > SILENCE_TOLD.us && d->works) {
-                snprintf(text, sizeof(text), "has not answered for %s",
-                         span_format(span_s(span_between(d->began, now).us / 1000000), silent));
+                snprintf(text, sizeof(text), "has not responded for %s",
+                         duration_readable(span_s(span_between(d->began, now).us / 1000000), silent));
                 set_state(d, false, text);
         }
         wait_ms(d, SLOW_TICK_MS);
@@ -283,7 +285,7 @@ static const char *failure(const struct disk *d, char *text, size_t size)
         const struct exchange *x = d->x;
 
         if (x->read_error == -ESTALE)
-                snprintf(text, size, "was prepared anew (haven disk init) while we used it: restart havend");
+                snprintf(text, size, "was reinitialized ('haven disk init') while in use; restart havend");
         else if (x->write_error || x->mail_error)
                 snprintf(text, size, "cannot be written: %s",
                          strerror(x->write_error ? -x->write_error : -x->mail_error));
@@ -323,7 +325,9 @@ static void operation_done(struct disk *d)
 static void on_word(struct disk *d, const struct exchange_word *word)
 {
         switch (word->state) {
-        case EXCHANGE_WAITING: set_state(d, false, "waits for the write of the process before to end"); break;
+        case EXCHANGE_WAITING:
+                set_state(d, false, "is waiting for a write of the previous haven-disk process to finish");
+                break;
         case EXCHANGE_REFUSED: set_state(d, false, d->x->why); break;
         case EXCHANGE_OPEN:
                 if (d->phase != DISK_STARTING)
@@ -471,11 +475,10 @@ bool disk_works(const struct disk *d)
 
 const char *disk_describe(const struct disk *d, char *text, size_t size)
 {
-        char took[SPAN_TEXT];
+        char took[DURATION_TEXT];
 
         if (d->works)
-                snprintf(text, size, "%s answers in %s", d->device,
-                         span_format(span_us(d->voter.took.us / 100 * 100), took));
+                snprintf(text, size, "%s responds in %s", d->device, duration_readable(d->voter.took, took));
         else
                 snprintf(text, size, "%s %s", d->device, d->text);
         return text;

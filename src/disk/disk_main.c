@@ -137,14 +137,15 @@ static int run(struct disk *d, char **argv)
                 return refuse(d->x, why);
         error = lock_wait(argv[2]);
         if (error) {
-                snprintf(why, sizeof(why), "cannot lock %.120s: %s", argv[2], strerror(-error));
+                snprintf(why, sizeof(why), "is unavailable: cannot lock %.120s: %s", argv[2],
+                         strerror(-error));
                 return refuse(d->x, why);
         }
         error = sandbox_enter();
         if (error) {
                 char cause[PRIVILEGE_TEXT];
 
-                snprintf(why, sizeof(why), "cannot give up its privileges: %s",
+                snprintf(why, sizeof(why), "is unavailable: cannot drop privileges: %s",
                          privilege_explain_user_switch(error, cause));
                 return refuse(d->x, why);
         }
@@ -166,7 +167,7 @@ int main(int argc, char **argv)
         log_open("haven-disk", true, LOG_LEVEL_INFO);
         if (argc != 6 || getsockopt(EXCHANGE_SOCKET, SOL_SOCKET, SO_TYPE, &type, &size) == -1 ||
             type != SOCK_SEQPACKET) {
-                fprintf(stderr, "haven-disk is started by havend, not by hand\n");
+                fprintf(stderr, "haven-disk is an internal helper of havend; do not run it directly\n");
                 return 2;
         }
         close_range(EXCHANGE_SOCKET + 1, ~0U, 0);
@@ -174,7 +175,7 @@ int main(int argc, char **argv)
         d.self = (uint8_t)atoi(argv[5]);
         d.x = mmap(NULL, sizeof(*d.x), PROT_READ | PROT_WRITE, MAP_SHARED, EXCHANGE_MEMORY, 0);
         if (d.x == MAP_FAILED || d.node_count > DISK_NODES_MAX || d.self >= d.node_count) {
-                log_error("disk: cannot begin: %s", strerror(errno));
+                log_error("disk: initialization failed: %s", strerror(errno));
                 return 1;
         }
         /* the core's lease must not wait for other programs' turn at the processor or the disk */

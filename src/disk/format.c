@@ -21,19 +21,26 @@ static_assert(DISK_RECORD - DISK_RECORD_HEAD >= DOCUMENT_BYTES_MAX, "the longest
 #define MAIL_CHECKSUM   (DISK_MAIL_HEAD - CHECKSUM)
 #define HEADER_CHECKSUM (DISK_BLOCK - CHECKSUM)
 
-static const char *const refusal_text[] = {
-        [DISK_OK] = "good",
-        [DISK_BLANK] = "never written",
-        [DISK_NOT_OURS] = "something else stands there",
-        [DISK_FUTURE] = "written by a later release of haven",
-        [DISK_TORN] = "its checksum is wrong",
-        [DISK_FORGED] = "not made with this cluster's key",
-        [DISK_BAD] = "holds values that cannot be",
+static const struct {
+        const char *name, *text;
+} refusals[] = {
+        [DISK_OK] = {"good", "valid"},
+        [DISK_BLANK] = {"never written", "never written"},
+        [DISK_NOT_OURS] = {"something else stands there", "unrecognized data"},
+        [DISK_FUTURE] = {"written by a later release of haven", "written by a newer release of haven"},
+        [DISK_TORN] = {"its checksum is wrong", "checksum mismatch"},
+        [DISK_FORGED] = {"not made with this cluster's key", "written with a different cluster key"},
+        [DISK_BAD] = {"holds values that cannot be", "contains invalid values"},
 };
+
+const char *disk_refusal_name(enum disk_refusal refusal)
+{
+        return refusals[refusal].name;
+}
 
 const char *disk_refusal_text(enum disk_refusal refusal)
 {
-        return refusal_text[refusal];
+        return refusals[refusal].text;
 }
 
 void disk_key_derive(const uint8_t secret[static DISK_KEY], const char *cluster,

@@ -74,6 +74,8 @@ enum disk_refusal {
         DISK_BAD,      /* values that cannot be */
 };
 const char *disk_refusal_text(enum disk_refusal refusal);
+/* The stable value of "state" in `haven disk show --json`. */
+const char *disk_refusal_name(enum disk_refusal refusal);
 
 /* Derived from the key file's secrets and the cluster's name; the first one seals, any of them opens. Zero
  * keys: nothing is sealed or asked for a seal (`haven disk show` without a key). */

@@ -155,11 +155,11 @@ static bool observe_own(struct disk_voter *v, const struct voter_result *result)
                 return true;
         }
         if (there && r->seq > v->last_seq) {
-                say(v, "another machine writes in our name: two nodes have one name, or one was cloned");
+                say(v, "another machine writes this node's record: duplicate node name or cloned machine");
                 return false;
         }
         if (own->there && (!there || r->seq < own->seq)) {
-                say(v, "what we have written is not there any more");
+                say(v, "this node's record has disappeared from the disk");
                 return false;
         }
         return true;
@@ -189,7 +189,7 @@ static bool observe_all(struct disk_voter *v, const struct voter_result *result)
 {
         for (uint8_t i = 0; i < v->node_count; i++)
                 if (result->found[i].is != DISK_OK && result->found[i].is != DISK_BLANK) {
-                        say(v, "the record of node %u cannot be used: %s", i,
+                        say(v, "the record of node %u is invalid: %s", i,
                             disk_refusal_text(result->found[i].is));
                         return false;
                 }
@@ -208,9 +208,9 @@ static bool observe_all(struct disk_voter *v, const struct voter_result *result)
 static const char *obstacle(const struct disk_voter *v, const struct arbiter_question *q)
 {
         if (others_term(v) >= q->term || v->of[v->self].term > q->term)
-                return "a record of that term or a higher one is there";
+                return "the disk has a record of the same or a higher term";
         if (q->ask != ARBITER_RENEW && version_compare(v->newest, q->newest) > 0)
-                return "a newer document is there";
+                return "the disk has a newer cluster state";
         return NULL;
 }
 
@@ -298,18 +298,18 @@ static bool judge(struct disk_voter *v, const struct voter_result *result, struc
 
         switch (q->ask) {
         case ARBITER_NOTHING:
-        case ARBITER_WATCH: say(v, "no one else is in its way"); return true;
+        case ARBITER_WATCH: say(v, "no conflicting record on the disk"); return true;
         case ARBITER_PREVOTE:
         case ARBITER_VOTE:
                 if (!in_the_way && !(q->ask == ARBITER_VOTE && stands(v, q->term)) &&
                     leader_is_near(v, q, result->read_began))
-                        in_the_way = "a leader has just renewed its lease there";
+                        in_the_way = "a leader has just renewed its lease on the disk";
                 answer->age = span_max(SPAN_ZERO, span_between(last_change(v), result->read_began));
                 answer->left = promised(v, result->read_began);
                 break;
         case ARBITER_RENEW: answer->defeated = others_term(v) >= q->term; break;
         }
-        say(v, "%s", in_the_way ? in_the_way : "nobody else has written a term so high");
+        say(v, "%s", in_the_way ? in_the_way : "no other node has written this term or a higher one");
         return !in_the_way && (q->ask == ARBITER_PREVOTE || stands(v, q->term));
 }
 

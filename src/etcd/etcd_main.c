@@ -101,7 +101,7 @@ static int refused(struct asker *a, const json_t *json, long status)
         if (text)
                 return fail(a, text);
         a->answer[a->n] = '\0';
-        text_format(plain, sizeof(plain), "no answer of an etcd: HTTP %ld %s", status, json ? "" : a->answer);
+        text_format(plain, sizeof(plain), "not an etcd response: HTTP %ld %s", status, json ? "" : a->answer);
         return fail(a, plain);
 }
 
@@ -133,7 +133,7 @@ static int take_range(struct asker *a, const json_t *range)
         if (k->revision < 0 || (k->revision && sodium_base642bin(a->reply.bytes, sizeof(a->reply.bytes),
                                                                  k->value64, strlen(k->value64), NULL, &n,
                                                                  NULL, sodium_base64_VARIANT_ORIGINAL) != 0))
-                return fail(a, "its answer makes no sense");
+                return fail(a, "invalid response from etcd");
         a->reply.n = (uint32_t)n;
         a->reply.revision = a->seen_revision = k->revision;
         return 0;
@@ -146,12 +146,12 @@ static int take_answer(struct asker *a, const json_t *json)
         if (!json_is_true(json_object_get(json, "succeeded"))) {
                 const json_t *response = json_array_get(json_object_get(json, "responses"), 0);
                 const json_t *range = json_object_get(response, "response_range");
-                return range ? take_range(a, range) : fail(a, "its answer makes no sense");
+                return range ? take_range(a, range) : fail(a, "invalid response from etcd");
         }
         a->reply.result = ETCD_SWAPPED;
         a->reply.revision = number(json_object_get(json, "header"), "revision");
         a->reply.n = 0;
-        return a->reply.revision > 0 ? 0 : fail(a, "its answer makes no sense");
+        return a->reply.revision > 0 ? 0 : fail(a, "invalid response from etcd");
 }
 
 /* Both keys, and nothing else of anybody's. */
@@ -256,7 +256,8 @@ static int look_whether_full(struct asker *a, long timeout_ms)
                 json_is_string(error) && strstr(json_string_value(error), "NOSPACE");
         json_decref(json);
         if (full)
-                return fail(a, "it is full (alarm NOSPACE) and could not vote: compact it, disarm the alarm");
+                return fail(a,
+                            "etcd is full (alarm NOSPACE) and cannot vote; compact it and disarm the alarm");
         a->looked = time(NULL);
         return 0;
 }
@@ -339,7 +340,7 @@ int main(int argc, char **argv)
         log_open("haven-etcd", true, LOG_LEVEL_INFO);
         if (argc < 6 || getsockopt(ETCD_FD, SOL_SOCKET, SO_TYPE, &type, &size) == -1 ||
             type != SOCK_SEQPACKET) {
-                fprintf(stderr, "haven-etcd is started by havend, not by hand\n");
+                fprintf(stderr, "haven-etcd is an internal helper of havend; do not run it directly\n");
                 return 2;
         }
         close_range(ETCD_FD + 1, ~0U, 0);
@@ -356,7 +357,7 @@ int main(int argc, char **argv)
         if (error) {
                 char cause[PRIVILEGE_TEXT];
 
-                log_error("etcd: cannot begin: %s", privilege_explain_user_switch(error, cause));
+                log_error("etcd: initialization failed: %s", privilege_explain_user_switch(error, cause));
                 return 1;
         }
         while (recv(ETCD_FD, &a->request, sizeof(a->request), 0) == (ssize_t)sizeof(a->request)) {

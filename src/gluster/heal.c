@@ -121,8 +121,7 @@ bool heal_describe(const struct work *w, const struct heal *h, char *text, size_
         if (h->split)
                 n += text_format(
                         text + n, size - n,
-                        "%s%llu files differ and nobody knows which is right: gluster volume heal %s info "
-                        "split-brain",
+                        "%s%llu files are in split brain; run: gluster volume heal %s info split-brain",
                         n ? ", " : "", h->split, w->volume);
         return n > 0;
 }

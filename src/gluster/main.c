@@ -26,7 +26,9 @@
 #define MOUNTS  30     /* tries */
 #define BUSY    10     /* such pauses until who uses the directory loses it */
 
-#define LOST ": its directory is empty. Is its disk mounted? If that is new, see haven-mirror(5), gluster"
+#define LOST                                                                                                 \
+        ": the brick directory is empty; check that its disk is mounted; for a new disk, see "               \
+        "gluster in haven-mirror(5)"
 
 void progress(const char *format, ...)
 {
@@ -75,7 +77,7 @@ static bool is_mounted(const struct work *w)
         int error = mount_table_read("/proc/self/mountinfo", &t);
 
         if (error)
-                fail(AGENT_FAILED, "cannot see what is mounted: %s", strerror(-error));
+                fail(AGENT_FAILED, "cannot read the mount table: %s", strerror(-error));
         const struct mount_entry *e = mount_at(&t, w->mount);
         bool mounted = e && strcmp(e->type, "fuse.glusterfs") == 0;
         mount_table_free(&t);
@@ -97,7 +99,7 @@ static void make_directory(const char *path)
         for (const char *at = path + 1; at; at = strchr(at, '/') ? strchr(at, '/') + 1 : NULL) {
                 text_format(part, sizeof(part), "%.*s", (int)(at - path) + (int)strcspn(at, "/"), path);
                 if (mkdir(part, 0755) == -1 && errno != EEXIST)
-                        fail(AGENT_FAILED, "cannot make %s: %s", part, strerror(errno));
+                        fail(AGENT_FAILED, "cannot create %s: %s", part, strerror(errno));
         }
 }
 
@@ -120,7 +122,7 @@ static void attach(const struct work *w)
         char *argv[] = {"/bin/mount", "-t", "glusterfs", "-o", options, from, (char *)w->mount, NULL};
         for (int i = 0; run(argv, span_s(60), text) != 0; i++) { /* its servers may still be starting */
                 if (i == MOUNTS)
-                        fail(AGENT_FAILED, "%s cannot be mounted: %.300s", w->volume, text);
+                        fail(AGENT_FAILED, "cannot mount %s: %.300s", w->volume, text);
                 usleep(PAUSE);
         }
 }
@@ -132,7 +134,7 @@ static void detach(const struct work *w)
                 if (umount2(w->mount, i < BUSY ? 0 : MNT_DETACH) == 0)
                         continue;
                 if (errno != EBUSY)
-                        fail(AGENT_FAILED, "%s cannot be unmounted: %s", w->mount, strerror(errno));
+                        fail(AGENT_FAILED, "cannot unmount %s: %s", w->mount, strerror(errno));
                 progress("%s is busy", w->mount);
                 usleep(PAUSE);
         }
@@ -143,7 +145,7 @@ static void detach(const struct work *w)
 static void start(struct work *w)
 {
         if (access(COMMAND, X_OK) == -1 || access(CLIENT, X_OK) == -1)
-                fail(AGENT_NOT_INSTALLED, "gluster is missing: install glusterfs-server");
+                fail(AGENT_NOT_INSTALLED, "gluster is not installed; install glusterfs-server");
         make_directory(w->mount);
         if (w->self < COPIES)
                 make_directory(w->brick);
@@ -153,7 +155,7 @@ static void start(struct work *w)
         volume_prepare(w);
         attach(w);
         while (!is_served(w)) {
-                progress("waits until enough copies are there");
+                progress("waiting for a quorum of bricks");
                 usleep(PAUSE);
         }
 }
@@ -166,10 +168,10 @@ static void await_healing(const struct work *w)
 
         while (heal_ask(w, &h) && heal_describe(w, &h, text, sizeof(text))) {
                 if (instant_reached(instant_now(), w->end)) {
-                        printf("haven-event:goes although not all is healed: %s\n", text);
+                        printf("haven-event:stopping although healing is incomplete: %s\n", text);
                         return;
                 }
-                progress("waits: %s", text);
+                progress("waiting: %s", text);
                 usleep(2 * PAUSE);
         }
 }
@@ -197,11 +199,11 @@ static void monitor(struct work *w)
         if (!is_mounted(w))
                 exit(AGENT_NOT_RUNNING);
         if (!is_served(w))
-                fail(AGENT_FAILED, "%s does not answer: are two of its copies there?", w->mount);
+                fail(AGENT_FAILED, "%s does not respond; at least two bricks must be online", w->mount);
         volume_look(w);
         pool_complete(w);
         if (!heal_ask(w, &h))
-                fail(AGENT_DEGRADED, "glusterd does not say how its copies are");
+                fail(AGENT_DEGRADED, "glusterd does not report the heal status");
         heal_hurry(w, &h);
         if (heal_describe(w, &h, text, sizeof(text)))
                 fail(AGENT_DEGRADED, "%s%s", text, h.away[w->self] && copy_lost(w) ? LOST : "");
@@ -240,8 +242,8 @@ int main(int argc, char **argv)
 
         take_nodes(&w, parameter("OCF_RESKEY_CRM_meta_on_node"));
         if (!w.volume[0] || w.count < COPIES) {
-                fprintf(stderr,
-                        "haven-gluster is started by havend, not by hand: see haven-mirror(5), gluster\n");
+                fprintf(stderr, "haven-gluster is an internal helper of havend; do not run it directly (see "
+                                "gluster in haven-mirror(5))\n");
                 return 2;
         }
         /* a third of it is for the rest of a stop */
@@ -254,6 +256,6 @@ int main(int argc, char **argv)
         else if (strcmp(action, "monitor") == 0)
                 monitor(&w);
         else
-                fail(AGENT_NOT_IMPLEMENTED, "it can start, stop and monitor");
+                fail(AGENT_NOT_IMPLEMENTED, "unsupported action; use start, stop or monitor");
         return 0;
 }

@@ -145,7 +145,7 @@ static int version(void)
 static bool end_daemon(void)
 {
         for (int i = 0; i < ENDS && !daemon_end(); i++)
-                progress("waits until glusterd has ended");
+                progress("waiting for glusterd to exit");
         return !daemon_answers();
 }
 
@@ -156,7 +156,8 @@ static void take(const struct work *w, const struct place *p)
 
         if (!end_daemon())
                 fail(AGENT_FAILED,
-                     "was installed anew, and others start glusterd: type 'systemctl disable --now glusterd'");
+                     "this node was reinstalled, and glusterd is started outside haven; run 'systemctl "
+                     "disable --now glusterd'");
         (void)mkdir(OWN "/peers", 0755);
         put(ANEW, "");
         text_format(text, sizeof(text), "UUID=%s\noperating-version=%d\n", p->self, version());
@@ -168,7 +169,7 @@ static void take(const struct work *w, const struct place *p)
                                     w->address[i]);
                         put(path, text);
                 }
-        tell("was on this node before it was installed anew: it is let in again");
+        tell("this node was reinstalled; restored its membership in the gluster pool");
         daemon_start_locked();
 }
 
@@ -185,7 +186,9 @@ static void take_once(const struct work *w, const struct place *p)
 static void fail_for_files(const struct work *w)
 {
         fail(AGENT_FAILED,
-             "was installed anew, and %s has files: move them elsewhere, and the others fill it", w->brick);
+             "this node was reinstalled, but %s contains files; move them away so that the other "
+             "nodes can refill the brick",
+             w->brick);
 }
 
 static bool is_self(const char *uuid)
@@ -212,23 +215,26 @@ bool place_take(const struct work *w)
         if (p.having == 0 && !p.silent)
                 return false;
         if (p.having == 0)
-                progress("waits for glusterd on %s", p.silent);
+                progress("waiting for glusterd on %s", p.silent);
         else if (known && is_self(p.self))
-                progress("waits until the others have told it of %s", w->volume);
+                progress("waiting for the definition of volume %s from the other nodes", w->volume);
         else if (known && ++foreign < SURE) /* but for its UUID, a moment longer */
-                progress("looks whose pool glusterd is in");
+                progress("checking which pool glusterd belongs to");
         else if (known)
                 fail(AGENT_FAILED,
-                     "the others have %s, and glusterd here has another pool, or volumes of its own: see 'gluster pool "
-                     "list' and 'gluster volume list'",
+                     "the other nodes have volume %s, but the local glusterd has a different pool or its "
+                     "own volumes; see 'gluster pool list' and 'gluster volume list'",
                      w->volume);
         else if (p.strange == p.having)
-                progress("is new, and waits for the others to let it in");
+                progress("waiting for the other nodes to add this new node to the pool");
         else if (p.agreeing * 2 < w->count && p.silent)
-                progress("was installed anew, and waits for glusterd on %s, to be sure who it was", p.silent);
+                progress("this node was reinstalled; waiting for glusterd on %s to confirm its previous "
+                         "identity",
+                         p.silent);
         else if (p.agreeing < p.having || p.agreeing * 2 < w->count)
                 fail(AGENT_FAILED,
-                     "was installed anew, and most others know no copy at %s:%s: compare 'gluster volume info %s' there",
+                     "this node was reinstalled, and most other nodes have no brick at %s:%s; check "
+                     "'gluster volume info %s' on them",
                      w->address[w->self], w->brick, w->volume);
         else if (w->self < COPIES && !is_empty(w->brick))
                 fail_for_files(w);
@@ -246,7 +252,7 @@ static void declare_new(const struct work *w)
 
         text_format(copy, sizeof(copy), "%s:%s", w->address[w->self], w->brick);
         do {
-                progress("its copy is new, and the others fill it");
+                progress("the brick is new and is being filled from the other nodes");
                 (void)end_daemon();
                 daemon_start_locked();
                 while (pool_connected() * 2 <= w->count)

@@ -40,7 +40,7 @@ int daemon_lock(void)
         if (fd == -1)
                 fail(AGENT_FAILED, "cannot open " OWN "/haven-lock: %s", strerror(errno));
         while (flock(fd, LOCK_EX | LOCK_NB) == -1 && errno == EWOULDBLOCK) {
-                progress("waits for another volume, which starts glusterd");
+                progress("waiting for another volume to start glusterd");
                 usleep(PAUSE);
         }
         return fd;
@@ -70,8 +70,8 @@ void daemon_start_locked(void)
         bool began = run((char *[]){DAEMON, NULL}, span_s(60), text) == 0;
         while (!daemon_answers()) {
                 if (!began && tries++ == SECOND)
-                        fail(AGENT_FAILED, "glusterd does not start: %.300s", text);
-                progress("waits for glusterd");
+                        fail(AGENT_FAILED, "glusterd failed to start: %.300s", text);
+                progress("waiting for glusterd");
                 usleep(PAUSE);
         }
 }
@@ -201,7 +201,7 @@ static void move_all(const char *cgroup)
                 if (fd == -1)
                         continue;
                 if (write(fd, p.pid, strlen(p.pid)) == -1)
-                        fprintf(stderr, "cannot leave %s to %s: %s\n", p.name, cgroup, strerror(errno));
+                        fprintf(stderr, "cannot move %s to cgroup %s: %s\n", p.name, cgroup, strerror(errno));
                 close(fd);
         }
         if (proc)
@@ -276,13 +276,14 @@ static void gather_pool(const struct work *w)
                 while (ASK(text, "peer", "probe", (char *)w->address[i]) != 0) {
                         if (strstr(text, "another cluster"))
                                 fail(AGENT_FAILED,
-                                     "%s is in another pool of gluster already: see 'gluster pool list' there",
+                                     "%s already belongs to another gluster pool; see 'gluster pool list' on "
+                                     "that node",
                                      w->name[i]);
-                        progress("waits for glusterd on %s", w->name[i]);
+                        progress("waiting for glusterd on %s", w->name[i]);
                         usleep(PAUSE);
                 }
         while (pool_connected() < w->count) {
-                progress("waits until all are connected");
+                progress("waiting for all peers to connect");
                 usleep(PAUSE);
         }
 }
@@ -357,7 +358,7 @@ void volume_prepare(struct work *w)
                         if (w->self == 0)
                                 make(w);
                         else
-                                progress("waits for %s, which makes the volume", w->name[0]);
+                                progress("waiting for %s to create the volume", w->name[0]);
                 }
                 usleep(PAUSE);
         }
@@ -366,7 +367,7 @@ void volume_prepare(struct work *w)
         if (w->self == 0 && is_made(w, info))
                 settle(w, info);
         while (!is_made(w, info) || !strstr(info, "Status: Started")) {
-                progress("waits for %s, which makes the volume", w->name[0]);
+                progress("waiting for %s to create the volume", w->name[0]);
                 usleep(PAUSE);
         }
 }

@@ -44,9 +44,8 @@ static int check_private(const char *path, const struct stat *st, char reason[st
                 return 0;
         const struct passwd *owner = getpwuid(st->st_uid);
         snprintf(reason, KEY_REASON,
-                 "key file %s: unsafe permissions: owner %s (uid %u), mode %04o; whoever reads it can speak "
-                 "for "
-                 "the cluster. Repair: chown root: %s && chmod 600 %s",
+                 "key file %s: unsafe permissions: owner %s (uid %u), mode %04o; anyone who can read "
+                 "the key can act as a node; run: chown root: %s && chmod 600 %s",
                  path, owner ? owner->pw_name : "unknown", st->st_uid, st->st_mode & 07777U, path, path);
         return -EACCES;
 }
@@ -59,9 +58,9 @@ static int read_private(const char *path, char *text, size_t size, char reason[s
         if (fd == -1) {
                 int error = errno;
                 snprintf(reason, KEY_REASON, "key file %s: %s%s", path, strerror(error),
-                         error == ENOENT ? "; `haven keygen` makes it, once in a cluster: all others, "
-                                           "a witness too, have a copy"
-                                         : "");
+                         error == ENOENT
+                                 ? "; copy it from another node, or run 'haven keygen' once for a new cluster"
+                                 : "");
                 return -error;
         }
         /* what is checked and what is read must be one file: by descriptor, not by name */
@@ -75,7 +74,7 @@ static int read_private(const char *path, char *text, size_t size, char reason[s
         if (error)
                 return error;
         if ((size_t)n == size - 1) {
-                snprintf(reason, KEY_REASON, "key file %s: longer than a key file can be", path);
+                snprintf(reason, KEY_REASON, "key file %s: too large for a key file", path);
                 return -EFBIG;
         }
         text[n] = '\0';
@@ -90,26 +89,26 @@ static const char *parse_key(const char *line, struct key *ret_key)
         size_t n;
 
         if (!isdigit((unsigned char)line[0]))
-                return "a key's number was expected";
+                return "expected a key number";
         unsigned long long number = strtoull(line, &end, 10);
         if (number > UINT32_MAX || !isblank((unsigned char)*end))
-                return "a key's number and a blank were expected";
+                return "expected a key number followed by a space";
         while (isblank((unsigned char)*end))
                 end++;
         ret_key->number = (uint32_t)number;
         if (sodium_hex2bin(ret_key->secret, sizeof(ret_key->secret), end, strlen(end), NULL, &n, &hex_end) !=
                     0 ||
             n != KEY_BYTES || hex_end[strspn(hex_end, " \t\r")] != '\0')
-                return "64 hexadecimal digits were expected";
+                return "expected 64 hexadecimal digits";
         if (sodium_is_zero(ret_key->secret, sizeof(ret_key->secret)))
-                return "a key of zeros is no secret";
+                return "the key must not be all zeros";
         return NULL;
 }
 
 static const char *add_key(struct keyring *keys, const char *line)
 {
         if (keys->count == KEYS_MAX)
-                return "two keys are the most: one to seal with, one more to accept";
+                return "a key file can contain at most two keys";
         const char *wrong = parse_key(line, &keys->key[keys->count]);
         if (!wrong)
                 keys->count++;
@@ -134,7 +133,7 @@ static int parse_keys(const char *path, char *text, struct keyring *keys, char r
         }
         if (keys->count > 0)
                 return 0;
-        snprintf(reason, KEY_REASON, "key file %s: holds no key; make one with `haven keygen`", path);
+        snprintf(reason, KEY_REASON, "key file %s: contains no key; create one with 'haven keygen'", path);
         return -EBADMSG;
 }
 

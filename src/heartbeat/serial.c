@@ -248,13 +248,12 @@ static void line_open(struct line *l)
         if (error && fd >= 0)
                 close(fd);
         if (error == -EBUSY && l->error != error)
-                log_warning("serial %s: %s has it; waiting until it is free", l->device,
+                log_warning("serial %s: in use by %s; waiting until it is free", l->device,
                             owner[0] ? owner : "another program");
         else if (!error && owner[0])
-                log_warning(
-                        "serial %s: %s has it open too and takes part of what arrives: stop that program, or "
-                        "name another line",
-                        l->device, owner);
+                log_warning("serial %s: also opened by %s, which consumes some of the heartbeats; stop that "
+                            "program, or use another serial line",
+                            l->device, owner);
         if (error) {
                 start_timer(l, l->retry);
                 l->retry = span_min(span_times(l->retry, 2), RETRY_MAX);

@@ -68,7 +68,7 @@ haven_checker = executable('haven-checker', checker_sources,
 
 # One look at this machine, which may hang.
 haven_look_sql = []
-haven_look = executable('haven-look', '../monitor/look/main.c', link_whole: helper_lib, install: true, install_dir: libexecdir)
+haven_look = executable('haven-look', '../monitor/look/main.c', include_directories: inc, link_with: base_lib, link_whole: helper_lib, install: true, install_dir: libexecdir)
 
 # One look at a database server, by its own client library. (Sanitizers take more addresses than their limit.)
 look_args = get_option('b_sanitize') == 'none' ? [] : ['-DSANITIZED']

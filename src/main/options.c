@@ -11,20 +11,19 @@
 
 static const char usage[] =
         "Usage: havend [-c FILE] [-n NODE] [-f] [--run-dir DIR] [--state-dir DIR]\n"
-        "       havend --witness [-c FILE] [-f] [--run-dir DIR] [--state-dir DIR]\n"
-        "\n"
-        "Runs this node of a haven cluster.\n"
-        "\n"
-        "  -c, --config FILE    configuration, the same on every node (" PATH_CONFIG_DEFAULT ")\n"
-        "  -n, --node NODE      which node of it this is (the host's name)\n"
+        "       havend --witness [-c FILE] [-f] [--run-dir DIR] [--state-dir DIR]\n\n"
+        "Runs a node of a haven high-availability cluster.\n\n"
+        "  -c, --config FILE    configuration file, identical on all nodes (default: " PATH_CONFIG_DEFAULT
+        ")\n"
+        "  -n, --node NODE      name of this node (default: the host name)\n"
         "  -f, --foreground     stay in the foreground and log to standard error\n"
-        "      --run-dir DIR    lock and control socket (" PATH_RUN_DEFAULT ")\n"
-        "      --state-dir DIR  what must survive a reboot (" PATH_STATE_DEFAULT ")\n"
-        "      --can-take-over LAYOUT  only say whether this havend could go on for a running one\n"
-        "  -h, --help           print this and exit\n"
-        "      --version        print the version and exit\n"
-        "\n"
-        "havend(8), haven(8), haven.conf(5)\n";
+        "      --run-dir DIR    directory for the lock file and control socket (default: " PATH_RUN_DEFAULT
+        ")\n"
+        "      --state-dir DIR  directory for persistent state (default: " PATH_STATE_DEFAULT ")\n"
+        "      --can-take-over LAYOUT  only test whether this havend can replace the running one\n"
+        "  -h, --help           show this help and exit\n"
+        "      --version        show the version and exit\n\n"
+        "See havend(8), haven(8) and haven.conf(5).\n";
 
 enum { OPTION_RUN_DIR = 256, OPTION_STATE_DIR, OPTION_VERSION, OPTION_TAKE_OVER };
 
@@ -54,9 +53,8 @@ static bool take_node(const char *given, char node[static NAME_SIZE], FILE *erro
         if (text_is_name(given) && text_copy(node, NAME_SIZE, given))
                 return true;
         fprintf(errors,
-                "havend: '%s' cannot be the name of a node: give the one in the configuration with -n (up to "
-                "%d "
-                "letters, digits, '.', '_', '-')\n",
+                "havend: '%s' is not a valid node name (up to %d letters, digits, '.', '_' or '-'); "
+                "specify the configured name with -n\n",
                 given, NAME_SIZE - 1);
         return false;
 }
@@ -69,7 +67,10 @@ static bool take_layout(const char *given, unsigned *ret_layout, FILE *errors)
         *ret_layout = (unsigned)layout;
         if (*end == '\0' && layout > 0 && layout < 1000)
                 return true;
-        fprintf(errors, "havend: '%s' is no layout of a ledger: 'haven restart' gives it\n", given);
+        fprintf(errors,
+                "havend: '%s' is not a valid shared memory layout version; this option is used by "
+                "'haven restart'\n",
+                given);
         return false;
 }
 
@@ -111,15 +112,16 @@ enum options_result options_parse(int argc, char **argv, FILE *out, FILE *errors
                 case 'h': fputs(usage, out); return OPTIONS_DONE;
                 case OPTION_VERSION: fprintf(out, "havend %s\n", HAVEN_VERSION); return OPTIONS_DONE;
                 case ':':
-                        fprintf(errors, "havend: '%s' wants a value, see havend --help\n", argv[optind - 1]);
+                        fprintf(errors, "havend: option '%s' requires a value; see havend --help\n",
+                                argv[optind - 1]);
                         return OPTIONS_WRONG;
                 default:
-                        fprintf(errors, "havend: unknown option '%s', see havend --help\n", argv[optind - 1]);
+                        fprintf(errors, "havend: unknown option '%s'; see havend --help\n", argv[optind - 1]);
                         return OPTIONS_WRONG;
                 }
         }
         if (optind < argc) {
-                fprintf(errors, "havend: unexpected '%s', see havend --help\n", argv[optind]);
+                fprintf(errors, "havend: unexpected argument '%s'; see havend --help\n", argv[optind]);
                 return OPTIONS_WRONG;
         }
         if (!good || defaults(&o, errors) == OPTIONS_WRONG)

@@ -134,11 +134,14 @@ static const char *get_field(uint8_t tag, struct reader *r, struct state *s)
         case STATE_DOCUMENT:
                 return document_decode(r->at, reader_left(r), &s->document) == 0
                                ? NULL
-                               : "damaged: its document cannot be read";
+                               : "corrupt: cannot decode the replicated cluster state";
         default:
-                return tag & FIELD_REQUIRED ? "of a later haven: it holds what this one does not know" : NULL;
+                return tag & FIELD_REQUIRED
+                               ? "written by a newer release of haven, with fields that this release does "
+                                 "not support"
+                               : NULL;
         }
-        return r->failed || reader_left(r) > 0 ? "damaged: its parts do not fit together" : NULL;
+        return r->failed || reader_left(r) > 0 ? "corrupt: inconsistent field lengths" : NULL;
 }
 
 static const char *get_fields(struct reader *r, struct state *s)
@@ -151,12 +154,12 @@ static const char *get_fields(struct reader *r, struct state *s)
                 uint8_t tag = get_u8(r);
                 get_part(r, &content);
                 if (r->failed)
-                        return "damaged: its parts do not fit together";
+                        return "corrupt: inconsistent field lengths";
                 seen |= tag <= STATE_DOCUMENT ? 1U << tag : 0U;
                 wrong = get_field(tag, &content, s);
         }
         if (!wrong && seen != STATE_NEEDED)
-                return "damaged: a part is missing";
+                return "corrupt: a required field is missing";
         return wrong;
 }
 
@@ -172,16 +175,18 @@ static const char *state_decode(const uint8_t *bytes, size_t n, struct state *re
         uint16_t version = get_u16(&r);
         uint32_t length = get_u32(&r);
         if (r.failed)
-                return "cut short";
+                return "corrupt: the file is truncated";
         if (magic != STATE_MAGIC)
                 return "not a haven state file";
         if (version != STATE_VERSION)
-                return "of a version that this haven does not know";
+                return "unsupported format version";
         if (reader_left(&r) < STATE_HASH || reader_left(&r) - STATE_HASH != length)
-                return reader_left(&r) < (size_t)length + STATE_HASH ? "cut short" : "longer than it says";
+                return reader_left(&r) < (size_t)length + STATE_HASH
+                               ? "corrupt: the file is truncated"
+                               : "corrupt: unexpected data at the end of the file";
         hash(bytes, n - STATE_HASH, digest);
         if (memcmp(digest, bytes + n - STATE_HASH, STATE_HASH) != 0)
-                return "damaged: its checksum does not match";
+                return "corrupt: checksum mismatch";
         reader_init(&fields, r.at, length);
         const char *wrong = get_fields(&fields, &s);
         if (!wrong)
@@ -202,7 +207,7 @@ int state_load(const char *dir, struct state *ret_state, char text[static STATE_
         }
         ssize_t n = file_read(path, bytes, sizeof(bytes));
         if (n == -EFBIG)
-                wrong = "longer than a state can be";
+                wrong = "too large for a state file";
         else if (n < 0)
                 wrong = strerror((int)-n);
         else
@@ -292,7 +297,7 @@ static int forget_copies(const char *dir, char text[static STATE_TEXT])
         if (all)
                 closedir(all);
         if (error)
-                snprintf(text, STATE_TEXT, "%s: cannot delete what databases remember: %s", path,
+                snprintf(text, STATE_TEXT, "%s: cannot delete the saved database state: %s", path,
                          strerror(-error));
         return error;
 }
@@ -303,23 +308,21 @@ int state_init(const char *dir, const char *node, bool force, char text[static S
 
         if (mkdir(dir, 0700) == -1 && errno != EEXIST) {
                 error = -errno;
-                snprintf(text, STATE_TEXT, "%s: cannot make the state directory: %s", dir, strerror(-error));
+                snprintf(text, STATE_TEXT, "%s: cannot create the state directory: %s", dir,
+                         strerror(-error));
                 return error;
         }
         if (state_exists(dir) && !force) {
                 snprintf(text, STATE_TEXT,
-                         "%s: this node has a state already; with --force it forgets what it promised: only "
-                         "when "
-                         "havend is stopped here and no other node counts on it",
+                         "%s: this node is already initialized; --force erases its votes and is safe only "
+                         "if havend is stopped here and no other node depends on this node's vote",
                          dir);
                 return -EEXIST;
         }
         int lock = state_exists(dir) ? state_lock(dir) : -1;
         if (lock == -EWOULDBLOCK) {
                 snprintf(text, STATE_TEXT,
-                         "%s: a havend runs by this state, and would go on by what it remembers: stop it "
-                         "first",
-                         dir);
+                         "%s: the state directory is in use by a running havend; stop it first", dir);
                 return -EBUSY;
         }
         error = forget_copies(dir, text);

@@ -1,5 +1,6 @@
 #include "monitor/checker_inside.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "monitor/packet.h"
@@ -147,12 +148,12 @@ static void all_unknown(struct checker *c, int error)
 /* The process is no more, or was never there: say so, and try again later. */
 static void process_lost(struct checker *c, const char *why, int error)
 {
-        char wait[SPAN_TEXT];
+        char wait[DURATION_TEXT];
 
         if (instant_reached(instant_now(), instant_add(c->born, lived_well)))
                 c->retry_after = retry_least;
-        log_error("checker: %s; its checks are unknown, starting it again in %s", why,
-                  span_format(c->retry_after, wait));
+        log_error("checker: %s; check results are unknown until it is restarted in %s", why,
+                  duration_readable(c->retry_after, wait));
         uv_timer_start(c->timer, on_timer, (uint64_t)span_to_ms(c->retry_after), 0);
         c->retry_after = span_min(span_times(c->retry_after, 2), retry_most);
         forget_stopping(c);
@@ -178,7 +179,7 @@ static void on_child_exit(void *user, int status)
                 not_run(c, child_status_error(status));
                 return;
         }
-        snprintf(why, sizeof(why), "the process died (%s)", child_status_format(status, how));
+        snprintf(why, sizeof(why), "haven-checker exited (%s)", child_status_format(status, how));
         process_lost(c, why, 0);
 }
 
@@ -254,7 +255,7 @@ static void on_timer(uv_timer_t *timer)
                 uv_timer_stop(timer);
                 checker_settle(c);
         } else if (++c->silent_ticks >= SILENT_TICKS_MAX) {
-                process_kill(c, "the process is frozen, killed it");
+                process_kill(c, "haven-checker hung and was killed");
         } else {
                 saved_renew(c);
         }
@@ -397,7 +398,7 @@ static void on_socket(uv_poll_t *poll, int status, int events)
                         return;
                 }
                 if (checker_packet_decode(bytes, (size_t)n, &p) != 0 || !report_possible(&p, instant_now())) {
-                        process_kill(c, "the process sent a report that cannot be, killed it");
+                        process_kill(c, "haven-checker sent an invalid report and was killed");
                         return;
                 }
                 c->silent_ticks = 0;

@@ -30,7 +30,7 @@ struct check_result {
         instant told;       /* when it was told so, by a trap; zero: it was not */
         int failures;       /* in a row, seen by this process */
         const char *said;   /* what was seen there beyond the reason; NULL: nothing. Valid during the call */
-        const char *text;   /* for people: "http://10.0.0.111/: status 503, wanted 200-399"; valid
+        const char *text; /* for people: "http://10.0.0.111/: unexpected status 503, expected 200-399"; valid
                                during the call */
 };
 

@@ -1,5 +1,6 @@
 #include "monitor/reason.h"
 
+#include "base/duration.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -22,30 +23,32 @@ static const struct {
         const char *text;
         enum tail tail;
 } reasons[REASONS] = {
-        [REASON_WORKS] = {"works", FINDING_WORKS, "answers", TAIL_TOOK},
-        [REASON_REFUSED] = {"refused", FINDING_BROKEN, "connection refused, nobody listens", TAIL_NONE},
+        [REASON_WORKS] = {"works", FINDING_WORKS, "succeeded", TAIL_TOOK},
+        [REASON_REFUSED] = {"refused", FINDING_BROKEN, "connection refused", TAIL_NONE},
         [REASON_NO_CONNECTION] = {"no-connection", FINDING_BROKEN, "no connection", TAIL_TIMEOUT},
-        [REASON_NO_ANSWER] = {"no-answer", FINDING_BROKEN, "connected, but no complete answer", TAIL_TIMEOUT},
-        [REASON_SILENT] = {"silent", FINDING_BROKEN, "no answer", TAIL_TIMEOUT},
-        [REASON_NO_LOOKUP] = {"no-lookup", FINDING_BROKEN, "the name servers did not answer", TAIL_TIMEOUT},
+        [REASON_NO_ANSWER] = {"no-answer", FINDING_BROKEN, "connected, but no complete response",
+                              TAIL_TIMEOUT},
+        [REASON_SILENT] = {"silent", FINDING_BROKEN, "no response", TAIL_TIMEOUT},
+        [REASON_NO_LOOKUP] = {"no-lookup", FINDING_BROKEN, "no response from the name servers", TAIL_TIMEOUT},
         [REASON_RESET] = {"reset", FINDING_BROKEN, "connection reset", TAIL_NONE},
-        [REASON_CLOSED] = {"closed", FINDING_BROKEN, "closed before a complete answer", TAIL_NONE},
-        [REASON_UNREACHABLE] = {"unreachable", FINDING_BROKEN, "cannot be reached", TAIL_ERRNO},
-        [REASON_BAD_STATUS] = {"bad-status", FINDING_BROKEN, "status", TAIL_NUMBER},
-        [REASON_MISMATCH] = {"mismatch", FINDING_BROKEN, "the answer is not the expected one", TAIL_NONE},
-        [REASON_BAD_ANSWER] = {"bad-answer", FINDING_BROKEN, "the answer is not proper", TAIL_NONE},
-        [REASON_NAME_NOT_FOUND] = {"name-not-found", FINDING_BROKEN, "the name is not known", TAIL_NONE},
-        [REASON_TLS] = {"tls", FINDING_BROKEN, "no TLS session", TAIL_NONE},
-        [REASON_CERTIFICATE] = {"certificate", FINDING_BROKEN, "the certificate is not good", TAIL_NONE},
-        [REASON_LIMIT] = {"limit", FINDING_BROKEN, "beyond its limit", TAIL_NONE},
-        [REASON_DENIED] = {"denied", FINDING_BROKEN, "the login is refused", TAIL_NONE},
-        [REASON_MISSING] = {"missing", FINDING_BROKEN, "is not there", TAIL_NONE},
-        [REASON_FAILED] = {"failed", FINDING_BROKEN, "fails with exit status", TAIL_NUMBER},
-        [REASON_KILLED] = {"killed", FINDING_BROKEN, "was ended by signal", TAIL_NUMBER},
-        [REASON_UNFINISHED] = {"unfinished", FINDING_BROKEN, "did not end", TAIL_TIMEOUT},
-        [REASON_NOT_YET] = {"not-yet", FINDING_NONE, "not looked at so far", TAIL_NONE},
-        [REASON_LOCAL] = {"local", FINDING_NONE, "this node could not look", TAIL_ERRNO},
-        [REASON_NO_CHECKER] = {"no-checker", FINDING_NONE, "the checker does not run", TAIL_ERRNO},
+        [REASON_CLOSED] = {"closed", FINDING_BROKEN, "connection closed before the response was complete",
+                           TAIL_NONE},
+        [REASON_UNREACHABLE] = {"unreachable", FINDING_BROKEN, "unreachable", TAIL_ERRNO},
+        [REASON_BAD_STATUS] = {"bad-status", FINDING_BROKEN, "unexpected status", TAIL_NUMBER},
+        [REASON_MISMATCH] = {"mismatch", FINDING_BROKEN, "unexpected response", TAIL_NONE},
+        [REASON_BAD_ANSWER] = {"bad-answer", FINDING_BROKEN, "invalid response", TAIL_NONE},
+        [REASON_NAME_NOT_FOUND] = {"name-not-found", FINDING_BROKEN, "name not found", TAIL_NONE},
+        [REASON_TLS] = {"tls", FINDING_BROKEN, "TLS handshake failed", TAIL_NONE},
+        [REASON_CERTIFICATE] = {"certificate", FINDING_BROKEN, "invalid certificate", TAIL_NONE},
+        [REASON_LIMIT] = {"limit", FINDING_BROKEN, "threshold violated", TAIL_NONE},
+        [REASON_DENIED] = {"denied", FINDING_BROKEN, "login refused", TAIL_NONE},
+        [REASON_MISSING] = {"missing", FINDING_BROKEN, "not found", TAIL_NONE},
+        [REASON_FAILED] = {"failed", FINDING_BROKEN, "failed with exit status", TAIL_NUMBER},
+        [REASON_KILLED] = {"killed", FINDING_BROKEN, "killed by signal", TAIL_NUMBER},
+        [REASON_UNFINISHED] = {"unfinished", FINDING_BROKEN, "did not finish", TAIL_TIMEOUT},
+        [REASON_NOT_YET] = {"not-yet", FINDING_NONE, "not checked yet", TAIL_NONE},
+        [REASON_LOCAL] = {"local", FINDING_NONE, "this node could not run the check", TAIL_ERRNO},
+        [REASON_NO_CHECKER] = {"no-checker", FINDING_NONE, "haven-checker is not running", TAIL_ERRNO},
 };
 
 enum finding reason_finding(enum reason reason)
@@ -96,7 +99,7 @@ int whole_letters(const char *text, int most)
 const char *outcome_format(const struct outcome *o, const char *target, span timeout,
                            char text[static REASON_TEXT])
 {
-        char duration[SPAN_TEXT];
+        char duration[DURATION_TEXT];
         char *at = text, *end = text + REASON_TEXT;
 
         assert(o->reason < REASONS);
@@ -104,7 +107,7 @@ const char *outcome_format(const struct outcome *o, const char *target, span tim
         switch (reasons[o->reason].tail) {
         case TAIL_NONE: break;
         case TAIL_TIMEOUT:
-                at += snprintf(at, (size_t)(end - at), " within %s", span_format(timeout, duration));
+                at += snprintf(at, (size_t)(end - at), " within %s", duration_readable(timeout, duration));
                 break;
         case TAIL_ERRNO:
                 if (o->detail != 0)
@@ -112,7 +115,7 @@ const char *outcome_format(const struct outcome *o, const char *target, span tim
                 break;
         case TAIL_NUMBER: at += snprintf(at, (size_t)(end - at), " %d", o->detail); break;
         case TAIL_TOOK:
-                at += snprintf(at, (size_t)(end - at), " in %s", span_format(o->took, duration));
+                at += snprintf(at, (size_t)(end - at), " in %s", duration_readable(o->took, duration));
                 break;
         }
         if (o->said != NULL)

@@ -63,7 +63,7 @@ bool said_is_clean(const char *said, size_t n);
 int whole_letters(const char *text, int most);
 
 #define REASON_TEXT 800
-/* A line for people: "http://10.0.0.111/: status 503, wanted 200-399". `target` is check_target()'s,
+/* A line for people: "http://10.0.0.111/: unexpected status 503, expected 200-399". `target` is check_target()'s,
  * `timeout` the check's. Returns `text`. */
 const char *outcome_format(const struct outcome *o, const char *target, span timeout,
                            char text[static REASON_TEXT]);

@@ -97,12 +97,13 @@ static void must(int result, const char *what)
  * looked up; they would keep clients waiting where that hangs. */
 static void set_apart(const struct server *s)
 {
-        must(unshare(CLONE_NEWUTS | CLONE_NEWNS), "cannot get a host name of its own");
-        must(sethostname(s->name, strlen(s->name)), "cannot set its host name");
-        must(mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL), "cannot leave the mounts of the machine");
+        must(unshare(CLONE_NEWUTS | CLONE_NEWNS), "cannot create UTS and mount namespaces");
+        must(sethostname(s->name, strlen(s->name)), "cannot set the host name of the NFS server");
+        must(mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL),
+             "cannot isolate the mounts of the NFS server");
         must(mount("tmpfs", "/run", "tmpfs", MS_NOSUID | MS_NODEV, "mode=755,size=16m"),
-             "cannot make its /run");
-        must(mkdir("/run/ganesha", 0755), "cannot make /run/ganesha");
+             "cannot mount a private /run");
+        must(mkdir("/run/ganesha", 0755), "cannot create /run/ganesha");
         int fd = open("/run/no-resolver", O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
         close(fd);
         (void)mount("/run/no-resolver", "/etc/resolv.conf", NULL, MS_BIND, NULL); /* it may be missing */
@@ -116,20 +117,20 @@ static void __attribute__((noreturn)) serve(const struct server *s)
             log = open(s->log, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND, 0600);
 
         setsid();
-        must(log, "cannot write its log");
+        must(log, "cannot open the log file");
         dup2(null, 0);
         dup2(log, 1);
         dup2(log, 2);
         close_range(3, ~0U, 0);
         set_apart(s);
         FILE *f = fopen(SETTINGS, "we");
-        must(f ? 0 : -1, "cannot write its settings");
+        must(f ? 0 : -1, "cannot write the ganesha configuration");
         int error = settings_write(s, f);
         errno = -error;
-        must(error ? -1 : 0,
-             error == -EEXIST ? "two exports have the same number: rename one" : "its settings");
-        must(fclose(f), "cannot write its settings");
-        must(chdir("/"), "cannot leave the directory");
+        must(error ? -1 : 0, error == -EEXIST ? "two export paths hash to the same export ID; rename one"
+                                              : "cannot generate the ganesha configuration");
+        must(fclose(f), "cannot write the ganesha configuration");
+        must(chdir("/"), "cannot change the working directory to /");
         execve(argv[0], argv, env);
         must(-1, PROGRAM);
         _exit(127);
@@ -169,14 +170,14 @@ static void prepare(const struct server *s)
         char path[512];
 
         if (access(PROGRAM, X_OK) == -1)
-                fail(AGENT_NOT_INSTALLED, "%s is missing: install nfs-ganesha and nfs-ganesha-vfs", PROGRAM);
+                fail(AGENT_NOT_INSTALLED, "%s is missing; install nfs-ganesha and nfs-ganesha-vfs", PROGRAM);
         for (const char *at = s->exports; *at; at += strcspn(at, "\n") + (at[strcspn(at, "\n")] == '\n')) {
                 text_format(path, sizeof(path), "%.*s", (int)strcspn(at, "\n"), at);
                 if (directory_make(path))
-                        tell("made %s, which was not there; it is root's", path);
+                        tell("created the missing directory %s, owned by root", path);
         }
         if (mkdir(s->state, 0700) == -1 && errno != EEXIST)
-                fail(AGENT_ARGUMENTS, "cannot make %s: %s", s->state, strerror(errno));
+                fail(AGENT_ARGUMENTS, "cannot create %s: %s", s->state, strerror(errno));
         forget_unfinished(s);
 }
 
@@ -190,19 +191,18 @@ static void start(const struct server *s)
         prepare(s);
         if (ask(s->address, s->port, 1000))
                 fail(AGENT_FAILED,
-                     "another NFS server answers at port %d here: systemctl disable --now nfs-server "
-                     "nfs-ganesha",
+                     "another NFS server is using port %d; run: systemctl disable --now nfs-server nfs-ganesha",
                      s->port);
         pid_t child = fork();
         if (child == 0)
                 serve(s);
         int n = snprintf(pid, sizeof(pid), "%d\n", child);
         if (child == -1 || file_replace(s->record, pid, (size_t)n, 0600) < 0)
-                fail(AGENT_FAILED, "cannot start it: %s", strerror(errno));
+                fail(AGENT_FAILED, "cannot start ganesha: %s", strerror(errno));
         while (!ask(s->address, s->port, 1000)) {
                 if (waitpid(child, &status, WNOHANG) == child) {
                         last_words(s, why, sizeof(why));
-                        fail(AGENT_FAILED, "ganesha ends at once: %s", why);
+                        fail(AGENT_FAILED, "ganesha exited during startup: %s", why);
                 }
                 usleep(PAUSE);
         }
@@ -228,7 +228,7 @@ static void monitor(const struct server *s)
         if (!find(s))
                 exit(AGENT_NOT_RUNNING);
         if (!ask(s->address, s->port, 10000))
-                fail(AGENT_FAILED, "it runs, and does not answer at port %d", s->port);
+                fail(AGENT_FAILED, "ganesha is running but does not respond on port %d", s->port);
 }
 
 int main(int argc, char **argv)
@@ -249,7 +249,8 @@ int main(int argc, char **argv)
 
         if (!s.exports[0] || !s.record[0] || !s.name[0]) {
                 fprintf(stderr,
-                        "haven-nfs is started by havend, not by hand: see haven-filesystem(5), nfs\n");
+                        "haven-nfs is an internal helper of havend; do not run it directly (see nfs in "
+                        "haven-filesystem(5))\n");
                 return 2;
         }
         text_format(log, sizeof(log), "%s.log", s.record);
@@ -261,6 +262,6 @@ int main(int argc, char **argv)
         else if (strcmp(action, "monitor") == 0)
                 monitor(&s);
         else
-                fail(AGENT_NOT_IMPLEMENTED, "it can start, stop and monitor");
+                fail(AGENT_NOT_IMPLEMENTED, "unsupported action; use start, stop or monitor");
         return 0;
 }

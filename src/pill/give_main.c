@@ -4,6 +4,7 @@
  * Started by havend for `agent = disk`. "off" is done only when the node has taken the pill and its own
  * watchdog has had the time to reset it, or when it lived and then shows another boot. What does not read its
  * pills is not switched off by one: then the pill is taken back, and it failed. */
+#include "base/duration.h"
 #include "base/text.h"
 #include "disk/area.h"
 #include "pill/pill.h"
@@ -183,14 +184,15 @@ static int wait_for_the_watchdog(const struct giver *g, struct disk_life *life)
         bool alive = true;
         span wait = span_add(timing_stretched(life->watchdog), g->told->reset);
         instant over = instant_add(instant_now(), span_add(wait, span_s(1)));
-        char text[SPAN_TEXT];
+        char text[DURATION_TEXT];
 
         while (instant_before(instant_now(), over)) {
                 if (look(g, life, &alive) == SIGN_BOOTED)
-                        return say(0, "it took the pill, and has booted since");
+                        return say(0, "the node accepted the poison pill and has rebooted");
                 pause_ms(LOOK_MS);
         }
-        return say(0, "it took the pill, and its watchdog has had its time, %s", span_format(wait, text));
+        return say(0, "the node accepted the poison pill, and its watchdog has expired (waited %s)",
+                   duration_readable(wait, text));
 }
 
 static int give(const struct giver *g, struct disk_life *life)
@@ -201,31 +203,35 @@ static int give(const struct giver *g, struct disk_life *life)
         instant until = instant_add(instant_now(), span_sub(t->timeout, needs));
         enum sign sign = SIGN_NONE;
         bool alive = false;
-        char text[SPAN_TEXT], least[SPAN_TEXT];
+        char text[DURATION_TEXT], least[SPAN_TEXT];
 
         needs = span_add(needs, ALIVE_FOR);
         if (t->timeout.us <= needs.us)
-                return say(1, "its watchdog takes %s: timeout must be %s or more",
-                           span_format(life->watchdog, text),
+                return say(1,
+                           "the node's watchdog timeout is %s; set the timeout of the fence device to "
+                           "%s or more",
+                           duration_readable(life->watchdog, text),
                            span_format(span_s(needs.us / 1000000 + 2), least));
         while (pill.number == 0)
                 randombytes_buf(&pill.number, sizeof(pill.number));
         memcpy(pill.boot, life->boot, PILL_BOOT);
         int error = pill_write(g, &pill);
         if (error)
-                return say(1, "the pill cannot be written: %s", strerror(-error));
+                return say(1, "cannot write the poison pill: %s", strerror(-error));
         while (sign != SIGN_ANOTHER && instant_before(instant_now(), until)) {
                 sign = look(g, life, &alive);
                 if (sign == SIGN_BOOTED)
-                        return say(0, "it has booted since");
+                        return say(0, "the node has rebooted");
                 if (sign == SIGN_TAKEN)
                         return wait_for_the_watchdog(g, life);
                 pause_ms(LOOK_MS);
         }
         pill_write(g, &(struct disk_pill){.number = 0});
         if (sign == SIGN_ANOTHER)
-                return say(1, "it runs another boot than it had said on the disk; the pill was taken back");
-        return say(1, "it does not take the pill: dead, or cut off from the disk; it was taken back");
+                return say(1, "the node's boot ID differs from the one that it had recorded on the disk; "
+                              "the poison pill was withdrawn");
+        return say(1, "the node did not accept the poison pill (it is down or cannot reach the disk); the "
+                      "pill was withdrawn");
 }
 
 static int off(const struct giver *g)
@@ -234,10 +240,10 @@ static int off(const struct giver *g)
         enum disk_refusal is = life_read(g, &life);
 
         if (is != DISK_OK)
-                return say(1, "it has not said on the disk that it reads its pills: %s",
+                return say(1, "the node has not registered for poison pills on the disk: %s",
                            disk_refusal_text(is));
         if (life.watchdog.us == 0)
-                return say(1, "it has no watchdog armed: that it took a pill would prove nothing");
+                return say(1, "the node has no armed watchdog, so a poison pill cannot guarantee a reset");
         return give(g, &life);
 }
 
@@ -248,13 +254,13 @@ static int status(const struct giver *g)
         instant until = instant_add(instant_now(), ALIVE_FOR);
 
         if (life_read(g, &first) != DISK_OK)
-                return say(1, "it has not said on the disk that it reads its pills");
+                return say(1, "the node has not registered for poison pills on the disk");
         while (instant_before(instant_now(), until)) {
                 pause_ms(LOOK_MS);
                 if (life_read(g, &now) == DISK_OK && now.count != first.count)
-                        return say(0, "it reads its pills");
+                        return say(0, "the node is checking the disk for poison pills");
         }
-        return say(1, "no sign of life on the disk: off, or cut off from it");
+        return say(1, "no disk heartbeat from the node: it is down or cannot reach the disk");
 }
 
 int main(void)
@@ -264,7 +270,8 @@ int main(void)
         char why[AREA_TEXT];
 
         if (!listen_to(&told))
-                return say(1, "haven-fence-disk is started by havend, for fence { agent = disk }");
+                return say(1, "haven-fence-disk is an internal helper of havend for fence { agent = disk "
+                              "}; do not run it directly");
         if (area_open(&g.area, told.device, true, why) != 0 ||
             area_identify(&g.area, told.cluster, (uint8_t)told.nodes, &g.header, why) != 0)
                 return say(1, "%s %s", told.device, why);
@@ -272,5 +279,5 @@ int main(void)
                 return off(&g);
         if (strcmp(told.action, "status") == 0)
                 return status(&g);
-        return say(1, "a pill knows off and status only");
+        return say(1, "unsupported action '%s'; use 'off' or 'status'", told.action);
 }

@@ -56,11 +56,11 @@ static int say_alive(struct pill *p)
 static void take(struct pill *p, uint8_t from, uint64_t number)
 {
         if (pwrite(p->mark, p->life.boot, PILL_BOOT, 0) != PILL_BOOT || fdatasync(p->mark) == -1)
-                log_error("pill: it cannot be noted: %s", strerror(errno));
+                log_error("pill: cannot record the poison pill: %s", strerror(errno));
         atomic_store(&p->ledger->reset_wanted, LEDGER_RESET_PILL);
         send(SOCKET, &from, sizeof(from), MSG_NOSIGNAL | MSG_DONTWAIT);
         p->life.taken = number;
-        log_error("pill: node %u wants this machine off -> it resets itself", from + 1U);
+        log_error("pill: received a poison pill from node %u; resetting this machine", from + 1U);
 }
 
 static int look(struct pill *p)
@@ -104,11 +104,11 @@ static void turn(struct pill *p)
         if (!error)
                 error = say_alive(p);
         if (error && error != p->told)
-                log_error("pill: the disk cannot be read and written: %s -> nobody can have this machine "
-                          "reset by it",
+                log_error("pill: cannot read and write the disk: %s; other nodes cannot fence this "
+                          "machine with a poison pill",
                           strerror(-error));
         else if (!error && p->told)
-                log_info("pill: the disk works again");
+                log_info("pill: the disk is accessible again");
         p->told = error;
 }
 
@@ -173,7 +173,7 @@ int main(int argc, char **argv)
         log_open("haven-pill", true, LOG_LEVEL_INFO);
         if (argc != 6 || getsockopt(SOCKET, SOL_SOCKET, SO_TYPE, &type, &size) == -1 ||
             type != SOCK_SEQPACKET || ledger_map(STDIN_FILENO, &p.ledger) != 0) {
-                fprintf(stderr, "haven-pill is started by havend, not by hand\n");
+                fprintf(stderr, "haven-pill is an internal helper of havend; do not run it directly\n");
                 return 2;
         }
         close_range(SOCKET + 1, ~0U, 0);

@@ -1,5 +1,6 @@
 #include "supervisor/supervisor.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
 
@@ -82,7 +83,7 @@ bool core_start(struct supervisor *s, instant now)
         assert(s->core == 0);
         s->restart_at = instant_add(now, span_ms(1000));
         if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == -1) {
-                log_error("core: cannot make its socket: %s, trying again in 1 s", strerror(errno));
+                log_error("core: cannot create a socket: %s; retrying in 1 s", strerror(errno));
                 return false;
         }
         s->ledger->core++;
@@ -92,7 +93,7 @@ bool core_start(struct supervisor *s, instant now)
                 core_become(s, pair[1], self);
         close(pair[1]);
         if (pid == -1) {
-                log_error("core: cannot fork: %s, trying again in 1 s", strerror(errno));
+                log_error("core: cannot fork: %s; retrying in 1 s", strerror(errno));
                 close(pair[0]);
                 return false;
         }
@@ -119,8 +120,8 @@ static void on_line(struct supervisor *s, const char *line)
         } else if (strcmp(line, SAY_RESTART) == 0) {
                 handover(s);
         } else {
-                log_warning("core: sent '%s', which this supervisor does not know: 'haven restart' brings "
-                            "both to one release",
+                log_warning("core: sent the unknown request '%s'; run 'haven restart' so that havend and "
+                            "haven-core are of the same release",
                             line);
         }
 }
@@ -170,7 +171,7 @@ static void end(struct supervisor *s, int exit_status)
 static void core_left(struct supervisor *s)
 {
         if (release_wanted(s))
-                release_everything(s, "the core has left and its ledger still holds something");
+                release_everything(s, "haven-core exited without releasing all resources");
         end(s, HAVEND_EXIT_OK);
 }
 
@@ -184,14 +185,15 @@ static bool former_returns(struct supervisor *s, const char *how, bool young)
                 s->former_core = -1;
                 return false;
         }
-        log_error("restart: the later core %s at once -> the one before it again", how);
+        log_error("restart: the new haven-core failed at startup (%s); reverting to the previous version",
+                  how);
         s->use_former = true;
         return true;
 }
 
 static void restart_later(struct supervisor *s, const char *how, instant now)
 {
-        char delay[SPAN_TEXT];
+        char delay[DURATION_TEXT];
         bool young = instant_before(now, instant_add(s->core_started, CORE_SETTLED));
 
         if (former_returns(s, how, young)) {
@@ -203,10 +205,11 @@ static void restart_later(struct supervisor *s, const char *how, instant now)
         span wait = span_ms(restart_delay_ms[step > last ? last : step]);
         s->restart_at = instant_add(now, wait);
         if (wait.us == 0)
-                log_warning("core: %s; starting another, services go on", how);
+                log_warning("core: %s; restarting it while services keep running", how);
         else
-                log_error("core: %s, the %u. in a row that did not live for 1 s; starting another in %s", how,
-                          s->quick_deaths, span_format(wait, delay));
+                log_error("core: %s; it has exited within 1 s of starting %u times in a row; restarting "
+                          "it in %s",
+                          how, s->quick_deaths, duration_readable(wait, delay));
 }
 
 void core_died(struct supervisor *s, int status, instant now)
@@ -222,22 +225,22 @@ void core_died(struct supervisor *s, int status, instant now)
         s->core = 0;
         status_text(status, how, sizeof(how));
         if (s->handing_over) {
-                log_info("restart: core pid %d %s, services go on", (int)pid, how);
+                log_info("restart: core pid %d %s; services keep running", (int)pid, how);
                 s->handing_over = s->use_former = false;
                 s->restart_at = now;
                 return;
         }
         if (status == 0 && (s->stopping || s->core_said_stopped)) {
-                log_info("core: pid %d has left in good order", (int)pid);
+                log_info("core: pid %d exited normally", (int)pid);
                 core_left(s);
         } else if (s->clearing) {
                 s->restart_at = now; /* killed by us; the next one waits until nothing of it is left */
         } else if (s->stopping && !release_wanted(s)) {
-                log_info("core: %s while stopping, holding nothing", how);
+                log_info("core: %s during shutdown; it held no resources", how);
                 end(s, HAVEND_EXIT_OK);
         } else if (!s->ready_once) {
                 /* it has said why itself */
-                log_error("core: %s before it was ready: not started", how);
+                log_error("core: %s during startup; havend was not started", how);
                 end(s, WIFEXITED(status) && status != 0 ? WEXITSTATUS(status) : HAVEND_EXIT_FAILURE);
         } else {
                 restart_later(s, how, now);
@@ -247,11 +250,11 @@ void core_died(struct supervisor *s, int status, instant now)
 void core_stop(struct supervisor *s, bool again, instant now)
 {
         if (again) {
-                release_everything(s, "asked to stop once more");
+                release_everything(s, "a second stop request was received");
                 end(s, HAVEND_EXIT_FAILURE);
                 return;
         }
-        log_info("stopping: the core hands over and leaves");
+        log_info("stopping: handing over the groups before exiting");
         notify("STOPPING=1");
         s->stopping = true;
         s->stop_until = instant_add(now, STOP_PATIENCE);

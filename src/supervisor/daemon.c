@@ -34,12 +34,12 @@ void daemon_begin(struct supervisor *s)
         int fds[2];
 
         if (pipe2(fds, O_CLOEXEC) == -1) {
-                log_error("cannot go into the background: %s", strerror(errno));
+                log_error("cannot run in the background: %s", strerror(errno));
                 exit(HAVEND_EXIT_FAILURE);
         }
         pid_t child = fork();
         if (child == -1) {
-                log_error("cannot go into the background: %s", strerror(errno));
+                log_error("cannot run in the background: %s", strerror(errno));
                 exit(HAVEND_EXIT_FAILURE);
         }
         if (child != 0) {
@@ -51,7 +51,7 @@ void daemon_begin(struct supervisor *s)
         setsid(); /* no terminal; none is ever opened here */
         umask(022);
         if (chdir("/") == -1)
-                log_warning("cannot leave the working directory: %s", strerror(errno));
+                log_warning("cannot change the working directory to /: %s", strerror(errno));
 }
 
 void daemon_ready(struct supervisor *s)
@@ -63,7 +63,7 @@ void daemon_ready(struct supervisor *s)
                 log_open("havend", false, LOG_LEVEL_INFO);
                 stdio_detach();
                 if (write(s->parent, "", 1) != 1)
-                        log_warning("the process that started havend did not wait for it");
+                        log_warning("cannot report readiness: the process that started havend has exited");
                 close(s->parent);
                 s->parent = -1;
         }
@@ -88,6 +88,6 @@ void notify(const char *state)
                 return;
         if (sendto(fd, state, strlen(state), MSG_NOSIGNAL, (const struct sockaddr *)&to,
                    (socklen_t)(offsetof(struct sockaddr_un, sun_path) + n)) == -1)
-                log_warning("systemd: cannot be told '%s': %s", state, strerror(errno));
+                log_warning("systemd: cannot send the notification '%s': %s", state, strerror(errno));
         close(fd);
 }

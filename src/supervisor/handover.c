@@ -81,17 +81,19 @@ void handover(struct supervisor *s)
 
         if (s->stopping || s->clearing || s->handing_over || s->reset_begun || s->watchdog_hungry ||
             !s->core || !s->core_ready) {
-                log_warning("restart: not now, something else is under way");
+                log_warning("restart: refused because havend is starting, stopping or releasing "
+                            "resources; try again later");
                 return;
         }
         former_open(s);
         describe(s, text, sizeof(text));
         options_argv(&s->options, s->program, argv);
-        log_info("restart: going on as %s", s->program);
+        log_info("restart: executing %s", s->program);
         setenv(HANDOVER, text, 1);
         inherit(s, true);
         execv(s->program, argv);
-        log_error("restart: cannot run %s: %s; going on as before", s->program, strerror(errno));
+        log_error("restart: cannot run %s: %s; the current havend keeps running", s->program,
+                  strerror(errno));
         inherit(s, false);
         unsetenv(HANDOVER);
         close(s->former);
@@ -104,19 +106,19 @@ int handover_rehearse(struct supervisor *s)
         int error = path_program("haven-core", s->core_program);
 
         if (error)
-                fprintf(stderr, "havend %s: %s: %s: it is not installed completely\n", HAVEN_VERSION,
+                fprintf(stderr, "havend %s: %s: %s; the installation is incomplete\n", HAVEN_VERSION,
                         s->core_program, strerror(-error));
         else if (s->options.ledger_layout > LEDGER_VERSION)
                 fprintf(stderr,
-                        "havend %s is older than the one that runs, and cannot read its ledger (layout %d, "
-                        "not "
-                        "%u): stop and start havend instead, which moves its groups first\n",
+                        "havend %s is older than the running havend and cannot read its shared memory (it "
+                        "supports layout %d, not %u); stop and start havend instead, which moves its "
+                        "groups to other nodes\n",
                         HAVEN_VERSION, LEDGER_VERSION, s->options.ledger_layout);
         if (error || s->options.ledger_layout > LEDGER_VERSION)
                 return HAVEND_EXIT_FAILURE;
         options_argv(&s->options, s->core_program, argv);
         execv(s->core_program, argv);
-        fprintf(stderr, "%s: cannot be run: %s\n", s->core_program, strerror(errno));
+        fprintf(stderr, "cannot run %s: %s\n", s->core_program, strerror(errno));
         return HAVEND_EXIT_FAILURE;
 }
 
@@ -199,7 +201,7 @@ void handover_resume(struct supervisor *s)
         int error = resume(s, parsed);
         if (error) {
                 log_error("restart: cannot take over: %s%s", strerror(-error),
-                          failed ? "" : "; back to the program before");
+                          failed ? "" : "; reverting to the previous havend");
                 if (!failed && s->former != -1)
                         go_back(s, words);
                 exit(HAVEND_EXIT_FAILURE);
@@ -213,7 +215,7 @@ void handover_resume(struct supervisor *s)
         watchdog_resume(s, instant_now());
         if (failed)
                 return;
-        log_info("restart: havend %s has taken over; its core comes next", HAVEN_VERSION);
+        log_info("restart: havend %s has taken over; restarting haven-core next", HAVEN_VERSION);
         s->handing_over = true;
         s->handover_until = instant_add(instant_now(), HANDOVER_PATIENCE);
         kill(s->core, SIGUSR2);

@@ -37,7 +37,8 @@ static void outlived_core_kill(int fd)
                 return;
         if (process_started(core) != start)
                 return;
-        log_warning("core: pid %d of an earlier havend (pid %d) has outlived it, killed", core, supervisor);
+        log_warning("core: killed pid %d, which was left over from an earlier havend (pid %d)", core,
+                    supervisor);
         kill(core, SIGKILL);
 }
 
@@ -48,7 +49,7 @@ static void lock_write(int fd, const char *text)
         /* for people, for the next supervisor and for who asks whether one lives (main/alive.h): never empty, also while it
          * is written. The lock itself is flock(2)'s. */
         if (pwrite(fd, text, n, 0) != (ssize_t)n || ftruncate(fd, (off_t)n) == -1)
-                log_warning("%s: cannot be written: %s", PATH_LOCK, strerror(errno));
+                log_warning("cannot write %s: %s", PATH_LOCK, strerror(errno));
 }
 
 /* Opened and locked, and still the file of that name: its last owner may have removed it in between. */
@@ -66,8 +67,8 @@ static int open_locked(const char *path)
                         lock_read(fd, text);
                         close(fd);
                         if (error == -EWOULDBLOCK)
-                                log_error("%s: another havend (pid %d) runs with this run directory", path,
-                                          atoi(text));
+                                log_error("%s: another havend (pid %d) is already using this run directory",
+                                          path, atoi(text));
                         return error;
                 }
                 if (fstat(fd, &ours) == 0 && stat(path, &named) == 0 && ours.st_ino == named.st_ino &&
@@ -83,7 +84,7 @@ int lock_take(struct supervisor *s)
         char path[PATH_SIZE], text[LOCK_TEXT];
 
         if (mkdir(dir, 0755) == -1 && errno != EEXIST) {
-                log_error("%s: cannot make the run directory: %s", dir, strerror(errno));
+                log_error("%s: cannot create the run directory: %s", dir, strerror(errno));
                 return HAVEND_EXIT_FAILURE;
         }
         int fd = path_join(dir, PATH_LOCK, path);
@@ -91,7 +92,7 @@ int lock_take(struct supervisor *s)
                 fd = open_locked(path);
         if (fd < 0) {
                 if (fd != -EWOULDBLOCK)
-                        log_error("%s/%s: cannot be locked: %s", dir, PATH_LOCK, strerror(-fd));
+                        log_error("cannot lock %s/%s: %s", dir, PATH_LOCK, strerror(-fd));
                 return HAVEND_EXIT_FAILURE;
         }
         outlived_core_kill(fd);

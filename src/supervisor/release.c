@@ -1,5 +1,6 @@
 #include "supervisor/supervisor.h"
 
+#include "base/duration.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -40,7 +41,7 @@ static unsigned addresses_remove(struct ledger *l, bool all, unsigned *removed)
                         continue;
                 int error = removal_do(&removal, &a->ip, a->prefix, a->ifindex);
                 if (error) {
-                        log_error("address %s: cannot remove it: %s, trying again in 1 s",
+                        log_error("address %s: cannot remove it: %s; retrying in 1 s",
                                   ip_format(&a->ip, text), strerror(-error));
                         left++;
                         continue;
@@ -125,18 +126,18 @@ void release_everything(struct supervisor *s, const char *why)
         s->clear_until = instant_add(instant_now(), CLEAR_PATIENCE);
         release_clear(s, instant_now());
         atomic_fetch_add(&l->released, 1);
-        log_error("released by the supervisor: %s; %u group%s, %u address%s removed, %u left, processes "
-                  "killed%s%s",
+        log_error("released by the supervisor: %s; %u group%s, %u address%s removed, %u remaining, "
+                  "processes killed%s%s",
                   why, groups, groups == 1 ? "" : "s", removed, removed == 1 ? "" : "es", left,
-                  core ? ", the core too" : "", error ? ", but not all" : "");
+                  core ? ", including haven-core" : "", error ? " (some could not be killed)" : "");
         if (error)
-                log_error("cgroup %s: cannot kill what is in it: %s", l->cgroup_root, strerror(-error));
+                log_error("cgroup %s: cannot kill its processes: %s", l->cgroup_root, strerror(-error));
 }
 
 void release_watch(struct supervisor *s, instant now)
 {
         struct ledger *l = s->ledger;
-        char why[96], late[SPAN_TEXT];
+        char why[128], late[DURATION_TEXT];
         bool held = ledger_holds(l);
         unsigned removed = 0;
 
@@ -149,16 +150,17 @@ void release_watch(struct supervisor *s, instant now)
                 return;
         }
         if (held || release_abandoned(s, now)) {
-                snprintf(why, sizeof(why), "the lease ended %s ago and the core %s",
-                         span_format(span_ms(span_to_ms(span_between(lease_end, now))), late),
-                         held      ? "had not let go"
-                         : s->core ? "stands still while it lets go"
-                                   : "has died while it let go");
+                snprintf(why, sizeof(why), "the lease expired %s ago and haven-core %s",
+                         duration_readable(span_ms(span_to_ms(span_between(lease_end, now))), late),
+                         held      ? "had not released its resources"
+                         : s->core ? "hung while releasing its resources"
+                                   : "exited while releasing its resources");
                 release_everything(s, why);
         } else {
                 addresses_remove(l, false, &removed);
                 if (removed)
-                        log_warning("address: %u removed that the core had begun to release", removed);
+                        log_warning("address: removed %u that haven-core had not finished releasing",
+                                    removed);
         }
         if (addresses_left(l) > 0 || release_unfinished(s))
                 s->lease_due = instant_add(now, LOOK_AGAIN);
@@ -172,7 +174,8 @@ void release_gate(struct supervisor *s)
                 return;
         int error = gate_sweep(text_id(s->options.run_dir));
         if (error)
-                log_warning("gate: cannot be taken off every interface: %s", strerror(-error));
+                log_warning("gate: cannot detach the eBPF lease filter from all interfaces: %s",
+                            strerror(-error));
 }
 
 static bool is_core_or_guard(int pid)

@@ -74,11 +74,12 @@ static uint64_t boot_next(const char *state_dir)
 
         if (boot)
                 return boot;
-        log_error("%s/%s: %s: this node has no vote until it is readmitted (a new cluster: haven init)",
+        log_error("%s/%s: %s; this node cannot vote until the other nodes readmit it (for a new cluster, "
+                  "run 'haven init')",
                   state_dir, PATH_BOOT,
-                  error == -EBADMSG ? "damaged, not a count"
+                  error == -EBADMSG ? "corrupt boot counter"
                   : error           ? strerror(-error)
-                                    : "not there");
+                                    : "file not found");
         return error && error != -EBADMSG ? 0 : boot_anew(state_dir);
 }
 
@@ -120,7 +121,7 @@ static void cgroup_setup(struct supervisor *s)
         int error = cgroup_claim(s->options.run_dir, l->cgroup_root, sizeof(l->cgroup_root), &leftovers);
 
         if (leftovers)
-                log_warning("cgroup: processes that an earlier havend left running have been killed");
+                log_warning("cgroup: killed processes that an earlier havend had left running");
         if (error) {
                 struct protections protections = {0};
 
@@ -136,8 +137,8 @@ static void warn_of_others(const char *state_dir)
 
         if (stat(state_dir, &st) == 0 &&
             ((st.st_uid != 0 && st.st_uid != geteuid()) || (st.st_mode & S_IWOTH)))
-                log_warning("%s: others than root may write there, and undo what this node has promised: "
-                            "chown root %s; chmod 700 %s",
+                log_warning("%s is writable by users other than root, who could alter this node's votes; "
+                            "run: chown root %s; chmod 700 %s",
                             state_dir, state_dir, state_dir);
 }
 
@@ -148,7 +149,7 @@ static int state_take(struct supervisor *s)
 
         warn_of_others(s->options.state_dir);
         if (fd == -EWOULDBLOCK) {
-                log_error("%s: another havend runs with this state directory", s->options.state_dir);
+                log_error("%s: another havend is already using this state directory", s->options.state_dir);
                 return fd;
         }
         s->state_lock = fd < 0 ? -1 : fd; /* not there, not readable: said when it is read */
@@ -160,7 +161,8 @@ int supervisor_setup(struct supervisor *s)
         int error = path_program("haven-core", s->core_program);
 
         if (error) {
-                log_error("%s: %s: haven is not installed completely", s->core_program, strerror(-error));
+                log_error("%s: %s; the installation of haven is incomplete", s->core_program,
+                          strerror(-error));
                 return HAVEND_EXIT_FAILURE;
         }
         int status = lock_take(s);
@@ -172,7 +174,7 @@ int supervisor_setup(struct supervisor *s)
         if (!error)
                 error = ledger_create(boot_next(s->options.state_dir), &s->ledger, &s->ledger_fd);
         if (error) {
-                log_error("supervisor: cannot be set up: %s", strerror(-error));
+                log_error("supervisor: initialization failed: %s", strerror(-error));
                 lock_drop(s);
                 return HAVEND_EXIT_FAILURE;
         }

@@ -7,6 +7,7 @@
  * it; and disarmed only at a clean end. */
 #include "supervisor/supervisor.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "main/watchdog.h"
@@ -58,10 +59,11 @@ static void failed(struct supervisor *s, const char *what, int error, instant no
         struct ledger *l = s->ledger;
 
         if (atomic_load(&l->watchdog_state) != -error)
-                log_error("watchdog %s: %s: %s%s, tried again every 10 s", l->watchdog_device, what,
+                log_error("watchdog %s: %s: %s%s; retrying every 10 s", l->watchdog_device, what,
                           strerror(error),
-                          error == EBUSY    ? " (another program holds it; systemd: RuntimeWatchdogSec=0)"
-                          : error == ENOENT ? " (no such device: load its driver, or softdog)"
+                          error == EBUSY
+                                  ? " (another program is using it; for systemd, set RuntimeWatchdogSec=0)"
+                          : error == ENOENT ? " (load the driver of the watchdog, or softdog)"
                                             : "");
         atomic_store(&l->watchdog_state, -error);
         s->watchdog_due = instant_add(now, OPEN_RETRY);
@@ -122,22 +124,23 @@ static int set_time(int fd, int *timeout)
 static void give_up(struct supervisor *s, const char *what, int error, instant now)
 {
         if (write(s->watchdog, "V", 1) != 1)
-                log_warning("watchdog: it may reset this machine all the same");
+                log_warning("watchdog: cannot be disarmed and may reset this machine");
         failed(s, what, error, now);
 }
 
 static void say_armed(const struct ledger *l, enum watchdog_closing closing)
 {
         static const char *const then[] = {
-                [WATCHDOG_GOES_ON] = "; it cannot be disarmed: havend must not be stopped for longer",
+                [WATCHDOG_GOES_ON] =
+                        "; it cannot be disarmed, so havend must not be stopped for longer than that",
                 [WATCHDOG_NEEDS_V] = "",
                 [WATCHDOG_DISARMED] =
-                        ("; its driver disarms it when havend is killed, so that the other nodes "
-                         "cannot count on it: load it with nowayout=1"),
+                        ("; its driver disarms it if havend is killed, so the other nodes cannot rely on "
+                         "it; load the driver with nowayout=1"),
         };
 
-        log_info("watchdog %s: armed, %s, resets this machine when not fed for %u s%s", l->watchdog_device,
-                 l->watchdog_identity, l->watchdog_armed_s, then[closing]);
+        log_info("watchdog %s: armed (%s); it resets this machine after %u s without a keepalive%s",
+                 l->watchdog_device, l->watchdog_identity, l->watchdog_armed_s, then[closing]);
 }
 
 static void arm(struct supervisor *s, instant now)
@@ -153,12 +156,12 @@ static void arm(struct supervisor *s, instant now)
         }
         int error = set_time(s->watchdog, &timeout);
         if (error) {
-                give_up(s, "cannot set its time", error, now);
+                give_up(s, "cannot set its timeout", error, now);
                 return;
         }
         /* IPMI's counts from its first feeding only */
         if (ioctl(s->watchdog, WDIOC_KEEPALIVE, 0) == -1) {
-                give_up(s, "cannot feed it", errno, now);
+                give_up(s, "cannot send a keepalive", errno, now);
                 return;
         }
         enum watchdog_closing closing = look_up(s->watchdog, &info);
@@ -189,7 +192,7 @@ void watchdog_resume(struct supervisor *s, instant now)
 static void feed(struct supervisor *s, instant now)
 {
         if (ioctl(s->watchdog, WDIOC_KEEPALIVE, 0) == -1) {
-                failed(s, "cannot feed it", errno, now);
+                failed(s, "cannot send a keepalive", errno, now);
                 return;
         }
         instant bites = instant_add(s->watchdog_fed, span_s(s->ledger->watchdog_armed_s));
@@ -204,14 +207,15 @@ static void feed(struct supervisor *s, instant now)
 static void hunger(struct supervisor *s, instant now)
 {
         instant bites = instant_add(s->watchdog_fed, span_s(s->ledger->watchdog_armed_s));
-        char left[SPAN_TEXT];
+        char left[DURATION_TEXT];
 
         if (!s->watchdog_hungry)
-                log_error("watchdog: no longer fed: %s; it resets this machine in %s unless that ends",
+                log_error("watchdog: keepalives stopped because %s; unless this is resolved, the machine "
+                          "is reset in %s",
                           atomic_load(&s->ledger->reset_wanted)
-                                  ? "a reset is wanted"
-                                  : "the lease is over and not everything is let go",
-                          span_format(span_ms(span_to_ms(span_between(now, bites))), left));
+                                  ? "a reset was requested"
+                                  : "the lease expired before all resources were released",
+                          duration_readable(span_ms(span_to_ms(span_between(now, bites))), left));
         s->watchdog_hungry = true;
         s->watchdog_due = instant_add(now, span_ms(100)); /* to feed it again when all is let go */
 }
@@ -235,8 +239,9 @@ static void machine_reset(struct supervisor *s)
         if (fd != -1 && write(fd, "b", 1) == 1)
                 pause();
         log_error("%s: cannot reset the machine%s", SYSRQ,
-                  s->watchdog == -1 ? ", and there is no watchdog: what does not stop here blocks its group"
-                                    : "; its watchdog will");
+                  s->watchdog == -1
+                          ? ", and no watchdog is armed; a group that fails to stop here remains blocked"
+                          : "; the watchdog will reset it");
         if (fd != -1)
                 close(fd);
         s->reset_at = INSTANT_NEVER;
@@ -249,9 +254,11 @@ void watchdog_turn(struct supervisor *s, instant now)
         if (atomic_load(&l->reset_wanted) && !s->reset_begun) {
                 s->reset_begun = true;
                 s->reset_at = instant_add(now, LAST_WORDS);
-                log_error("%s", atomic_load(&l->reset_wanted) == LEDGER_RESET_PILL
-                                        ? "another node wants this machine off"
-                                        : "a group does not stop and its configuration says reset");
+                log_error(
+                        "%s",
+                        atomic_load(&l->reset_wanted) == LEDGER_RESET_PILL
+                                ? "another node requested a reset of this machine (poison pill)"
+                                : "a group failed to stop, and its configuration requires a reset in that case");
         }
         if (instant_reached(now, s->reset_at)) {
                 if (may_feed(s, now))
@@ -283,15 +290,16 @@ void watchdog_end(struct supervisor *s)
         if (s->watchdog == -1)
                 return;
         if (exclusive_held(s->ledger) || atomic_load(&s->ledger->reset_wanted))
-                log_error("watchdog: stays armed: %s", atomic_load(&s->ledger->reset_wanted)
-                                                               ? "a reset is wanted, and others count on it"
-                                                               : "not everything was let go");
+                log_error("watchdog: remains armed because %s",
+                          atomic_load(&s->ledger->reset_wanted)
+                                  ? "a reset was requested and other nodes rely on it"
+                                  : "not all resources were released");
         else if (write(s->watchdog, "V", 1) == 1 && s->watchdog_disarms)
                 log_info("watchdog: disarmed");
         else
-                log_warning(
-                        "watchdog: cannot be disarmed: it resets this machine in %u s unless havend is back",
-                        s->ledger->watchdog_armed_s);
+                log_warning("watchdog: cannot be disarmed; it resets this machine in %u s unless havend is "
+                            "started again",
+                            s->ledger->watchdog_armed_s);
         close(s->watchdog);
         s->watchdog = -1;
 }

@@ -67,25 +67,25 @@ static const char *decode(const uint8_t *bytes, size_t n, struct witness_kept *r
         struct reader r;
 
         if (n < FILE_HASH)
-                return "cut short";
+                return "the file is truncated";
         n -= FILE_HASH;
         reader_init(&r, bytes, n);
         if (get_u32(&r) != FILE_MAGIC)
-                return "no file of a witness";
+                return "not a witness state file";
         if (get_u8(&r) != FILE_VERSION)
-                return "of another version of haven";
+                return "written by an incompatible version of haven";
         hash(bytes, n, digest);
         if (memcmp(digest, bytes + n, FILE_HASH) != 0)
-                return "damaged";
+                return "the file is corrupt";
         if (reader_left(&r) == 0)
-                return "was an older copy of its state";
+                return "the file is an outdated copy";
         k->term = get_u32(&r);
         k->vote = get_u32(&r);
         k->version = version_get(&r);
         k->document_size = get_u32(&r);
         const uint8_t *document = get_bytes(&r, k->document_size);
         if (!document || reader_left(&r) || k->document_size > sizeof(k->document))
-                return "damaged";
+                return "the file is corrupt";
         memcpy(k->document, document, k->document_size);
         k->voter = true;
         return NULL;
@@ -101,13 +101,14 @@ void witness_file_load(struct witness_process *p, struct served *s)
         memset(kept, 0, sizeof(*kept));
         ssize_t n = file_read(file_name(s, name), bytes, sizeof(bytes));
         if (n < 0)
-                wrong = n == -ENOENT ? "is not there" : strerror((int)-n);
+                wrong = n == -ENOENT ? "the file does not exist" : strerror((int)-n);
         else
                 wrong = decode(bytes, (size_t)n, kept);
         if (!wrong)
                 return;
         memset(kept, 0, sizeof(*kept));
-        log_warning("%s: %s/%s %s -> no vote until a leader that does not need it readmits this witness",
+        log_warning("%s: %s/%s: %s; this witness cannot vote until a leader that has a quorum without it "
+                    "readmits it",
                     s->name, p->state_dir, name, wrong);
 }
 
@@ -126,7 +127,7 @@ static void on_written(uv_work_t *work, int status)
 
         s->writing.busy = false;
         if (error && !s->trouble[0])
-                log_error("%s: cannot write %s/%s: %s -> it promises nothing new", s->name,
+                log_error("%s: cannot write %s/%s: %s; this witness cannot grant new votes", s->name,
                           s->process->state_dir, s->writing.name, strerror(-error));
         s->trouble[0] = '\0';
         if (error)

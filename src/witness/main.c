@@ -21,17 +21,14 @@
 #define WITNESS_STATE  "/var/lib/haven-witness"
 
 static const char usage[] =
-        "Usage: havend --witness [-c FILE] [-f] [--run-dir DIR] [--state-dir DIR]\n"
-        "\n"
-        "Votes in other machines' clusters and keeps their documents; runs nothing itself.\n"
-        "\n"
-        "  -c, --config FILE    whom it serves (" WITNESS_CONFIG ")\n"
-        "  -f, --foreground     log to standard error; it stays in the foreground anyway\n"
-        "      --run-dir DIR    control socket (" PATH_RUN_DEFAULT ")\n"
-        "      --state-dir DIR  what must survive a reboot (" WITNESS_STATE ")\n"
-        "  -h, --help           print this and exit\n"
-        "\n"
-        "havend(8), haven(8), haven.conf(5)\n";
+        "Usage: havend --witness [-c FILE] [-f] [--run-dir DIR] [--state-dir DIR]\n\n"
+        "Runs a witness: a quorum tiebreaker for one or more clusters. It runs no resources.\n\n"
+        "  -c, --config FILE    configuration file that lists the clusters (default: " WITNESS_CONFIG ")\n"
+        "  -f, --foreground     log to standard error (the witness always stays in the foreground)\n"
+        "      --run-dir DIR    directory for the control socket (default: " PATH_RUN_DEFAULT ")\n"
+        "      --state-dir DIR  directory for persistent state (default: " WITNESS_STATE ")\n"
+        "  -h, --help           show this help and exit\n\n"
+        "See havend(8), haven(8) and haven.conf(5).\n";
 
 enum { OPTION_RUN_DIR = 256, OPTION_STATE_DIR, OPTION_WITNESS };
 
@@ -70,7 +67,7 @@ static int parse(int argc, char **argv, struct witness_process *p)
                 }
         }
         if (!error && optind < argc) {
-                fprintf(stderr, "havend --witness: unexpected '%s', see --help\n", argv[optind]);
+                fprintf(stderr, "havend --witness: unexpected argument '%s'; see --help\n", argv[optind]);
                 error = -EINVAL;
         }
         return error;
@@ -103,7 +100,7 @@ static int chown_failed(const char *path, int error)
 {
         char cause[PRIVILEGE_TEXT];
 
-        log_error("cannot give %s to the unprivileged user: %s", path,
+        log_error("cannot change the owner of %s to the unprivileged user: %s", path,
                   error == -EINVAL ? privilege_explain_user_switch(error, cause)
                                    : privilege_explain(CAP_CHOWN, error, cause));
         return error;

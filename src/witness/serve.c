@@ -13,8 +13,10 @@
 
 static const char *advice(enum packet_refusal why)
 {
-        return why == PACKET_OTHER_CLUSTER ? "; is a cluster here called as in its nodes' haven.conf?"
-               : why == PACKET_UNKNOWN_KEY ? "; is the key here a copy of its nodes' key?"
+        return why == PACKET_OTHER_CLUSTER
+                       ? "; the cluster name in witness.conf must match the one in the nodes' "
+                         "haven.conf"
+               : why == PACKET_UNKNOWN_KEY ? "; the witness needs a copy of the nodes' key file"
                                            : "";
 }
 
@@ -27,7 +29,7 @@ static void refuse(struct witness_process *p, enum packet_refusal why, const str
         if (ip_from_sockaddr(from, &ip))
                 ip_format(&ip, r->from);
         if (r->count++ == 0)
-                log_warning("packets from %s are refused: %s%s", r->from, packet_refusal_name(why),
+                log_warning("rejecting packets from %s: %s%s", r->from, packet_refusal_name(why),
                             advice(why));
 }
 
@@ -67,12 +69,12 @@ static void note_change(const struct served *s)
         if (is->voter && !s->answer.was_voter)
                 log_info("%s: readmitted in term %u", s->name, is->term);
         else if (!is->voter && s->answer.was_voter)
-                log_warning("%s: its state, of term %u, is older than what it has told: was it put back from "
-                            "a copy? "
-                            "-> no vote until a leader that does not need it readmits this witness",
+                log_warning("%s: the saved state (term %u) is older than a vote that this witness has "
+                            "given, and may have been restored from a backup; this witness cannot vote "
+                            "until a leader that has a quorum without it readmits it",
                             s->name, s->answer.was_term);
         else if (is->term != s->answer.was_term || is->vote != s->answer.was_vote)
-                log_info("%s: term %u: vote given", s->name, is->term);
+                log_info("%s: term %u: vote granted", s->name, is->term);
 }
 
 /* As it is now: what it says of times is conservative when it leaves later. */

@@ -29,7 +29,7 @@ def test_it_runs_without_the_clone_and_is_gone_when_it_is_uninstalled(lab, insta
     assert set(alpha.listens()) - set(listens) == {"udp 10.77.0.1:694"}, "it listens to the other nodes alone"
 
     refused = alpha.sh("make -C /root/moved uninstall", check=False)
-    assert refused.returncode != 0 and "havend runs" in refused.stderr, refused
+    assert refused.returncode != 0 and "havend is running" in refused.stderr, refused
     alpha.sh("mv /root/moved %s; systemctl disable --now havend; make -C %s uninstall" % (CLONE, CLONE))
     left = alpha.sh("find / -xdev -name '*haven*' -not -path '%s*' -not -path '/etc/haven*' -not -path '/var/lib/haven*'" % CLONE)
     assert left.stdout == "", "only what is the user's is left: " + left.stdout

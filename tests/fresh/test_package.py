@@ -122,7 +122,7 @@ def test_from_the_first_day_to_the_purge(lab, installed):
             with open("%s/%s.deb" % (packages["next"], name), "rb") as deb, \
                  open("/proc/%d/root/root/%s-next.deb" % (server.machine.init_pid, name), "wb") as to:
                 to.write(deb.read())
-        assert "nothing has moved" in server.sh("dpkg -i /root/*-next.deb").stdout
+        assert "no group has moved" in server.sh("dpkg -i /root/*-next.deb").stdout
     assert web(alpha)[2] == epoch, "an upgrade moves nothing"
     result = fetches.end()
     assert result["lost"] == 0 and set(result["wrong"]) <= {LATE}, result

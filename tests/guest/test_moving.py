@@ -328,4 +328,4 @@ def test_what_the_page_writes_into_havens_file_is_good(tmp_path):
         elif step.body[0].endswith("haven.conf"):
             path.write_text(text.replace("/etc/ha.d/conf/www", str(www)), encoding="utf-8")
     said = run(haven_program(), "check", str(path))
-    assert " is good: cluster lb, 2 nodes, 1 group" in said, said
+    assert " is valid: cluster lb, 2 nodes, 1 group" in said, said

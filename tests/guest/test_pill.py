@@ -89,11 +89,11 @@ def test_a_node_that_is_cut_off_takes_its_pill_and_its_data_starts_elsewhere(lab
     t.c.wait_group("db", "alpha", names=["beta", "gamma"], timeout=40)
     # gamma has no watchdog: what it would take proves nothing, and it is left alone
     t.c["beta"].haven("fence", "gamma", "--yes", check=False)
-    wait_for(lambda: "it has no watchdog armed" in t.events(), 20, lambda: "the refusal is told:\n" + t.events())
+    wait_for(lambda: "has no armed watchdog" in t.events(), 20, lambda: "the refusal is told:\n" + t.events())
     for other in t.others:
         lab.cut_pair(t.alpha, t.c.machine(other.name))
     t.alpha.wait_end(40)
-    assert "wants this machine off" in t.log(), t.log()[-2000:]
+    assert "received a poison pill" in t.log(), t.log()[-2000:]
     assert "esetting" in t.alpha.console() or "rebooting" in t.alpha.console(), t.alpha.console()[-2000:]
     t.c.wait_group("db", names=["beta", "gamma"], timeout=40)
     wait_for(lambda: "it took its pill and was reset" in t.events(), 40, lambda: "who gave it tells that:\n" + t.events())

@@ -92,7 +92,7 @@ def test_what_is_imported_wants_the_table_that_is_there(lab, guest):
     def compare(path, same, *said, name="$(hostname)"):
         """A busy computer may have a server taken out for a moment."""
         if same:
-            said = ("its table is as the file says, 1 virtual services", "has now what haven would give it")
+            said = ("the IPVS table matches the configuration (1 virtual services)", "the current state of")
 
         def is_told():
             done[:] = [alpha.run("%s check --against-running -n %s %s" % (haven_program(), name, path), check=False)]
@@ -123,7 +123,7 @@ def test_what_is_imported_wants_the_table_that_is_there(lab, guest):
     path = write("haven.conf", AS_IT_IS)
     compare(path, True, name="alpha")
     alpha.run("ipvsadm -e -t %s:80 -r %s:80 -m -w 7; ipvsadm -A -t %s:81 -s rr" % (VIP, words["one"], VIP))
-    compare(path, False, "its table would become another: tcp %s:80: setting %s:80" % (VIP, words["one"]),
-            "1 virtual services here are not in the file", name="alpha")
+    compare(path, False, "haven would change the IPVS table: tcp %s:80: setting %s:80" % (VIP, words["one"]),
+            "1 virtual services on this machine are not in the configuration", name="alpha")
     alpha.run("ldirectord %s stop; ipvsadm -C" % words["path"], timeout=180)
-    compare(path, False, "its table would become another: tcp %s:80: added" % VIP, name="alpha")
+    compare(path, False, "haven would change the IPVS table: tcp %s:80: added" % VIP, name="alpha")

@@ -88,7 +88,7 @@ alert mon { name = trap  for = "farm:http"  command = "%strap.alert %s" }
              lambda: str(lines(test)))
     wait_for(lambda: re.search(r"(?m)^PRIVMSG #ops :UPALERT .* \(farm/http\): " + re.escape(address), chat.output()), 30,
              chat.output)
-    wait_for(lambda: told_elsewhere("answers in") and told_elsewhere(address), 30, lambda: str(checks(c, c.owner())))
+    wait_for(lambda: told_elsewhere("succeeded in") and told_elsewhere(address), 30, lambda: str(checks(c, c.owner())))
 
 
 def test_an_alert_in_the_journal_can_be_found_and_waits_until_there_is_one(lab, cluster):
@@ -119,7 +119,7 @@ alert journal { for = farm }
 
     wait_state(c, first, farm, "up")
     echo.kill()
-    c.wait_status(lambda s: s["alerts"]["waiting"] == 1 and "system's log" in s["alerts"]["text"], "nobody takes it", names=[first])
+    c.wait_status(lambda s: s["alerts"]["waiting"] == 1 and "system log" in s["alerts"]["text"], "nobody takes it", names=[first])
     for name in c.nodes:
         c[name].kill("core")
     c.wait_well()

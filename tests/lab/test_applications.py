@@ -40,7 +40,7 @@ def test_a_timer_asks_whether_its_group_is_here(pair):
     c = pair(timing=NO_DEATH)
     assert (active(c, "alpha"), active(c, "beta")) == (0, 1)
     slip = ask(c, "alpha", "active", "wbe")
-    assert slip.returncode == 2 and "no group 'wbe'" in slip.stderr, slip
+    assert slip.returncode == 2 and "group 'wbe' does not exist" in slip.stderr, slip
     c["alpha"].kill("core")
     assert active(c, "alpha") == 0, "while the core is replaced the group goes on"
     c.haven("move", "web", "beta", node="beta")

@@ -207,7 +207,7 @@ def test_nftables_spreads_connections_over_who_works(farm):
     assert f.get("/who") == f.client.address["front"]
     lvs = f.lvs()
     assert (lvs["backend"], lvs["state"], lvs["trouble"]) == ("nft", "active", ""), lvs
-    assert "active by nftables" in c["alpha"].haven("lvs").stdout
+    assert "active (nftables)" in c["alpha"].haven("lvs").stdout
     wait_for(lambda: f.server("one")["traffic"]["connections"] >= 4, 20, "connections are counted")
 
     # a weight, by a reload: nothing else changes

@@ -141,7 +141,7 @@ def test_a_web_server_is_right_wrong_slow_frozen_and_dead(nginx):
                    nginx.web("/head", header='"X-Who: haven"', status=204),
                    nginx.web(method="HEAD")) == ["works", "bad-status", "works", "works"]
     text = nginx.looker.run(haven_program(), "checks", "--try", "http { url = http://%s/ }" % nginx.address).stdout
-    assert text.startswith("works: http://%s/: answers in " % nginx.address) and text.endswith(", status 200\n"), text
+    assert text.startswith("works: http://%s/: succeeded in " % nginx.address) and text.endswith(", status 200\n"), text
     by_name = nginx.look("http", url="http://shop.example/", address=nginx.address, expect="shop")
     assert by_name["reason"] == "works", by_name
 
@@ -231,7 +231,7 @@ def test_a_machine_answers_until_its_cable_is_out(lab, stage):
     for address in (stage.address, '"%s"' % stage.server.address6[lab.networks[0]]):
         assert stage.look("icmp", address=address, packets=3, timeout="9s")["reason"] == "works"
     far = stage.look("icmp", address=stage.address, rtt="1us")
-    assert far["reason"] == "limit" and "at most 1us" in far["said"]
+    assert far["reason"] == "limit" and "limit 1 us" in far["said"]
     lab.power_cut(stage.server)
     dead = [stage.look(*kind, address=stage.address, timeout=BRIEF, **more)["reason"]
             for kind, more in ((("icmp",), {}), (("tcp",), {"port": 80}))]

@@ -31,7 +31,7 @@ def disk_pair(cluster, link=False, dead="2s", timing=DEAD):
     c = cluster(arbiter="none", timing=timing)
     c.disk = shared(c, link, dead)
     c.start()
-    c.wait_status(lambda s: s["quorum"]["arbiter"] == "disk" and "answers in" in s["quorum"]["text"], "the disk answers")
+    c.wait_status(lambda s: s["quorum"]["arbiter"] == "disk" and "responds in" in s["quorum"]["text"], "the disk answers")
     return c
 
 
@@ -102,12 +102,12 @@ def test_a_frozen_disk_alone_changes_nothing(cluster):
     c = disk_pair(cluster)
     held, start = epoch(c), now()
     frozen = [(c[name], c[name].freeze("haven-disk")) for name in c.nodes]
-    c.wait_status(lambda s: "has not answered" in s["quorum"]["text"], "the status tells of it")
+    c.wait_status(lambda s: "has not responded" in s["quorum"]["text"], "the status tells of it")
     past(start, 5)
     assert c.watcher.none_held(c.address, start, now()) == 0 and epoch(c) == held
     for node, pid in frozen:
         node.thaw(pid)
-    c.wait_status(lambda s: "answers in" in s["quorum"]["text"], "the disk is back")
+    c.wait_status(lambda s: "responds in" in s["quorum"]["text"], "the disk is back")
 
 
 def test_a_killed_haven_disk_is_back(cluster):
@@ -116,14 +116,14 @@ def test_a_killed_haven_disk_is_back(cluster):
     c["alpha"].kill("haven-disk", signal.SIGKILL)
     wait_for(lambda: before not in c["alpha"].processes() and
              any(p[1] == "haven-disk" for p in c["alpha"].processes().values()), 10, "another haven-disk")
-    c.wait_status(lambda s: "answers in" in s["quorum"]["text"], "the disk answers")
+    c.wait_status(lambda s: "responds in" in s["quorum"]["text"], "the disk answers")
     c.wait_well()
 
 
 def test_init_refuses_a_disk_in_use(cluster):
     c = disk_pair(cluster, link=True)
     done = c.haven("disk", "init", c.disk, "-c", c.config_path("alpha"), "--force", check=False)
-    assert done.returncode == 1 and "is writing to it now" in done.stderr
+    assert done.returncode == 1 and "is currently writing to it" in done.stderr
 
 
 # how it is made; where its program is not installed, its mark is written: place and bytes
@@ -133,7 +133,7 @@ FOREIGN = {
     "ReiserFS": ("mkfs.reiserfs -q -f -ff", 0x10034, b"ReIsEr2Fs"),
     "UDF": ("mkudffs", 0x8000, b"\0BEA01\1"),
     "bcache": ("make-bcache -B", 0x1018, b"\xc6\x85\x73\xf6\x4e\x1a\x45\xca"),
-    "somebody's data": ("", 0x123456, b"\1"),
+    "unknown data": ("", 0x123456, b"\1"),
 }
 
 
@@ -157,7 +157,7 @@ def test_init_refuses_whatever_is_not_blank(cluster, name):
     with open(path, "rb") as f:
         assert f.read(16 << 20) == before
     done = c["alpha"].haven("disk", "init", path, "-c", c.config_path("alpha"), "--force")
-    assert "prepared for the cluster lab" in done.stdout
+    assert "initialized for cluster lab" in done.stdout
 
 
 def test_a_core_killed_while_the_disk_decides_is_not_noticed(cluster):
@@ -194,7 +194,7 @@ def test_a_node_is_replaced_beside_the_disk_while_the_other_runs_on(cluster, pro
     measured = run(haven_program(), "disk", "measure", c.disk, "-c", c.config_path("beta"), "--json")
     assert json.loads(measured)["count"] > 0
     c.start()
-    c.wait_status(lambda s: "answers in" in s["quorum"]["text"], "the disk answers")
+    c.wait_status(lambda s: "responds in" in s["quorum"]["text"], "the disk answers")
     c["beta"].haven("move", "web", "beta")
     c.wait_group("web", "beta")
     client = prober(c.address)

@@ -157,9 +157,9 @@ def test_a_node_that_is_away_for_long_does_not_fill_the_store(cluster, lab):
     assert c.watcher.none_held(c.address, start, now()) == 0
     c.power_on("beta")
     c.wait_well()
-    c.wait_status(lambda s: "it is full" in s["quorum"]["text"], "in peace a full etcd is told", names=["beta"], timeout=60)
+    c.wait_status(lambda s: "etcd is full" in s["quorum"]["text"], "in peace a full etcd is told", names=["beta"], timeout=60)
     # the leader asks etcd whenever beta is late, and says then what etcd has answered
-    c.wait_status(lambda s: "it is full" in s["quorum"]["text"] or "space exceeded" in s["quorum"]["text"], "the leader tells it too",
+    c.wait_status(lambda s: "etcd is full" in s["quorum"]["text"] or "space exceeded" in s["quorum"]["text"], "the leader tells it too",
                   names=["alpha"], timeout=60)
     assert c.watcher.none_held(c.address, start, now()) == 0
 
@@ -182,7 +182,7 @@ def test_another_core_leads_again_when_a_full_store_has_room(cluster, lab):
     wait_for(lambda: "kvs" not in etcd.ask("range"), 120, "alpha to renew without writing")
     fill(etcd)
     refused = c["alpha"].haven("restart", check=False)
-    assert refused.returncode == 1 and "it is full" in refused.stderr and "nothing was changed" in refused.stderr, refused
+    assert refused.returncode == 1 and "etcd is full" in refused.stderr and "nothing was changed" in refused.stderr, refused
     assert c.watcher.holders(c.address) == ["alpha"]
     c["alpha"].kill("core")
     wait_for(lambda: c.watcher.holders(c.address) == [], 10, "alpha to let go")

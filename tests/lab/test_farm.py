@@ -114,7 +114,7 @@ def test_a_server_whose_files_lag_gets_no_clients(servers):
     beta.fill_var()
     alpha.sh("dd if=/dev/urandom of=%s/large bs=1M count=5 2>/dev/null" % SITE)
     wait_states("up", "down")
-    wait_for(lambda: "files are missing" in alpha.haven("lvs").stdout, PATIENCE, "it is said why")
+    wait_for(lambda: "files have been missing" in alpha.haven("lvs").stdout, PATIENCE, "it is said why")
     beta.free_var()
     wait_states("up", "up")
     wait_alike(alpha, beta)

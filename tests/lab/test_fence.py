@@ -89,7 +89,7 @@ def test_haven_fence_powers_off_and_waits_for_it(data_pair, switch):
     leader = c["alpha"].status()["leader"]
     other = "beta" if leader == "alpha" else "alpha"
     done = c.haven("fence", other, "--yes", node=leader)
-    assert "its fence device confirms it" in done.stdout
+    assert "as confirmed by its fence device" in done.stdout
     assert other in switch.at
     c.wait_group("web", leader, names=[leader])
     alone = c.haven("fence", leader, node=leader, check=False)

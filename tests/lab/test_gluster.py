@@ -104,7 +104,7 @@ def test_who_is_installed_anew_is_filled_by_the_others(servers):
     reinstall(c, "beta")
     beta.sh("mkdir -p {0}; echo mine >{0}/letter".format(BRICK))
     beta.start()
-    wait_for(lambda: told(beta, "group-failed", "has files: move them elsewhere"), PATIENCE, "beta says what a person does", 1)
+    wait_for(lambda: told(beta, "group-failed", "contains files; move them away"), PATIENCE, "beta says what a person does", 1)
     assert beta.sh("cat %s/letter" % BRICK).stdout == "mine\n"
     beta.sh("mv %s/letter /usr/local/" % BRICK)
     beta.haven("clear", "shared")
@@ -137,14 +137,14 @@ def test_who_is_installed_anew_is_let_in_only_where_that_is_certain(servers):
     reinstall(c, "beta")
     c.configure("beta", c.text.replace("mount =", "brick = /var/lib/gluster/elsewhere  mount ="))
     beta.start()
-    wait_failed("most others know no copy at 10.77.0.2:/var/lib/gluster/elsewhere")
+    wait_failed("most other nodes have no brick at 10.77.0.2:/var/lib/gluster/elsewhere")
 
     # somebody has begun a volume there meanwhile
     c.configure("beta")
     beta.sh("glusterd; gluster --mode=script volume create mine 10.77.0.2:/var/lib/mine force")
     beta.haven("reload")
     beta.haven("clear", "shared")
-    wait_failed("glusterd here has another pool, or volumes of its own")
+    wait_failed("the local glusterd has a different pool or its own volumes")
     assert "mine" in beta.sh("gluster volume list").stdout
 
     # he takes it away again

@@ -49,7 +49,7 @@ def test_they_do_without_each_other(c):
     c["beta"].start()
     for volume in VOLUMES.values():
         wait_filled(c, "beta", volume)
-    assert not told(c["beta"], "others start glusterd"), "neither was in the other's way"
+    assert not told(c["beta"], "glusterd is started outside haven"), "neither was in the other's way"
 
 
 def test_one_that_starts_later_on_a_node_that_was_installed_anew_is_filled_too(c):

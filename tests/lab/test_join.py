@@ -8,7 +8,7 @@ import pytest
 from lab import wait_for
 
 LINE = re.compile(r"^    (haven join (\S+) (\S+))$", re.MULTILINE)
-NEXT = re.compile(r"^next, here: (.*)$", re.MULTILINE)
+NEXT = re.compile(r"^next, run on this node: (.*)$", re.MULTILINE)
 CONFIG, KEY = "/etc/haven/haven.conf", "/etc/haven/key"
 
 
@@ -77,8 +77,8 @@ def joined(c, *words):
 def test_two_new_servers_become_a_pair(c):
     alpha, beta = c["alpha"], c["beta"]
     at_alpha, at_beta = joined(c)
-    assert "beta has the configuration and the key" in at_alpha
-    assert "this is node beta of cluster lab now" in at_beta
+    assert "beta has received the configuration and the key" in at_alpha
+    assert "this machine is now node beta of cluster lab" in at_beta
     assert read(beta, CONFIG) == read(alpha, CONFIG)
     assert read(beta, KEY) == read(alpha, KEY)
     modes = beta.sh("stat -c '%a %U' " + KEY + " " + CONFIG).stdout.splitlines()
@@ -101,7 +101,7 @@ def test_one_server_that_runs_becomes_a_pair(c):
     refused = alpha.sh("haven invite", check=False)
     assert refused.returncode == 1 and "haven invite web2 192.168.0.2" in refused.stderr
     refused = alpha.sh("haven invite beta", check=False)
-    assert refused.returncode == 1 and "say its address too" in refused.stderr
+    assert refused.returncode == 1 and "to add it, specify its address" in refused.stderr
 
     before = read(alpha, CONFIG)
     invitation = Invitation(alpha, "beta", "10.77.0.2", "10.77.1.2")
@@ -139,7 +139,7 @@ def test_a_pair_that_runs_gets_a_third_node(servers):
     invitation = Invitation(c["alpha"], "gamma", "10.77.0.3", "10.77.1.3")
     type_next(late, late.sh(invitation.line).stdout)
     assert invitation.end() == 0, invitation.said()
-    assert "beta needs the new file too: scp -p %s beta:%s && ssh beta haven reload" % (CONFIG, CONFIG) in invitation.said()
+    assert "beta also needs the new configuration: scp -p %s beta:%s && ssh beta haven reload" % (CONFIG, CONFIG) in invitation.said()
     shutil.copy2(c["alpha"].server.root + CONFIG, c["beta"].server.root + CONFIG)
     c["beta"].haven("reload")
     c.nodes["gamma"] = late
@@ -147,7 +147,7 @@ def test_a_pair_that_runs_gets_a_third_node(servers):
                          for n in c.running() for e in n.events()), 20, "gamma's vote")
     assert c.wait_well()["groups"][0]["epoch"] == held
     refused = late.sh(invitation.line, check=False)
-    assert refused.returncode == 1 and "havend runs here" in refused.stderr
+    assert refused.returncode == 1 and "already a cluster node" in refused.stderr
 
 
 def test_a_pair_with_an_arbiter_gets_a_third_node_while_it_is_stopped(servers):
@@ -156,7 +156,7 @@ def test_a_pair_with_an_arbiter_gets_a_third_node_while_it_is_stopped(servers):
     before = read(alpha, CONFIG)
     refused = alpha.sh("haven invite gamma 10.77.0.3 10.77.1.3", check=False)
     assert refused.returncode == 1 and not refused.stdout
-    assert "havend runs with arbiter ping, and 3 nodes would have arbiter none" in refused.stderr
+    assert "havend is running with arbiter ping, but 3 nodes require arbiter none" in refused.stderr
     assert read(alpha, CONFIG) == before and asked_nothing(alpha)
 
     # what it says
@@ -184,7 +184,7 @@ def test_a_wrong_word_gets_nothing_and_ends_the_invitation_after_five(c):
     stale.process.stop()
     wait_for(lambda: asked_nothing(alpha), 5, "nobody listens any more")
     refused = beta.sh(stale.line, check=False)
-    assert refused.returncode == 1 and "nobody is invited there" in refused.stderr
+    assert refused.returncode == 1 and "no invitation is open" in refused.stderr
 
     invitation = Invitation(alpha)
     mistyped = invitation.word[:-1] + ("a" if invitation.word[-1] != "a" else "c")
@@ -192,10 +192,10 @@ def test_a_wrong_word_gets_nothing_and_ends_the_invitation_after_five(c):
     assert refused.returncode == 1 and "mistyped" in refused.stderr
     for _ in range(5):
         refused = beta.sh("haven join %s %s" % (invitation.where, stale.word), check=False)
-        assert refused.returncode == 1 and "does not know this word" in refused.stderr
+        assert refused.returncode == 1 and "rejected the token" in refused.stderr
     assert invitation.end() == 1
-    assert invitation.said().count("10.77.0.2 has tried a wrong word") == 5
-    assert "nobody is invited any more" in invitation.said()
+    assert invitation.said().count("rejected a wrong token from 10.77.0.2") == 5
+    assert "the invitation is canceled" in invitation.said()
     refused = beta.sh(invitation.line, check=False)
     assert refused.returncode == 1 and not there(beta, "/etc/haven")
 
@@ -203,15 +203,15 @@ def test_a_wrong_word_gets_nothing_and_ends_the_invitation_after_five(c):
 def test_a_word_is_good_once_and_for_a_while(c):
     alpha, beta = c["alpha"], c["beta"]
     late = Invitation(alpha, "--within", "1s")
-    assert late.end() == 1 and "nobody has come within 1s" in late.said()
+    assert late.end() == 1 and "no server joined within 1 s" in late.said()
     refused = beta.sh(late.line, check=False)
-    assert refused.returncode == 1 and "nobody is invited there" in refused.stderr and not there(beta, "/etc/haven")
+    assert refused.returncode == 1 and "no invitation is open" in refused.stderr and not there(beta, "/etc/haven")
     invitation = Invitation(alpha)
     beta.sh(invitation.line)
     assert invitation.end() == 0
     before = read(beta, CONFIG)
     again = beta.sh(invitation.line, check=False)
-    assert again.returncode == 1 and "nobody is invited there" in again.stderr
+    assert again.returncode == 1 and "no invitation is open" in again.stderr
     assert read(beta, CONFIG) == before
 
 
@@ -220,13 +220,13 @@ def test_what_is_there_already_is_kept_aside(c):
     beta.sh("mkdir -p /etc/haven && echo '# mine' >%s && haven keygen && haven init -n beta" % CONFIG)
     old_key = read(beta, KEY)
     said = joined(c)[1]
-    assert "%s was here before: it is %s.before-join now" % (CONFIG, CONFIG) in said
+    assert "the previous %s was saved as %s.before-join" % (CONFIG, CONFIG) in said
     assert read(beta, CONFIG + ".before-join") == "# mine\n"
     assert read(beta, KEY + ".before-join") == old_key != read(beta, KEY)
     assert "/var/lib/haven/cluster.before-join" in said, "what another cluster was promised"
 
     # the same once more: nothing is new, so nothing is moved
-    assert "was here before" not in joined(c)[1]
+    assert "was saved as" not in joined(c)[1]
 
 
 def test_what_cannot_be_written_changes_nothing(c):
@@ -237,8 +237,8 @@ def test_what_cannot_be_written_changes_nothing(c):
     invitation = Invitation(alpha)
     refused = beta.sh(invitation.line, check=False)
     assert refused.returncode == 1
-    assert "nothing was changed here: /usr/local/keys/key: Read-only file system" in refused.stderr
-    assert invitation.end() == 1 and "has taken nothing: /usr/local/keys/key" in invitation.said()
+    assert "nothing was changed on this machine: /usr/local/keys/key: Read-only file system" in refused.stderr
+    assert invitation.end() == 1 and "could not join: /usr/local/keys/key" in invitation.said()
     assert beta.sh("cd /etc/haven && head *").stdout == "# mine\n"
 
 
@@ -259,8 +259,8 @@ def test_the_address_is_typed_wrong_or_is_a_name(c):
     alpha, beta = c["alpha"], c["beta"]
     beta.sh("sed -i 's/^hosts:.*/hosts: files/' /etc/nsswitch.conf; echo '10.77.0.1 first' >>/etc/hosts")
     invitation = Invitation(alpha)
-    for wrong, why in (("10.77.0.9", "No route to host"), ("nowhere.invalid", "type the address itself"),
-                       ("10.77.0.1:7", "nobody is invited there"), ("10.77.0.1:x", "is no address"), ("a b", "is no address")):
+    for wrong, why in (("10.77.0.9", "No route to host"), ("nowhere.invalid", "use the IP address"),
+                       ("10.77.0.1:7", "no invitation is open"), ("10.77.0.1:x", "not a valid address"), ("a b", "not a valid address")):
         refused = beta.sh("haven join '%s' %s" % (wrong, invitation.word), check=False)
         assert refused.returncode in (1, 2) and why in refused.stderr, refused
     beta.sh("echo '%s' | haven join first" % invitation.word.upper().replace("-", " ").replace("0", "O"))
@@ -281,14 +281,14 @@ def test_a_machine_of_another_name_is_told_and_may_try_again(c):
 
 def test_what_is_typed_wrong_on_the_first_server_changes_nothing(c):
     alpha = c["alpha"]
-    for words, why in (("-n nobody", "has no node 'nobody'"), ("10.77.0.3", "say first how the new server is called"),
-                       ("ALPHA.example.org", "this server itself"), ("gamma 10.77.0", "is no address"),
-                       ("beta 10.77.0.9", "with another address")):
+    for words, why in (("-n nobody", "has no node 'nobody'"), ("10.77.0.3", "specify the name of the new server first"),
+                       ("ALPHA.example.org", "it is the local node"), ("gamma 10.77.0", "is not an IP address"),
+                       ("beta 10.77.0.9", "with a different address")):
         refused = alpha.sh("haven invite " + words, check=False)
         assert refused.returncode == 1 and why in refused.stderr and not refused.stdout, refused
     assert not there(alpha, KEY) and read(alpha, CONFIG) == c.text
     invitation = Invitation(alpha, "BETA.example.org")
-    assert "beta may join" in invitation.said(), "it is in the file, by its short name"
+    assert "beta can join" in invitation.said(), "it is in the file, by its short name"
     invitation.process.stop()
 
 

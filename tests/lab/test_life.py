@@ -36,7 +36,7 @@ def test_the_standby_can_be_restarted(pair):
     c.wait_well()
     assert c.owner() == "alpha"
     assert c.watcher.none_held(c.address, start, now()) == 0
-    assert "others than root may write there" in c["beta"].log()
+    assert "is writable by users other than root" in c["beta"].log()
 
 
 def test_both_can_be_restarted(pair):

@@ -184,8 +184,8 @@ def test_a_thousand_addresses_of_ipv6_that_name_no_interface(cluster):
 
 def test_a_cluster_with_many_addresses_chooses_times_in_which_they_are_adopted(cluster):
     nodes = ["alpha", "beta"]
-    for count, words, least in ((1, {}, "170ms"), (64, {}, "500ms"), (64, {"profile": "auto", "dead-least": "80ms"}, "80ms")):
+    for count, words, least in ((1, {}, "170 ms"), (64, {}, "500 ms"), (64, {"profile": "auto", "dead-least": "80ms"}, "80 ms")):
         c = cluster(service=None, arbiter="none", watch=False, timing=words, groups=[full_group(i, nodes) for i in range(count)])
         if not os.path.exists(c.key_path):
             run(haven_program(), "keygen", c.key_path)
-        assert "missed after " + least in c["alpha"].haven("check", c.config_path("alpha")).stdout
+        assert "detected after " + least in c["alpha"].haven("check", c.config_path("alpha")).stdout

@@ -97,7 +97,7 @@ def test_a_server_that_never_listens_is_given_up_in_the_end(cluster):
     c = cluster(arbiter="none", service=None, groups=[slow_group(3600, "2s")])
     c.start()
     c.wait_status(lambda s: s["groups"][0]["state"] == "failed", "it failed on both")
-    assert [e["text"] for e in c["alpha"].events() if e["kind"] == "check-down" and "nobody listens" in e["text"]]
+    assert [e["text"] for e in c["alpha"].events() if e["kind"] == "check-down" and "connection refused" in e["text"]]
 
 
 def test_a_server_that_loads_while_havend_is_restarted_goes_on_loading(cluster):
@@ -105,7 +105,7 @@ def test_a_server_that_loads_while_havend_is_restarted_goes_on_loading(cluster):
     c.start()
 
     def loads():
-        return "nobody listens" in c["alpha"].status()["groups"][0]["checks"][0]["text"]
+        return "connection refused" in c["alpha"].status()["groups"][0]["checks"][0]["text"]
 
     wait_for(loads, 5, "it does not listen yet")
     c.haven("restart", node="alpha")

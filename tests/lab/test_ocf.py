@@ -167,7 +167,7 @@ END
 chmod +x /usr/local/ocf/resource.d/own/liar""")
     done = alpha.sh("OCF_ROOT=/usr/local/ocf haven agents --try 'ocf a { agent = own:liar }'", check=False)
     assert done.returncode == 1 and "BAD   monitor" in done.stdout, done.stdout + done.stderr
-    assert "it does not run any more: no, " in done.stdout
+    assert "is no longer running: FAILED: " in done.stdout
 
 
 def test_check_knows_the_parameters(tmp_path):
@@ -185,11 +185,11 @@ group web {
     said = run("sh", "-c", '%s check %s 2>&1; echo "status $?"' % (haven_program(), path))
     for words in ["conf:5: ocf data: heartbeat:Filesystem has no parameter 'devise': did you mean device?",
                   "conf:5: ocf data: heartbeat:Filesystem needs device: ",
-                  "conf:6: ocf vip: there is no agent heartbeat:IPadr2 on this machine: did you mean heartbeat:IPaddr2?",
+                  "conf:6: ocf vip: agent heartbeat:IPadr2 is not installed on this machine; did you mean heartbeat:IPaddr2?",
                   "conf:7: ocf ip: arp_count: 'many' is not a number",
                   "conf:7: ocf ip: lvs_support: 'ture' is not yes or no", "status 1"]:
         assert words in said, said
-    assert "itself has no mistake" not in said, said
+    assert "is valid, but" not in said, said
     path.write_text(path.read_text().replace("devise", "device").replace("many", "3").replace("ture", "true"))
     assert run("sh", "-c", '%s check %s 2>/dev/null; echo "status $?"' % (haven_program(), path)).endswith("status 0\n")
 
@@ -202,5 +202,5 @@ def test_check_knows_what_two_of_one_agent_must_not_share(tmp_path):
     os.chmod(tmp_path, 0o755)
     for second, said in ((1, True), (2, False)):
         path.write_text(start + target % (1, 1, 1, 1) + target % (2, 2, 2, second))
-        told_of = "ocf target2: tid is that of ocf target1, too, and heartbeat:iSCSITarget wants another one for each"
+        told_of = "ocf target2: parameter tid has the same value as in ocf target1, but heartbeat:iSCSITarget requires a unique value"
         assert (told_of in run("sh", "-c", "%s check %s 2>&1 || true" % (haven_program(), path))) == said

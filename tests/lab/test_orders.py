@@ -79,7 +79,7 @@ def test_a_move_to_a_node_that_dies_on_the_way_has_failed(cluster):
         with open(dead, "w", encoding="ascii"):
             pass
         moved = moving.result()
-    assert moved.returncode == 1 and "web is on alpha again, for beta did not take it" in moved.stderr, moved
+    assert moved.returncode == 1 and "web is back on alpha because beta did not take it over" in moved.stderr, moved
     c.wait_group("web", "alpha")
 
 
@@ -297,11 +297,11 @@ def test_a_drill_fails_over_measures_dates_the_proof_and_goes_back(pair):
     c.haven("maintenance", "on")
     assert "maintenance is on" in drill(c, "alpha").stderr
     c.haven("maintenance", "off")
-    assert "nobody answers at" in drill(c, "alpha", "--port", "7778").stderr
+    assert "no response from" in drill(c, "alpha", "--port", "7778").stderr
     start = now()
     done = drill(c, "alpha", "--port", "7777")
     assert done.returncode == 0, done.stderr
-    assert done.stdout.startswith("web fails on alpha, beta takes it over\n") and "\nweb is back on alpha, " in done.stdout
+    assert done.stdout.startswith("simulating a failure of web on alpha; failing over to beta\n") and "\nweb is back on alpha after " in done.stdout
     assert any("beta" in holders for _, _, holders in c.watcher.timeline(c.address, start, now()))
     for node in c.nodes:
         proof = group(c.wait_status(lambda s: "drill" in group(s), "the proof", names=[node]))["drill"]
@@ -323,7 +323,7 @@ def test_a_drill_that_the_other_node_cannot_take_over_is_undone(cluster):
     c.start()
     c.wait_status(lambda s: group(s)["age_us"] > 10e6, "the group has settled")
     done = drill(c, "alpha", "--port", "7777")
-    assert done.returncode == 1 and "beta could not take web over" in done.stderr and "it is served again" in done.stderr
+    assert done.returncode == 1 and "beta could not take over web" in done.stderr and "the group is running again" in done.stderr
     web = group(c.wait_group("web", "alpha"))
     assert "drill" not in web and web["failed_on"] == "", "no proof, and nothing that somebody must clear"
 

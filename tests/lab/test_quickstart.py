@@ -64,7 +64,7 @@ STAND_INS = {
 FOLDED = [(r" \(held up here: [^)]*\)", ""),  # said on a busy machine only
           (r"(?m)^ *unavailable .*\n", ""),  # printed only on a machine that withholds privileges
           (r"(arbiter ping \(weak\)): .*", r"\1: ASKED OR NOT"),  # it was, where one node came up well before the other
-          (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+", "DATE"), (r"\b\d+(\.\d+)?(us|ms|s)\b", "TIME"),
+          (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+", "DATE"), (r"\b\d+(\.\d+)? ?(us|ms|s)\b", "TIME"),
           (r"\bverified by \S+", "verified by A NEIGHBOUR"), (r"\bepoch \d+\.\d+", "epoch N"), (r"\bterm \d+", "term N"),
           (r"\bpid \d+", "pid N"), (JOIN, "haven join ADDRESS WORD")]
 
@@ -225,7 +225,7 @@ def test_all_that_it_writes_into_the_file_is_good(tmp_path, pages):
         text = edited(text, step)
         path.write_text(text, encoding="utf-8")
         said = run(os.path.join(build(), "src/cli/haven"), "check", str(path))
-        assert "is good" in said, "%s:%d: %s" % (page, step.line, said)
+        assert "is valid" in said, "%s:%d: %s" % (page, step.line, said)
     assert len(pages) == 1 or ("director" in text and "watch" in text and "alert" in text)
 
 

@@ -185,7 +185,7 @@ def test_a_unit_that_is_not_installed_is_named_before_it_is_needed(servers):
     assert "app.service" not in c["beta"].sh("haven check 2>&1").stdout
     c["beta"].sh("rm /usr/lib/systemd/system/app.service; systemctl daemon-reload")
     said = c["beta"].sh("haven check 2>&1").stdout
-    assert "service app: systemd knows no app.service" in said, said
+    assert "service app: systemd unit app.service does not exist" in said, said
 
 
 def test_data_that_somebody_starts_on_the_standby_is_stopped(servers):

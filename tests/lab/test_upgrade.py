@@ -173,7 +173,7 @@ def test_what_fails_after_the_trial_is_gone_back_from(installed, prober):
     # a core that dies at once: the one from before again, within the lease
     install(node, "haven-core", text=trial + "exit 3\n")
     restart(c, node)
-    assert "the one before it again" in node.log()
+    assert "reverting to the previous version" in node.log()
     watched.nothing_happened()
 
     # a supervisor that cannot go on from what it is given: it becomes the one from before
@@ -185,5 +185,5 @@ def test_what_fails_after_the_trial_is_gone_back_from(installed, prober):
     core = node.pid("core")
     done = node.haven("restart", check=False)
     assert done.returncode == 1 and "was not restarted" in done.stderr
-    assert node.pid("core") == core and "back to the program before" in node.log()
+    assert node.pid("core") == core and "reverting to the previous havend" in node.log()
     watched.nothing_happened()

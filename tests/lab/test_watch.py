@@ -257,7 +257,7 @@ watch night {
     wait_state(c, second, "night:backup@" + address, "up")
     wait_text(c, second, "night:backup@" + address, "done")
     c[second].kill("checker")
-    wait_for(lambda: "checker: the process died" in c[second].log(), 10, "its death is noticed")  # and soon mended
+    wait_for(lambda: "checker: haven-checker exited" in c[second].log(), 10, "its death is noticed")  # and soon mended
     wait_text(c, second, "night:backup@" + address, "done")
     assert state(c, second, "night:backup@" + address) == "up"
 

@@ -264,9 +264,9 @@ static void say_why_not_run(const struct probe *p, struct ending *e)
         char **argv = p->check->kind == CHECK_COMMAND ? p->check->command.argv : NULL;
 
         if (e->detail == ENOEXEC)
-                ending_say(e, "its first line names no program that runs it, such as #!/bin/sh");
+                ending_say(e, "the script has no interpreter line such as #!/bin/sh");
         else if (e->detail == ENOENT && argv && access(argv[0], F_OK) == 0)
-                ending_say(e, "it is there, and the program that its first line names is not");
+                ending_say(e, "the script exists, but the interpreter in its #! line does not");
 }
 
 static void on_status(uv_poll_t *poll, int poll_status, int events)
@@ -285,7 +285,7 @@ static void on_status(uv_poll_t *poll, int poll_status, int events)
                 break;
         case COMMAND_STILL_THERE:
                 e.reason = REASON_UNFINISHED;
-                ending_say(&e, "the one before cannot be ended");
+                ending_say(&e, "the previous run cannot be killed");
                 break;
         case COMMAND_NOT_RUN:
                 e.reason = REASON_LOCAL;

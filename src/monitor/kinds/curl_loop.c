@@ -371,17 +371,17 @@ void curl_judge_certificate(CURL *easy, int days, struct ending *ret_ending)
         if (end == -1 || end < time(NULL)) {
                 ret_ending->reason = REASON_CERTIFICATE;
                 if (end == -1)
-                        ending_say(ret_ending, "there is none");
+                        ending_say(ret_ending, "the server sent no certificate");
                 else
-                        ending_say(ret_ending, "it ended %d days ago", -left);
+                        ending_say(ret_ending, "it expired %d days ago", -left);
                 return;
         }
         strftime(date, sizeof(date), "%Y-%m-%d", gmtime_r(&end, &tm));
         if (left < days)
                 ret_ending->reason = REASON_LIMIT;
         ending_say(ret_ending,
-                   left < days ? "the certificate ends in %d day%s (%s), %d are wanted"
-                               : "the certificate ends in %d day%s (%s)",
+                   left < days ? "the certificate expires in %d day%s (%s), but at least %d days are required"
+                               : "the certificate expires in %d day%s (%s)",
                    left, left == 1 ? "" : "s", date, days);
 }
 

@@ -80,7 +80,7 @@ static void judge_answer(const struct check_dns *check, const uint8_t *bytes, si
         }
         if (answer.count == 0) {
                 e->reason = REASON_NAME_NOT_FOUND;
-                ending_say(e, "no record of that type");
+                ending_say(e, "no record of the requested type");
                 return;
         }
         e->reason = REASON_WORKS;

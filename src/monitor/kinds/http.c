@@ -51,7 +51,7 @@ static void judge_answer(struct probe *p, struct ending *e)
         if (e->reason == REASON_WORKS && p->check->version == HTTP_VERSION_2 &&
             version != CURL_HTTP_VERSION_2) {
                 e->reason = REASON_MISMATCH;
-                ending_say(e, "it is not HTTP/2");
+                ending_say(e, "the server did not use HTTP/2");
         }
 }
 

@@ -9,7 +9,7 @@
 
 static void say_wanted(const struct status_ranges *good, struct ending *e)
 {
-        char text[SAID_TEXT] = "wanted";
+        char text[SAID_TEXT] = "expected";
         size_t n = strlen(text);
 
         for (size_t i = 0; i < good->count && n < sizeof(text); i++)

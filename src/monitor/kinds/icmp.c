@@ -3,6 +3,7 @@
  * Requests of one turn of the loop leave together, replies are read together, so that tens of thousands in a
  * second cost few system calls. A reply counts when it comes from whom was asked and carries the probe's
  * secret: neither a late one nor one meant for another program is taken for it. */
+#include "base/duration.h"
 #include "base/poll.h"
 #include "monitor/icmp_socket.h"
 #include "monitor/probe.h"
@@ -158,7 +159,7 @@ static void judge(const struct probe *p, struct ending *e)
         const struct check_icmp *want = &p->check->icmp;
         int lost = want->packets - p->back;
         span mean = p->back == 0 ? SPAN_ZERO : span_us(p->rtt_sum.us / p->back);
-        char is[SPAN_TEXT], most[SPAN_TEXT];
+        char is[DURATION_TEXT], most[DURATION_TEXT];
 
         if (p->back == 0) {
                 e->reason = REASON_SILENT;
@@ -167,13 +168,13 @@ static void judge(const struct probe *p, struct ending *e)
         e->reason = REASON_WORKS;
         if (lost * 100 > want->loss_max * want->packets) {
                 e->reason = REASON_LIMIT;
-                ending_say(e, "%d of %d packets lost, %d%% may be", lost, want->packets, want->loss_max);
+                ending_say(e, "%d of %d packets lost, limit %d%%", lost, want->packets, want->loss_max);
         } else if (want->rtt_max.us > 0 && mean.us > want->rtt_max.us) {
                 e->reason = REASON_LIMIT;
-                ending_say(e, "mean round trip %s, at most %s", span_format(mean, is),
-                           span_format(want->rtt_max, most));
+                ending_say(e, "mean round trip %s, limit %s", duration_readable(mean, is),
+                           duration_readable(want->rtt_max, most));
         } else if (want->packets > 1) {
-                ending_say(e, "mean round trip %s, %d of %d packets lost", span_format(mean, is), lost,
+                ending_say(e, "mean round trip %s, %d of %d packets lost", duration_readable(mean, is), lost,
                            want->packets);
         }
 }

@@ -3,6 +3,8 @@
 #include "monitor/kinds/connection.h"
 #include "monitor/kinds/lag.h"
 
+#include "base/duration.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -22,7 +24,7 @@ static void judge_copy(const struct check_mirror *c, const struct lag *l, struct
 {
         bool lacks = l->missing > (uint64_t)c->files;
         span lag = span_ms(lacks ? l->behind_ms : l->silent_ms);
-        char late[SPAN_TEXT], most[SPAN_TEXT];
+        char late[DURATION_TEXT], most[DURATION_TEXT];
 
         if (lag.us <= c->behind.us) {
                 e->reason = l->copy == LAG_NEW ? REASON_NOT_YET : REASON_WORKS;
@@ -31,12 +33,12 @@ static void judge_copy(const struct check_mirror *c, const struct lag *l, struct
                 return;
         }
         e->reason = REASON_LIMIT;
-        span_format(span_s(lag.us / 1000000), late); /* or each look would say something new */
-        span_format(c->behind, most);
+        duration_readable(span_s(lag.us / 1000000), late); /* or each look would say something new */
+        duration_readable(c->behind, most);
         if (lacks)
-                ending_say(e, "%" PRIu64 " files are missing, for %s, at most %s", l->missing, late, most);
+                ending_say(e, "%" PRIu64 " files have been missing for %s, limit %s", l->missing, late, most);
         else
-                ending_say(e, "it has not heard its owner for %s, at most %s", late, most);
+                ending_say(e, "no contact with the active node for %s, limit %s", late, most);
 }
 
 static void judge(const struct check_mirror *c, const char *line, struct ending *e)
@@ -53,7 +55,7 @@ static void judge(const struct check_mirror *c, const char *line, struct ending 
         case LAG_NEW: judge_copy(c, &l, e); break;
         case LAG_NONE:
                 e->reason = REASON_MISSING;
-                ending_say(e, "it has no whole copy of %s", c->path);
+                ending_say(e, "the server has no complete copy of %s", c->path);
                 break;
         }
 }
@@ -66,7 +68,7 @@ static bool take(struct probe *p, const char *bytes, size_t n, struct ending *e)
         p->n += more;
         if (n == 0 && p->n == 0) { /* who listens there gives such a question to nobody */
                 e->reason = REASON_MISSING;
-                ending_say(e, "it has no mirror %s", p->check->path);
+                ending_say(e, "the server does not mirror %s", p->check->path);
         } else if (n == 0) {
                 e->reason = REASON_CLOSED;
         } else if (memchr(p->line, '\n', p->n) || p->n == sizeof(p->line) - 1) {

@@ -32,7 +32,7 @@ static bool on_heard(void *user, const uint8_t *bytes, size_t n, struct ending *
                 return true;
         case RADIUS_CHALLENGE:
                 e->reason = REASON_DENIED;
-                ending_say(e, "it wants more than a password");
+                ending_say(e, "the server sent a challenge, which the check does not support");
                 return true;
         case RADIUS_UNSIGNED: p->unsigned_came = true; return false;
         case RADIUS_FOREIGN: return false;
@@ -54,7 +54,7 @@ static void cut(struct probe *p, struct ending *ret_ending)
 {
         ret_ending->reason = p->unsigned_came ? REASON_BAD_ANSWER : REASON_SILENT;
         if (p->unsigned_came)
-                ending_say(ret_ending, "it is not signed by this secret");
+                ending_say(ret_ending, "the response is not signed with the configured secret");
         question_free(p->question);
         free(p);
 }

@@ -24,16 +24,16 @@ static bool on_line(struct redis_answer *a, const char *line, struct ending *e)
                 return decide(e, REASON_DENIED, line + 1);
         if (line[0] == '-')
                 return decide(e, REASON_MISMATCH, line + 1);
-        return decide(e, REASON_BAD_ANSWER, "it does not speak as Redis does");
+        return decide(e, REASON_BAD_ANSWER, "not a Redis response");
 }
 
 bool redis_answer_read(struct redis_answer *a, const char *bytes, size_t n, struct ending *ret_ending)
 {
         for (size_t i = 0; i < n; i++) {
                 if (bytes[i] == '\0')
-                        return decide(ret_ending, REASON_BAD_ANSWER, "it does not speak as Redis does");
+                        return decide(ret_ending, REASON_BAD_ANSWER, "not a Redis response");
                 if (a->n == REDIS_LINE_MAX)
-                        return decide(ret_ending, REASON_BAD_ANSWER, "a line without end");
+                        return decide(ret_ending, REASON_BAD_ANSWER, "a response line is too long");
                 a->line[a->n++] = bytes[i];
                 if (bytes[i] != '\n' || a->n < 2 || a->line[a->n - 2] != '\r')
                         continue;

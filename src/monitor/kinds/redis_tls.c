@@ -35,7 +35,9 @@ static void hear(uv_poll_t *poll, int status, int events)
                         e.reason = REASON_CLOSED;
                 if (wants_certificate(p, error)) {
                         e.reason = REASON_TLS;
-                        ending_say(&e, "it ended at once: the server may want a certificate");
+                        ending_say(&e,
+                                   "the server closed the connection immediately; it may require a client "
+                                   "certificate");
                         tls_session_over(p, &e);
                 } else if (error == SSL_ERROR_NONE || error == SSL_ERROR_ZERO_RETURN) {
                         tls_session_over(p, &e);

@@ -92,7 +92,7 @@ static bool judge(const struct probe *p, const struct sip_answer *a, struct endi
 static void bad(struct ending *e)
 {
         e->reason = REASON_BAD_ANSWER;
-        ending_say(e, "it does not speak SIP");
+        ending_say(e, "not a SIP response");
 }
 
 static bool on_packet(void *user, const uint8_t *bytes, size_t n, struct ending *e)

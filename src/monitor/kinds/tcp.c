@@ -41,7 +41,7 @@ static void cut(struct probe *probe, struct ending *ret_ending)
         if (probe->heard_n > 0) {
                 ret_ending->reason = REASON_MISMATCH;
                 probe->heard[probe->heard_n] = '\0';
-                ending_say(ret_ending, "heard '%.*s'", whole_letters(probe->heard, 100), probe->heard);
+                ending_say(ret_ending, "received '%.*s'", whole_letters(probe->heard, 100), probe->heard);
         }
         probe_free(probe);
 }
@@ -53,7 +53,7 @@ static void over(struct probe *probe, enum reason reason, int detail)
         void *user = probe->user;
 
         if (reason == REASON_MISMATCH)
-                ending_say(&ending, "heard '%.*s'", whole_letters(probe->heard, 100), probe->heard);
+                ending_say(&ending, "received '%.*s'", whole_letters(probe->heard, 100), probe->heard);
         probe_free(probe);
         on_done(user, &ending);
 }

@@ -65,11 +65,11 @@ static void judge_certificate(const struct probe *p, X509 *certificate, int leas
                 return;
         }
         if (ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)) != 1) {
-                ending_say(e, "its end is not readable");
+                ending_say(e, "its expiry date cannot be read");
                 return;
         }
         if (days < 0 || seconds < 0) {
-                ending_say(e, "it ended %d days ago", -days);
+                ending_say(e, "it expired %d days ago", -days);
                 return;
         }
         if (verify && verified != X509_V_OK) {
@@ -79,11 +79,11 @@ static void judge_certificate(const struct probe *p, X509 *certificate, int leas
         say_end(X509_get0_notAfter(certificate), days, end, sizeof(end));
         if (days < least) {
                 e->reason = REASON_LIMIT;
-                ending_say(e, "the certificate ends %s, %d are wanted", end, least);
+                ending_say(e, "the certificate expires %s, but at least %d days are required", end, least);
                 return;
         }
         e->reason = REASON_WORKS;
-        ending_say(e, "the certificate ends %s", end);
+        ending_say(e, "the certificate expires %s", end);
 }
 
 void tls_session_judge(const struct probe *p, int days, bool verify, struct ending *e)
@@ -92,7 +92,7 @@ void tls_session_judge(const struct probe *p, int days, bool verify, struct endi
 
         e->reason = REASON_CERTIFICATE;
         if (certificate == NULL)
-                ending_say(e, "there is none");
+                ending_say(e, "the server sent no certificate");
         else
                 judge_certificate(p, certificate, days, verify, e);
         X509_free(certificate);

@@ -2,6 +2,7 @@
  * was said last.
  *
  * One socket hears for all checks of a port. What was said is kept until the check is gone. */
+#include "base/duration.h"
 #include "base/poll.h"
 #include "monitor/kinds/trap_read.h"
 #include "monitor/probe.h"
@@ -218,7 +219,7 @@ static void judge(const struct told *t, instant now, struct ending *e)
 {
         const struct check_trap *c = &t->check->trap;
         span age = span_between(t->any ? t->at : t->since, now);
-        char text[SPAN_TEXT];
+        char text[DURATION_TEXT];
 
         if (t->any) {
                 e->told = t->at;
@@ -226,13 +227,13 @@ static void judge(const struct told *t, instant now, struct ending *e)
         }
         if (c->within.us > 0 && age.us > c->within.us) {
                 e->reason = REASON_MISSING;
-                ending_say(e, "no trap within %s", span_format(c->within, text));
+                ending_say(e, "no trap within %s", duration_readable(c->within, text));
         } else if (!t->any) {
                 e->reason = REASON_NOT_YET;
-                ending_say(e, "no trap has come so far");
+                ending_say(e, "no trap received yet");
         } else if (t->status == 0 || (c->lasts.us > 0 && age.us > c->lasts.us)) {
                 e->reason = REASON_WORKS;
-                ending_say(e, "%s", t->status == 0 ? t->summary : "its last failure is over");
+                ending_say(e, "%s", t->status == 0 ? t->summary : "the last reported failure has expired");
         } else {
                 e->reason = REASON_FAILED;
                 ending_say(e, "%s", t->summary);

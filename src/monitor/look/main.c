@@ -11,6 +11,8 @@
  * Exit status as below; the first line of output says what was seen. */
 #include "percent.h"
 
+#include "base/duration.h"
+
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
@@ -42,18 +44,20 @@ static enum finding cannot(const char *path)
 
 static enum finding look_file(const char *path, long long age_max, long long size_min)
 {
+        char text[DURATION_TEXT];
         struct stat st;
 
         if (stat(path, &st) == -1)
                 return cannot(path);
         long long age = (long long)(time(NULL) - st.st_mtime);
-        printf("changed %llds ago, %lld bytes\n", age, (long long)st.st_size);
+        printf("modified %s ago, %lld bytes\n", duration_readable(span_s(age), text), (long long)st.st_size);
         return (age_max > 0 && age > age_max) || st.st_size < size_min ? BEYOND_LIMIT : GOOD;
 }
 
 /* In the clock that the file's time is in. */
 static enum finding look_heartbeat(const char *path, long long ms_max)
 {
+        char text[DURATION_TEXT];
         struct timespec now;
         struct stat st;
 
@@ -62,8 +66,8 @@ static enum finding look_heartbeat(const char *path, long long ms_max)
         clock_gettime(CLOCK_REALTIME, &now);
         long long ms = (long long)(now.tv_sec - st.st_mtim.tv_sec) * 1000 +
                        (now.tv_nsec - st.st_mtim.tv_nsec) / 1000000;
-        printf("%s %lld.%llds ago\n", ms > ms_max ? "silent, last heard" : "heard", ms < 0 ? 0 : ms / 1000,
-               ms < 0 ? 0 : ms % 1000 / 100);
+        printf("%s %s ago\n", ms > ms_max ? "overdue, last updated" : "updated",
+               duration_readable(span_ms(ms / 100 * 100), text));
         return ms > ms_max ? BEYOND_LIMIT : GOOD;
 }
 
@@ -98,7 +102,7 @@ static enum finding look_load(long long percent_max, long long which)
         long processors = sysconf(_SC_NPROCESSORS_ONLN);
 
         if (which < 0 || which > 2 || processors < 1 || getloadavg(load, 3) != 3) {
-                printf("the load is not known\n");
+                printf("cannot read the load average\n");
                 return CANNOT_LOOK;
         }
         double used = load[which] * 100 / (double)processors;
@@ -186,8 +190,8 @@ static enum finding look_process(const char *program, long long least)
                         count++;
         }
         closedir(all);
-        printf("%lld of them, at least %lld wanted%s\n", count, least,
-               dead > 0 ? ", not counting dead ones" : "");
+        printf("%lld running, at least %lld required%s\n", count, least,
+               dead > 0 ? " (zombie processes are not counted)" : "");
         return count == 0 ? NOT_THERE : count < least ? BEYOND_LIMIT : GOOD;
 }
 
@@ -213,18 +217,18 @@ static enum finding look_interface(const char *device, long long speed_min)
         strncpy(interface.ifr_name, device, sizeof(interface.ifr_name) - 1);
         if (fd == -1 || ioctl(fd, SIOCGIFFLAGS, &interface) == -1) {
                 bool missing = errno == ENODEV;
-                printf("%s: %s\n", device, missing ? "there is no such interface" : strerror(errno));
+                printf("%s: %s\n", device, missing ? "no such interface" : strerror(errno));
                 return missing ? NOT_THERE : CANNOT_LOOK;
         }
         bool up = interface.ifr_flags & IFF_UP, runs = interface.ifr_flags & IFF_RUNNING;
         long long speed = speed_of(fd, device);
         close(fd);
         if (!up || !runs)
-                printf("%s\n", up ? "no carrier" : "it is down");
+                printf("%s\n", up ? "no carrier" : "the interface is down");
         else if (speed > 0)
                 printf("carrier, %lld Mbit/s\n", speed);
         else
-                printf("carrier%s\n", speed_min > 0 ? ", and no speed that is known" : "");
+                printf("carrier%s\n", speed_min > 0 ? ", speed unknown" : "");
         return up && runs && (speed_min == 0 || speed >= speed_min) ? GOOD : BEYOND_LIMIT;
 }
 
@@ -246,6 +250,6 @@ int main(int argc, char **argv)
                 if (strcmp(argv[1], "interface") == 0)
                         return look_interface(of, first);
         }
-        fprintf(stderr, "haven-look is started by haven-checker, not by hand\n");
+        fprintf(stderr, "haven-look is an internal helper of haven-checker; do not run it directly\n");
         return CANNOT_LOOK;
 }

@@ -154,7 +154,7 @@ int main(void)
 
         mysql = mysql_init(NULL);
         if (mysql == NULL)
-                sql_look_end(REASON_LOCAL, "no memory");
+                sql_look_end(REASON_LOCAL, "out of memory");
         atexit(hang_up);
         log_in(&l);
         for (int wanted = mysql_real_query_start(&failed, mysql, l.query, strlen(l.query)); wanted != 0;)

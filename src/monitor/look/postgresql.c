@@ -54,7 +54,7 @@ static _Noreturn void fail(PGconn *conn)
         if (sqlstate != NULL)
                 sql_look_end(reason_of(sqlstate), "%s", sqlstate + strlen("28P01: "));
         if (PQconnectionNeedsPassword(conn) == 1)
-                sql_look_end(REASON_DENIED, "it wants a password");
+                sql_look_end(REASON_DENIED, "the server requires a password");
         if (strstr(text, "closed the connection") != NULL || strstr(text, "unexpected EOF") != NULL)
                 sql_look_end(REASON_CLOSED, "%s", "");
         if (error != 0)
@@ -153,7 +153,7 @@ int main(void)
         look = &l;
         conn = begin();
         if (conn == NULL)
-                sql_look_end(REASON_LOCAL, "no memory");
+                sql_look_end(REASON_LOCAL, "out of memory");
         atexit(hang_up);
         log_in(conn);
         if (PQsendQuery(conn, l.query) != 1 || PQsetSingleRowMode(conn) != 1)
@@ -162,7 +162,7 @@ int main(void)
                 while (PQisBusy(conn) == 0) {
                         result = PQgetResult(conn);
                         if (result == NULL)
-                                sql_look_end(REASON_BAD_ANSWER, "no answer to the query");
+                                sql_look_end(REASON_BAD_ANSWER, "no response to the query");
                         judge(conn, result);
                 }
                 sql_look_wait(PQsocket(conn), POLLIN, -1);

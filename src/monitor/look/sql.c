@@ -90,7 +90,7 @@ struct sql_look sql_look_begin(void)
                              .expect = setting("expect")};
 
         if (!heard || l.address == NULL || l.port == NULL || l.query == NULL) {
-                fprintf(stderr, "%s is started by haven-checker, not by hand\n",
+                fprintf(stderr, "%s is an internal helper of haven-checker; do not run it directly\n",
                         program_invocation_short_name);
                 exit(2);
         }
@@ -137,7 +137,7 @@ void sql_look_answer(const struct sql_look *l, const char *value)
                 sql_look_end(REASON_WORKS, value == NULL || value[0] == '\0' ? "%.*s" : "'%.*s'",
                              value == NULL ? 0 : whole_letters(value, 100), value == NULL ? "" : value);
         if (value == NULL)
-                sql_look_end(REASON_MISMATCH, "no row");
+                sql_look_end(REASON_MISMATCH, "the query returned no rows");
         sql_look_end(pattern_matches(l->expect, value, strlen(value)) ? REASON_WORKS : REASON_MISMATCH,
                      "'%.*s'", whole_letters(value, 100), value);
 }

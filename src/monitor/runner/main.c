@@ -44,7 +44,7 @@ int main(void)
 
         log_open("haven-checker", true, LOG_LEVEL_INFO);
         if (getsockopt(CORE_FD, SOL_SOCKET, SO_TYPE, &type, &size) == -1 || type != SOCK_SEQPACKET) {
-                fprintf(stderr, "haven-checker is started by havend, not by hand\n");
+                fprintf(stderr, "haven-checker is an internal helper of havend; do not run it directly\n");
                 return 2;
         }
         close_range(CORE_FD + 1, ~0U, 0);
@@ -58,7 +58,7 @@ int main(void)
         if (r != 0) {
                 char cause[PRIVILEGE_TEXT];
 
-                log_error("checker: cannot give up its privileges: %s; no check runs",
+                log_error("checker: cannot drop privileges: %s; no checks will run",
                           privilege_explain_user_switch(r, cause));
                 return 1;
         }
@@ -68,7 +68,7 @@ int main(void)
         if (r == 0)
                 r = runner_new(&house, CORE_FD, directory, &runner);
         if (r != 0) {
-                log_error("checker: cannot begin: %s", uv_strerror(r));
+                log_error("checker: initialization failed: %s", uv_strerror(r));
                 return 1;
         }
         uv_run(&loop, UV_RUN_DEFAULT);

@@ -84,7 +84,7 @@ static void on_beat(uv_timer_t *timer)
 
 static void abort_without_memory(uint32_t id)
 {
-        log_error("checker: no memory for check %u", id);
+        log_error("checker: out of memory for check %u", id);
         abort(); /* to be started again with what is wanted, rather than go on without it */
 }
 
@@ -126,7 +126,7 @@ static bool receive_packet(struct runner *r, bool *ret_more)
                 return false;
         if (checker_packet_decode(bytes, (size_t)n, &p) != 0 ||
             (p.type == PACKET_START && !runner_start(r, &p))) {
-                log_error("checker: the core sent a packet that is none, giving up");
+                log_error("checker: received an invalid packet from haven-core; exiting");
                 return false;
         }
         if (p.type == PACKET_STOP)

@@ -171,7 +171,7 @@ def test_without_tls_where_it_is_required_nothing_is_said(tmp_path):
 def test_one_address_that_is_refused_does_not_keep_the_others():
     server = Mail(refuse=("gone@",))
     status, said = tell({"server": server.url, "to": ["gone@example.org", "ops@example.org"]})
-    assert status == 0 and said == server.url + ": not all of its addresses were taken: <gone@example.org>: 550 nobody here"
+    assert status == 0 and said == server.url + ": some recipients were rejected: <gone@example.org>: 550 nobody here"
     assert server.rcpt == ["<ops@example.org>"] and len(server.mails) == 1
 
 
@@ -279,7 +279,7 @@ def test_a_webhook_that_refuses_was_not_told(hook, code, wanted):
     """With Slack and its like the url is the secret: scheme and host are all that is said of it."""
     hook.status, hook.answer = code, b"no_text\n"
     address = hook.url.replace("http://", "http://bob:UrlPass7@") + "/T0/HOOKTOKEN8?key=HOOKTOKEN9"
-    assert tell({"kind": "webhook", "url": address}) == (wanted, "%s: status %d, wanted 200-299: no_text"
+    assert tell({"kind": "webhook", "url": address}) == (wanted, "%s: status %d, expected 200-299: no_text"
                                                          % (hook.url.replace("/hook", ""), code))
 
 
@@ -301,7 +301,7 @@ def test_a_webhook_that_is_not_there_does_not_show_its_url():
 
 def test_what_is_no_message_is_refused():
     done = subprocess.run([PROGRAM], input="hello", capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode == 1 and "no JSON" in done.stdout
+    assert done.returncode == 1 and "not a JSON object" in done.stdout
 
 
 def test_a_secret_that_cannot_be_read_is_said():

@@ -32,7 +32,7 @@ static void expect(enum webhook_style style, const char *text)
 /* And a text calls nobody, ends no block and makes no link. */
 static void each_gets_what_it_reads(void **state)
 {
-#define SEEN "\\nseen by alpha, 2023-11-14T22:13:20Z"
+#define SEEN "\\nreported by alpha, 2023-11-14T22:13:20Z"
 #define HEAD "[shop] down: web:http@10.1.0.1"
         expect(WEBHOOK_SLACK,
                "{\"text\":\"`" HEAD "`\\n```\\nsaid ''' &lt;!channel&gt; &amp; \\\"no\\\"" SEEN "\\n```\"}");
@@ -50,7 +50,7 @@ static void each_gets_what_it_reads(void **state)
                "\",\"type\":\"TextRun\",\"weight\":\"Bolder\"}],\"type\":\"RichTextBlock\"},"
                "{\"inlines\":[{\"text\":\"said ''' <!channel> & \\\"no\\\"\",\"type\":\"TextRun\"}],"
                "\"spacing\":\"None\",\"type\":\"RichTextBlock\"},"
-               "{\"inlines\":[{\"text\":\"seen by alpha, 2023-11-14T22:13:20Z\",\"type\":\"TextRun\"}],"
+               "{\"inlines\":[{\"text\":\"reported by alpha, 2023-11-14T22:13:20Z\",\"type\":\"TextRun\"}],"
                "\"spacing\":\"None\",\"type\":\"RichTextBlock\"}"
                "],\"type\":\"AdaptiveCard\",\"version\":\"1.2\"},"
                "\"contentType\":\"application/vnd.microsoft.card.adaptive\"}],"

@@ -184,7 +184,7 @@ static void a_program_that_is_missing_is_named(void **state)
         begin("alert exec { command = /nowhere/page-me }");
         desk_raise(desk, ALERT_DOWN, "node-down", "a", "text", NULL);
         run_until(is_troubled, 0);
-        assert_non_null(strstr(trouble, "exec: /nowhere/page-me: No such file or directory; not told"));
+        assert_non_null(strstr(trouble, "exec: /nowhere/page-me: No such file or directory; not delivered"));
         end();
 }
 
@@ -200,11 +200,11 @@ static void what_cannot_be_told_is_kept_and_tried_again(void **state)
         desk_view(desk, &v);
         assert_int_equal(v.waiting, 1);
         assert_string_equal(v.trouble, "alert exec: exit status 1");
-        assert_non_null(strstr(trouble, "exec: exit status 1; not told, trying again in 5ms\n"));
+        assert_non_null(strstr(trouble, "exec: exit status 1; not delivered, retrying in 5 ms\n"));
         assert_null(strstr(strchr(trouble, '\n') + 1, "exit")); /* said once, not at each try */
         close(open("works", O_CREAT | O_WRONLY, 0600));
         until(0);
-        assert_non_null(strstr(trouble, "exec: told at last\n"));
+        assert_non_null(strstr(trouble, "exec: delivered after retrying\n"));
         desk_view(desk, &v);
         assert_string_equal(v.trouble, "");
         /* each try has told the same under the same name */
@@ -235,7 +235,7 @@ static void what_hangs_is_killed(void **state)
               "}");
         desk_raise(desk, ALERT_DOWN, "node-down", "a", "", NULL);
         until(2);
-        assert_non_null(strstr(trouble, "did not end in time, killed"));
+        assert_non_null(strstr(trouble, "timed out and was killed"));
         end();
 }
 
@@ -539,12 +539,13 @@ static void one_that_is_refused_for_good_silences_nothing(void **state)
         free(text);
         for (size_t i = 0; i < COUNT(names); i++)
                 assert_int_equal(seen[i], 1);
-        assert_non_null(strstr(trouble, "told without its text, which was refused"));
+        assert_non_null(strstr(trouble, "delivered without its text, which the recipient rejected"));
 
         make_server("echo 554 no; exit 3"); /* nothing at all is taken */
         desk_raise(desk, ALERT_DOWN, "group-failed", "web", "", NULL);
         until(0);
-        assert_non_null(strstr(trouble, "554 no; refused for good, also in bare words: never told"));
+        assert_non_null(strstr(trouble,
+                               "554 no; permanently rejected, even without its text; the alert was dropped"));
         end();
 }
 
@@ -585,7 +586,9 @@ static void news_leave_room_for_failures(void **state)
         run_until(are_left, 11);
         desk_view(desk, &v);
         assert_int_equal(v.waiting, 11);
-        assert_non_null(strstr(v.trouble, "alert exec: limit of 12 in 1h reached for news, next at "));
+        assert_non_null(strstr(
+                v.trouble,
+                "alert exec: rate limit of 12 in 1 h reached for informational alerts; next delivery at "));
         desk_raise(desk, ALERT_DOWN, "node-down", "beta", "", NULL);
         until(10);
         assert_non_null(strstr(told(), "down beta\n"));

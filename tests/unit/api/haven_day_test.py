@@ -27,7 +27,7 @@ def test_who_follows_ends_with_its_reader(daemon):
         follower.stdout.close()
         haven("move", "--no-wait", "web", node, path=daemon)
         assert follower.wait(timeout=60) == 1
-        assert follower.stderr.read() == "haven: the output could not be written: Broken pipe\n"
+        assert follower.stderr.read() == "haven: cannot write the output: Broken pipe\n"
         follower.stderr.close()
 
 
@@ -35,7 +35,7 @@ def test_letters_of_another_encoding_are_told(daemon):
     for words in ((b"stop", b"caf\xe9"), (b"move", b"caf\xe9"), (b"maintenance", b"on", b"f\xfcr heute"),
                   (b"ack", b"farm", b"f\xfcr heute"), (b"drain", b"caf\xe9")):
         done = subprocess.run([HAVEN.encode(), b"-s", str(daemon).encode(), *words], capture_output=True, timeout=60)
-        assert done.returncode == 1 and b"no UTF-8" in done.stderr and done.stderr.count(b"\n") == 1, done
+        assert done.returncode == 1 and b"not valid UTF-8" in done.stderr and done.stderr.count(b"\n") == 1, done
 
 
 def test_check_says_what_a_takeover_costs_of_files(good, tmp_path):
@@ -43,8 +43,8 @@ def test_check_says_what_a_takeover_costs_of_files(good, tmp_path):
     files.write_text(good.read_text() + "group site { nodes = {alpha, beta}  mirror /srv/www { loss = 2s } }\n"
                      "group tools { nodes = {alpha, beta}  everywhere = yes  process tool { command = /bin/true } }\n")
     said = haven("check", str(files)).stdout
-    assert "mirror /srv/www: a planned move has every change with it; after a failure the last 2s may be missing" in said
-    assert "group tools: alpha, beta; on each of them at once\n" in said
+    assert "mirror /srv/www: a switchover loses no changes; a failover can lose the changes of the last 2 s," in said
+    assert "group tools: alpha, beta; runs on all of these nodes at the same time\n" in said
 
 
 def test_check_says_what_this_machine_lacks(good, tmp_path, monkeypatch):
@@ -62,11 +62,11 @@ postgresql.service) echo Wants=network.target postgresql@15-main.service; echo L
                         tmp_path / "key", host, host, tmp_path))
     done = haven("check", str(good))
     assert done.returncode == 0 and done.stderr.splitlines() == [
-        "on this machine: mirror {0}/www: there is no such directory: mkdir -p {0}/www".format(tmp_path),
-        "on this machine: node %s: no interface has 192.0.2.1 now" % host,
-        "on this machine: group web: service apache2: systemd knows no apache2.service: is its package installed?",
-        "on this machine: group web: service postgresql: postgresql.service runs nothing itself, and would seem well when its "
-        "server is dead: name the unit that does, postgresql@15-main.service"], done
+        "on this machine: mirror {0}/www: the directory does not exist; run: mkdir -p {0}/www".format(tmp_path),
+        "on this machine: node %s: address 192.0.2.1 is not configured on any interface" % host,
+        "on this machine: group web: service apache2: systemd unit apache2.service does not exist; install its package",
+        "on this machine: group web: service postgresql: postgresql.service only starts other units, so a failure of the "
+        "server would go unnoticed; use postgresql@15-main.service instead"], done
 
 
 def test_check_names_what_a_mirror_leaves_alone(good, tmp_path):
@@ -92,8 +92,8 @@ def test_on_a_witness_its_socket_is_named(tmp_path):
 
 
 def test_options_in_the_wrong_place_are_told():
-    for words, said in ((["run", "web", "ls", "-l"], "'--' stands before a COMMAND"), (["lock", "a", "ls", "--all"], "'--' stands before"),
-                        (["--json", "status"], "those of a command stand behind it")):
+    for words, said in ((["run", "web", "ls", "-l"], "put '--' before a COMMAND"), (["lock", "a", "ls", "--all"], "put '--' before"),
+                        (["--json", "status"], "the options of a command must follow its name")):
         wrong = haven(*words)
         assert wrong.returncode == 2 and said in wrong.stderr, wrong
 
@@ -105,7 +105,7 @@ def test_a_password_is_unseen_and_the_terminal_shows_letters_again():
         return bool(termios.tcgetattr(terminal)[3] & termios.ECHO)
     for ends in (False, *[True] * 100):  # Ctrl-C at each moment, also just before the wait for a letter
         typing = subprocess.Popen([HAVEN, "password", "anna"], stdin=terminal, stdout=subprocess.PIPE, stderr=terminal, text=True)
-        for prompt in (b"password: ", b"once more: ")[:1 if ends else 2]:
+        for prompt in (b"password: ", b"repeat the password: ")[:1 if ends else 2]:
             read_until(master, prompt)
             while shows():
                 time.sleep(0.0002)
@@ -137,6 +137,6 @@ def test_followed_events_go_on_with_the_next_core(tmp_path):
         server.close()
         client.close()
     assert asked[1] == {"command": "events", "follow": True, "after": 7, "count": 1000}
-    assert follower.wait(timeout=60) == 3 and follower.stderr.read() == "haven: havend has ended: see 'systemctl status havend'\n"
+    assert follower.wait(timeout=60) == 3 and follower.stderr.read() == "haven: havend has exited; see 'systemctl status havend'\n"
     follower.stdout.close()
     follower.stderr.close()

@@ -99,10 +99,10 @@ def test_a_slip_of_a_command_is_recognized():
     for words in (["statsu"], ["help", "statsu"]):
         wrong = haven(*words)
         assert (wrong.returncode, wrong.stdout) == (2, "")
-        assert wrong.stderr == "haven: there is no command 'statsu' (did you mean 'status'?): 'haven --help' lists them\n"
+        assert wrong.stderr == "haven: unknown command 'statsu' (did you mean 'status'?); 'haven --help' lists the commands\n"
     assert "did you mean" not in haven("list").stderr
     assert "did you mean 'events'?" in haven("logs").stderr
-    assert "'haven explain web' is about one group" in haven("status", "web").stderr
+    assert "for one group, use 'haven explain web'" in haven("status", "web").stderr
     assert "'haven stop web', then 'haven start web'" in haven("restart", "web").stderr
 
 
@@ -125,12 +125,12 @@ def test_a_daemon_that_dies_before_it_answers_is_no_daemon(tmp_path):
     client, _ = server.accept()
     client.recv(1000)
     client.close()
-    assert process.wait(timeout=60) == 3 and "ended before it answered" in process.stderr.read()
+    assert process.wait(timeout=60) == 3 and "exited before it responded" in process.stderr.read()
     process.stderr.close()
     process = subprocess.Popen([HAVEN, "-s", path, "status"], stderr=subprocess.PIPE, text=True)
     client, _ = server.accept()
     client.sendall(b"HTTP/1.0 400 Bad Request\n")
-    assert process.wait(timeout=60) == 1 and "language" in process.stderr.read()
+    assert process.wait(timeout=60) == 1 and "invalid response" in process.stderr.read()
     process.stderr.close()
     client.close()
     server.close()
@@ -140,7 +140,7 @@ def test_output_that_cannot_be_written_is_not_done(daemon):
     for words in (["status"], ["status", "--json"], ["--help"]):
         with open("/dev/full", "w") as full:
             done = subprocess.run([HAVEN, "-s", daemon, *words], stdout=full, stderr=subprocess.PIPE, text=True)
-        assert done.returncode == 1 and done.stderr.startswith("haven: the output could not be written"), (words, done)
+        assert done.returncode == 1 and done.stderr.startswith("haven: cannot write the output"), (words, done)
 
 
 # --- what is printed ---------------------------------------------------------------------------------------
@@ -229,7 +229,7 @@ def test_a_move_that_does_not_begin_says_what_it_waits_for(daemon, tmp_path):
     havend = Scripted(tmp_path / "s", view, 4, ("started", "alpha", 30), ("started", "beta", 1))
     moved = haven("move", "web", "beta", path=tmp_path / "s")
     assert (moved.returncode, moved.stdout) == (
-        0, "web: started on alpha\nweb does not move yet:\nbelongs to: beta\nweb: started on beta\n"), moved
+        0, "web: started on alpha\nweb has not started to move yet:\nbelongs to: beta\nweb: started on beta\n"), moved
     assert havend.asked == ["status", "move", "watch", "explain"]
 
 
@@ -238,7 +238,7 @@ def test_a_move_whose_target_falls_silent_on_the_way_has_failed(daemon, tmp_path
     Scripted(tmp_path / "s", view, 3, ("starting", "beta", 1), ("started", "alpha", 100))
     moved = haven("move", "web", "beta", path=tmp_path / "s")
     assert (moved.returncode, moved.stdout) == (1, "web: starting on beta\nweb: started on alpha\n"), moved
-    assert moved.stderr == "haven: web is on alpha again, for beta did not take it: 'haven events' says why\n"
+    assert moved.stderr == "haven: web is back on alpha because beta did not take it over; see 'haven events' for the cause\n"
 
 
 def test_followed_events_come_as_they_happen(daemon):
@@ -260,7 +260,7 @@ def test_events_about_one_group_or_node(daemon):
     assert [json.loads(line)["number"] for line in haven("events", "-n1", "--json", "mail", path=daemon).stdout.splitlines()] == [4]
     assert haven("events", "--all", "web", path=daemon).stdout.count("\n") == 2
     wrong = haven("events", "wbe", path=daemon)
-    assert wrong.returncode == 0 and not wrong.stdout and "about 'wbe'" in wrong.stderr, wrong
+    assert wrong.returncode == 0 and not wrong.stdout and "concerns 'wbe'" in wrong.stderr, wrong
     with subprocess.Popen([HAVEN, "-s", daemon, "events", "-f", "-n1", "web"], stdout=subprocess.PIPE, text=True) as follower:
         assert "start" in follower.stdout.readline()
         haven("clear", "mail", path=daemon)
@@ -274,7 +274,7 @@ def test_events_of_all_nodes_say_whose_they_are_and_who_is_silent(daemon):
     assert done.returncode == 0 and done.stdout == (
         "2023-11-14 22:13:20.000  alpha  group-moved     web: -> gamma\n"
         "2023-11-14 22:13:20.250  gamma  group-started   web: started on gamma\n")
-    assert done.stderr.startswith("haven: beta does not answer") and done.stderr.count("\n") == 1
+    assert done.stderr.startswith("haven: no events received from beta") and done.stderr.count("\n") == 1
     lines = haven("events", "--all", "--json", path=daemon).stdout.splitlines()
     assert [json.loads(line)["node"] for line in lines] == ["alpha", "gamma"]
     for words in (["-f"], ["-n", "201"]):
@@ -412,7 +412,7 @@ def test_keygen_writes_a_key_once_and_for_root_alone(tmp_path):
     assert stat.S_IMODE(key.stat().st_mode) == 0o600
     before = key.read_bytes()
     again = haven("keygen", str(key))
-    assert again.returncode == 1 and "is there already" in again.stderr and key.read_bytes() == before
+    assert again.returncode == 1 and "already exists" in again.stderr and key.read_bytes() == before
     assert haven("keygen", str(tmp_path / "no" / "key")).returncode == 1
     other = tmp_path / "other"
     haven("keygen", str(other))
@@ -423,15 +423,15 @@ def test_check_tells_good_from_bad(good, tmp_path):
     fine = haven("check", str(good))
     assert fine.returncode == 0, fine.stderr
     assert "cluster shop, 2 nodes, 1 group" in fine.stdout
-    assert "group web: alpha, then beta; it goes back by itself as soon as alpha is well" in fine.stdout
-    assert "a node that dies is missed after 170ms to 1s, as short as the machines let it be (it begins with 500ms, " in fine.stdout
-    assert re.search(r"arbiter \w+ \(weak\): a network split can run both", fine.stdout)
+    assert "group web: alpha, then beta; fails back automatically as soon as alpha is healthy" in fine.stdout
+    assert "a node failure is detected after 170 ms to 1 s; this timeout is tuned automatically (initially 500 ms; a cluster" in fine.stdout
+    assert re.search(r"arbiter \w+ \(weak\): a network partition can run a group on both sides", fine.stdout)
     alone = tmp_path / "alone.conf"
     alone.write_text(re.sub(r"(?m)^arbiter .*\n", "", good.read_text()))
-    assert "arbiter none (weak): a network split can run both; an arbiter witness," in haven("check", str(alone)).stdout
+    assert "(split brain); to prevent this, add a node or a witness," in haven("check", str(alone)).stdout
     three = tmp_path / "three.conf"
     three.write_text(alone.read_text() + "node gamma { address = {10.0.0.3, fd00::3} }\n")
-    assert "never two owners; an even number of them wants an arbiter" in haven("check", str(three)).stdout
+    assert "prevents split brain; an even number of nodes would need an arbiter" in haven("check", str(three)).stdout
     bad = tmp_path / "bad.conf"
     bad.write_text(good.read_text().replace("failback = auto", "failback = sometimes"))
     wrong = haven("check", str(bad))
@@ -446,16 +446,16 @@ def test_check_looks_at_the_files_that_havend_needs(good, tmp_path):
     key.chmod(0o644)
     open_to_all = haven("check", str(good))
     assert open_to_all.returncode == 1 and "unsafe permissions" in open_to_all.stderr and open_to_all.stdout == ""
-    assert "%s itself has no mistake" % good in open_to_all.stderr, open_to_all
+    assert "%s is valid, but the problems listed above" % good in open_to_all.stderr, open_to_all
     key.unlink()
     elsewhere = haven("check", str(good))  # a file that is checked where no node is
     assert elsewhere.returncode == 0 and elsewhere.stderr.startswith("on this machine: key file"), elsewhere
     assert haven("keygen", str(key)).returncode == 0
     good.write_text(good.read_text() + "fence bmc { agent = /bin/true  node = alpha  password-file = %s }\n"
                     "alert webhook { url = https://10.0.0.9/  token-file = %s }\n" % (password, password))
-    for content, mode, status, said in ((b"secret\r\n", 0o600, 0, ""), (b"secret", 0o640, 1, "others may read"),
-                                        (b"\r\n", 0o600, 1, "has no first line"),
-                                        (b"\xff\xfes\0", 0o600, 1, "is written in UTF-16")):
+    for content, mode, status, said in ((b"secret\r\n", 0o600, 0, ""), (b"secret", 0o640, 1, "other users can read"),
+                                        (b"\r\n", 0o600, 1, "begins with an empty line"),
+                                        (b"\xff\xfes\0", 0o600, 1, "is encoded in UTF-16")):
         password.write_bytes(content)
         password.chmod(mode)
         checked = haven("check", str(good))
@@ -469,15 +469,15 @@ def test_check_misses_the_program_of_an_alert(good):
 
 
 def test_check_misses_an_interface_on_a_machine_that_is_a_node(good):
-    assert "no interface" not in haven("check", str(good)).stderr
+    assert "24: interface" not in haven("check", str(good)).stderr
     good.write_text(good.read_text().replace("alpha", os.uname().nodename.split(".")[0]).replace("eth0", "ethO"))
     checked = haven("check", str(good))
-    assert checked.returncode == 0 and "address 10.0.0.111/24: there is no interface ethO now" in checked.stderr, checked
+    assert checked.returncode == 0 and "address 10.0.0.111/24: interface ethO does not exist" in checked.stderr, checked
 
 
 def test_check_reads_standard_input_and_what_haven_config_names(good):
     fine = haven("check", "-", input=good.read_text())
-    assert fine.returncode == 0 and fine.stdout.startswith("standard input is good: cluster shop"), fine
+    assert fine.returncode == 0 and fine.stdout.startswith("standard input is valid: cluster shop"), fine
     bad = haven("check", "-", input="group web { }\n")
     assert bad.returncode == 1 and "standard input:1: group web: the required setting 'nodes' is missing" in bad.stderr, bad
     for command in ("check", "prove"):
@@ -512,13 +512,14 @@ def test_check_names_the_node_whose_page_nobody_could_ask(good):
 
 
 def test_check_says_when_a_reload_takes_too_long(good):
-    assert "a reload of so much" not in haven("check", str(good)).stdout
+    assert "reloading a configuration" not in haven("check", str(good)).stdout
     large = "".join("pool p%d { %s }\nvirtual 10.9.%d.%d:80 { pool = p%d }\n" % (
         i, "".join("real 10.1.%d.%d { }\n" % (i % 250, k + 1) for k in range(16)), i // 250, i % 250 + 1, i) for i in range(1000))
     good.write_text(good.read_text().replace("cluster shop {", "cluster shop { heartbeat = 20ms  dead = 60ms")
                     + "group lb { nodes = {alpha}  director d { %s } }\n" % large)
     said = haven("check", str(good))
-    assert re.search(r"a reload of so much holds a node's heartbeats up for about [0-9.]+m?s, and a node is dead after 60ms: let dead be", said.stdout), said
+    assert re.search(r"reloading a configuration of this size delays heartbeats by about [0-9.]+ m?s, but the failure timeout is 60 ms; "
+                     r"set dead = [0-9.]+m?s or more", said.stdout), said
 
 
 WATCHED = """
@@ -536,9 +537,9 @@ def test_check_says_what_is_watched(good):
     good.write_text(good.read_text() + WATCHED)
     lines = haven("check", str(good)).stdout.splitlines()
     assert lines[-5:] == [
-        "watch routers: 1 host, from the leader", "  bgp: tcp every 1s, down within 4s",
-        "watch shop: 2 hosts, from where group web runs; quiet while one of these is down: routers:bgp",
-        "  web: http page every 5s, down within 9s; told mon-fri",
+        "watch routers: 1 host, checked from the leader", "  bgp: tcp every 1 s, detects a failure within 4 s",
+        "watch shop: 2 hosts, checked from the node that runs group web; no alerts while one of these is down: routers:bgp",
+        "  web: http page every 5 s, detects a failure within 9 s; alerts during mon-fri",
         "no alert is configured: only 'haven status' and 'haven events' show failures"]
     good.write_text(good.read_text() + "alert journal { }\n")
     assert "no alert is configured" not in haven("check", str(good)).stdout
@@ -557,16 +558,16 @@ group lb {
 }
 """
 DIRECTORS = [  # failback, words of the director, of the first service; what becomes of connections
-    ("auto", "sync-interface = eth1", "", "established connections go on at another node, which is told of them on eth1; "
-     "when a node comes back, all of them with failback = \"after 15s\" only"),
-    ('"after 20s"', "sync-interface = eth1", "", "established connections go on at another node, which is told of them on eth1"),
-    ("manual", "", "", "established connections end when another node takes over, but for TCP with scheduler sh or mh: "
-     "no sync-interface"),
-    ("manual", "", "scheduler = mh", "established TCP connections go on at another node, by the hash of their client"),
-    ("manual", "backend = nft", "scheduler = mh", "by nftables; established TCP connections mostly go on at another node"),
-    ("manual", "backend = nft", "", "by nftables; of established TCP connections only those go on at another node whose server "
-     "is heard before the client, or whose scheduler is sh or mh"),
-    ("manual", "backend = nft  masquerade = yes", "", "by nftables; established connections end when another node takes over"),
+    ("auto", "sync-interface = eth1", "", "established connections survive a failover (they are synchronized over eth1); "
+     "to keep all of them during a failback, set failback = \"after 15s\""),
+    ('"after 20s"', "sync-interface = eth1", "", "established connections survive a failover (they are synchronized over eth1)"),
+    ("manual", "", "", "established connections are lost in a failover (except TCP with scheduler sh or mh), "
+     "because sync-interface is not set"),
+    ("manual", "", "scheduler = mh", "established TCP connections survive a failover, because servers are chosen by a hash of the client"),
+    ("manual", "backend = nft", "scheduler = mh", "uses nftables; most established TCP connections survive a failover"),
+    ("manual", "backend = nft", "", "uses nftables; an established TCP connection survives a failover only if its server "
+     "sends before the client does, or with scheduler sh or mh"),
+    ("manual", "backend = nft  masquerade = yes", "", "uses nftables; established connections are lost in a failover"),
 ]
 
 
@@ -606,10 +607,10 @@ def test_prove_says_what_each_failure_does(tmp_path):
     assert fine.returncode == 0, fine
     lines = [line.split() for line in fine.stdout.splitlines()]
     assert lines[0] == ["failed", "mail", "web", "load"]
-    assert lines[1] == ["all", "well", "beta", "alpha", "alpha", "1/2", "gamma", "0/1"]
+    assert lines[1] == ["(none)", "beta", "alpha", "alpha", "1/2", "gamma", "0/1"]
     assert lines[2] == ["alpha", "beta", "gamma", "gamma", "1/1"]
     assert lines[3] == ["beta", "gamma", "alpha", "alpha", "1/2", "gamma", "1/1"]
-    assert fine.stdout.endswith("any one node may fail; not every two\n")
+    assert fine.stdout.endswith("survives the failure of any one node, but not of every pair of nodes\n")
     conf.write_text(PROVEN % "load = 2")
     bad = haven("prove", str(conf))
     assert bad.returncode == 1
@@ -630,12 +631,12 @@ def test_prove_says_what_a_disk_waits_for(tmp_path):
                     "group files { nodes = {alpha, beta}  filesystem /srv/data { device = /dev/sdb1 } }\n")
     proven = haven("prove", str(conf))
     assert proven.returncode == 0, proven
-    assert "files with /srv/data: when its node dies silently, it is blocked until 'haven confirm-off NODE'" in proven.stdout
-    assert proven.stdout.endswith("waits for a person\n")
+    assert "files with /srv/data: if its node becomes unreachable, the group is blocked until the node returns" in proven.stdout
+    assert proven.stdout.endswith("blocked groups need manual intervention\n")
     assert json.loads(haven("prove", "--json", str(conf)).stdout)["data"][0]["by_hand"] is True
     conf.write_text(conf.read_text() + "watchdog { }\n")
     proven = haven("prove", str(conf))
-    assert "it starts elsewhere once the node's watchdog has reset it" in proven.stdout and "person" not in proven.stdout
+    assert "fails over after the watchdog has reset the node" in proven.stdout and "manual" not in proven.stdout
 
 
 def test_what_check_prints_is_good_and_prints_the_same(good, tmp_path):

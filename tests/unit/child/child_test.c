@@ -95,7 +95,7 @@ static void one_that_cannot_be_run_says_why(void **state)
         assert_int_equal(r.ends, 1);
         assert_int_equal(child_status_error(r.status), ENOENT);
         assert_true(WIFEXITED(r.status) && WEXITSTATUS(r.status) == 127);
-        assert_string_equal(child_status_format(r.status, text), "not run: No such file or directory");
+        assert_string_equal(child_status_format(r.status, text), "cannot execute: No such file or directory");
 }
 
 static void a_signal_reaches_one_that_is_not_there_yet(void **state)

@@ -106,7 +106,7 @@ static void what_was_taken_is_believed_when_the_watchdog_has_had_its_time(void *
         instant taken = instant_now();
         live(span_s(1), given().number, 1);
         assert_int_equal(end(agent, said), 0);
-        assert_non_null(strstr(said, "its watchdog has had its time"));
+        assert_non_null(strstr(said, "its watchdog has expired"));
         assert_true(span_between(taken, instant_now()).us >= span_s(1).us);
 }
 
@@ -121,7 +121,7 @@ static void another_boot_is_believed_at_once(void **state)
         nanosleep(&(struct timespec){.tv_sec = 1}, NULL); /* it looks five times */
         live(span_s(1000), 0, 3);
         assert_int_equal(end(agent, said), 0);
-        assert_non_null(strstr(said, "booted since"));
+        assert_non_null(strstr(said, "has rebooted"));
 }
 
 /* What stands there may be of a boot before the one that runs: that it took a pill says nothing of now. */
@@ -131,7 +131,7 @@ static void what_an_earlier_boot_took_is_not_believed(void **state)
 
         live(span_s(1), 7, 6);
         assert_int_equal(end(begin(8200), said), 1);
-        assert_non_null(strstr(said, "does not take the pill"));
+        assert_non_null(strstr(said, "did not accept the poison pill"));
 }
 
 /* Its watchdog was lost after the pill was given. */
@@ -156,7 +156,7 @@ static void a_boot_that_just_finds_the_disk_is_no_proof(void **state)
         wait_for_the_pill();
         live(span_s(1), 0, 8);
         assert_int_equal(end(agent, said), 1);
-        assert_non_null(strstr(said, "another boot"));
+        assert_non_null(strstr(said, "boot ID differs"));
         assert_int_equal(given().number, 0);
 }
 
@@ -167,7 +167,7 @@ static void what_is_not_taken_is_taken_back(void **state)
 
         live(span_s(1), 0, 4);
         assert_int_equal(end(begin(8200), said), 1);
-        assert_non_null(strstr(said, "does not take the pill"));
+        assert_non_null(strstr(said, "did not accept the poison pill"));
         assert_int_equal(given().number, 0);
 }
 
@@ -177,10 +177,10 @@ static void without_a_watchdog_none_is_given(void **state)
 
         live(SPAN_ZERO, 0, 5);
         assert_int_equal(end(begin(60000), said), 1);
-        assert_non_null(strstr(said, "no watchdog armed"));
+        assert_non_null(strstr(said, "no armed watchdog"));
         live(span_s(100), 0, 5);
         assert_int_equal(end(begin(60000), said), 1);
-        assert_non_null(strstr(said, "timeout must be"));
+        assert_non_null(strstr(said, "set the timeout of the fence device"));
         assert_int_equal(given().number, 0);
 }
 

@@ -44,7 +44,7 @@ static void test_copies_are_described(void **state)
                "gamma is not connected, 12 files are being healed");
         expect("Brick 10.0.0.1:/b\nStatus: Connected\nTotal Number of entries: 2\n"
                "Number of entries in split-brain: 2\n",
-               "2 files differ and nobody knows which is right: gluster volume heal pictures info split-brain");
+               "2 files are in split brain; run: gluster volume heal pictures info split-brain");
 }
 
 static void test_other_answers_say_nothing(void **state)

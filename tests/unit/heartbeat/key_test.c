@@ -114,17 +114,17 @@ static void what_is_no_key_is_named_by_line_and_not_quoted(void **state)
                 const char *text;
                 const char *said;
         } row[] = {
-                {"", "holds no key"},
-                {"# nothing\n", "holds no key"},
-                {HEX "\n", ":1: a key's number and a blank"},
-                {"x " HEX "\n", ":1: a key's number"},
-                {"99999999999 " HEX "\n", ":1: a key's number"},
-                {"1 " HEX "00\n", ":1: 64 hexadecimal digits"},
-                {"1 0102\n", ":1: 64 hexadecimal digits"},
-                {"1 " HEX " more\n", ":1: 64 hexadecimal digits"},
+                {"", "contains no key"},
+                {"# nothing\n", "contains no key"},
+                {HEX "\n", ":1: expected a key number followed by a space"},
+                {"x " HEX "\n", ":1: expected a key number"},
+                {"99999999999 " HEX "\n", ":1: expected a key number"},
+                {"1 " HEX "00\n", ":1: expected 64 hexadecimal digits"},
+                {"1 0102\n", ":1: expected 64 hexadecimal digits"},
+                {"1 " HEX " more\n", ":1: expected 64 hexadecimal digits"},
                 {"1 0000000000000000000000000000000000000000000000000000000000000000\n",
-                 ":1: a key of zeros"},
-                {"1 " HEX "\n2 " HEX "\n\n3 " HEX "\n", ":4: two keys are the most"},
+                 ":1: the key must not be all zeros"},
+                {"1 " HEX "\n2 " HEX "\n\n3 " HEX "\n", ":4: a key file can contain at most two keys"},
         };
 
         for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++) {

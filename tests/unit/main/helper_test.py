@@ -29,7 +29,7 @@ def test_it_says_its_release(program):
 @pytest.mark.parametrize("program", HELPERS, ids=os.path.basename)
 def test_it_tells_of_a_havend_of_another_release(program):
     name = os.path.basename(program)
-    cure = "type 'haven restart', and havend is of the installed release too\n"
-    assert f"{name} {VERSION} was started by havend 0.0.9: {cure}" in started(program, "0.0.9")
-    assert f"{name} {VERSION} was started by havend of an earlier release: {cure}" in started(program)
+    cure = "run 'haven restart' to switch havend to the installed release\n"
+    assert f"{name} {VERSION} was started by havend 0.0.9; {cure}" in started(program, "0.0.9")
+    assert f"{name} {VERSION} was started by havend of an earlier release; {cure}" in started(program)
     assert "haven restart" not in started(program, VERSION)

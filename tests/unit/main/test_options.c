@@ -91,11 +91,11 @@ static void wrong_command_lines_are_refused_with_the_culprit(void **state)
                 {{"-n", "a b", NULL}, "'a b'"},
                 {{"-n", "-x", NULL}, "'-x'"},
                 {{"-n", "abcdefghijklmnopqrstuvwxyz0123456789", NULL}, "31 letters"},
-                {{"-c", NULL}, "'-c' wants a value"},
+                {{"-c", NULL}, "'-c' requires a value"},
                 {{"-c", "", NULL}, "configuration ''"},
                 {{"--run-dri", "x", NULL}, "unknown option '--run-dri'"},
                 {{"-z", NULL}, "unknown option '-z'"},
-                {{"-f", "web", NULL}, "unexpected 'web'"},
+                {{"-f", "web", NULL}, "unexpected argument 'web'"},
         };
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {

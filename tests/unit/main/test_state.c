@@ -182,10 +182,10 @@ static void a_longer_state_and_a_newer_version_are_refused_by_name(void **state)
         ssize_t n = file_read(file(PATH_CLUSTER), bytes, sizeof(bytes));
         assert_int_equal(file_replace(file(PATH_CLUSTER), bytes, (size_t)n + 1, 0600), 0);
         assert_int_equal(state_load(dir, &back, text), -EBADMSG);
-        assert_non_null(strstr(text, "longer than it says"));
+        assert_non_null(strstr(text, "unexpected data at the end"));
         assert_int_equal(file_replace(file(PATH_CLUSTER), bytes, sizeof(bytes), 0600), 0);
         assert_int_equal(state_load(dir, &back, text), -EBADMSG);
-        assert_non_null(strstr(text, "longer than a state can be"));
+        assert_non_null(strstr(text, "too large for a state file"));
         bytes[5]++;
         assert_int_equal(file_replace(file(PATH_CLUSTER), bytes, (size_t)n, 0600), 0);
         assert_int_equal(state_load(dir, &back, text), -EBADMSG);
@@ -271,7 +271,7 @@ static void fields_of_a_later_release_are_passed_over_unless_required(void **sta
                 assert_int_equal(file_replace(file(PATH_CLUSTER), bytes, n + 16, 0600), 0);
                 assert_int_equal(state_load(dir, &back, text), required ? -EBADMSG : 0);
                 if (required)
-                        assert_non_null(strstr(text, "of a later haven"));
+                        assert_non_null(strstr(text, "written by a newer release"));
                 else
                         assert_int_equal(back.term, s.term);
         }

@@ -205,7 +205,7 @@ static void a_killed_core_is_followed_by_another_with_the_same_ledger(void **sta
         assert_int_equal(ended(havend), 0);
         expect_nothing_more();
         assert_int_equal(access(in_dir(PATH_LOCK), F_OK), -1);
-        assert_true(logged("log", "killed by signal 9 (Killed); starting another, services go on"));
+        assert_true(logged("log", "killed by signal 9 (Killed); restarting it while services keep running"));
 }
 
 static void the_boot_count_reaches_the_core(void **state)
@@ -321,7 +321,7 @@ static void at_lease_end_the_supervisor_releases_what_a_frozen_core_holds(void *
         expect("hold refused"); /* it is for the core to say that everything of epoch 1 has stopped */
         expect("hold refused");
         expect("serving");
-        assert_true(logged("log", "the core had not let go"));
+        assert_true(logged("log", "haven-core had not released its resources"));
         kill(havend, SIGTERM);
         expect("leaving");
         assert_int_equal(ended(havend), 0);
@@ -339,7 +339,7 @@ static void a_release_that_a_frozen_core_has_begun_is_ended_by_the_supervisor(vo
         assert_int_equal(kill(core, 0), -1);
         assert_int_equal(kill(daemon, 0), -1);
         expect("serving");
-        assert_true(logged("log", "the core stands still while it lets go"));
+        assert_true(logged("log", "haven-core hung while releasing its resources"));
         kill(havend, SIGTERM);
         expect("leaving");
         assert_int_equal(ended(havend), 0);
@@ -446,13 +446,13 @@ static void a_second_term_does_not_wait_for_a_core_that_will_not_leave(void **st
         while (!logged("log", "started: core pid"))
                 sched_yield();
         kill(havend, SIGTERM);
-        while (!logged("log", "the core hands over"))
+        while (!logged("log", "handing over the groups"))
                 sched_yield();
         kill(havend, SIGTERM);
         assert_int_equal(ended(havend), 1);
         assert_int_equal(kill(core, 0), -1);
         assert_int_equal(kill(daemon, 0), -1);
-        assert_true(logged("log", "asked to stop once more"));
+        assert_true(logged("log", "a second stop request was received"));
 }
 
 static void a_core_that_outlived_its_supervisor_is_ended_by_the_next(void **state)
@@ -470,7 +470,7 @@ static void a_core_that_outlived_its_supervisor_is_ended_by_the_next(void **stat
         expect("core 1 pid ");
         expect("serving");
         assert_int_equal(ended(core), 128 + SIGKILL);
-        assert_true(logged("log", "has outlived it, killed"));
+        assert_true(logged("log", "left over from an earlier havend"));
         kill(havend, SIGTERM);
         expect("leaving");
         assert_int_equal(ended(havend), 0);

@@ -85,9 +85,11 @@ static void test_each_style_has_its_meaning_of_the_exit_status(void **state)
                 {COMMAND_EXIT, 0, "printf 'a\\033[1mb\\000c  \\r\\nd'", REASON_WORKS, 0, ": a?[1mb?c"},
                 {COMMAND_NAGIOS, 0, "echo 'OK | a=1;2;3'", REASON_WORKS, 0, ": OK | a=1;2;3"},
                 {COMMAND_NAGIOS, WARNING_WORKS, "echo WARNING; exit 1", REASON_WORKS, 0, ": WARNING"},
-                {COMMAND_NAGIOS, WARNING_FAILS, "echo WARNING; exit 1", REASON_LIMIT, 0, "limit: WARNING"},
+                {COMMAND_NAGIOS, WARNING_FAILS, "echo WARNING; exit 1", REASON_LIMIT, 0,
+                 "threshold violated: WARNING"},
                 {COMMAND_NAGIOS, 0, "echo CRITICAL; exit 2", REASON_FAILED, 2, "2, CRITICAL"},
-                {COMMAND_NAGIOS, 0, "echo UNKNOWN; exit 3", REASON_LOCAL, 0, "could not look: UNKNOWN"},
+                {COMMAND_NAGIOS, 0, "echo UNKNOWN; exit 3", REASON_LOCAL, 0,
+                 "could not run the check: UNKNOWN"},
                 {COMMAND_NAGIOS, 0, "echo warning >&2; echo CRITICAL; exit 2", REASON_FAILED, 2,
                  "2, CRITICAL"},
                 {COMMAND_NAGIOS, 0, "printf '\\nCRITICAL\\n'; exit 2", REASON_FAILED, 2, "2, CRITICAL"},
@@ -153,7 +155,7 @@ static void test_a_script_without_its_interpreter_says_so(void **state)
 {
         static const char *const cases[][2] = {
                 {"echo OK\n", "such as #!/bin/sh"},
-                {"#!/nonexistent/sh\necho OK\n", "its first line names is not"}};
+                {"#!/nonexistent/sh\necho OK\n", "interpreter in its #! line does not"}};
         char path[200];
         char *argv[] = {path, NULL};
 
@@ -231,7 +233,7 @@ static int pid_in(const char *name)
 
 static bool is_said_to_stay(const struct stage *s, int id)
 {
-        return strstr(s->text[id], "the one before cannot be ended") != NULL;
+        return strstr(s->text[id], "the previous run cannot be killed") != NULL;
 }
 
 static bool is_another(const struct stage *s, int pid)

@@ -57,7 +57,7 @@ static void test_every_kind_of_misbehaviour_has_its_reason(void **state)
                 {"bomb", "   ", REASON_MISMATCH},   {"hundreds", "", REASON_BAD_ANSWER},
         };
         struct config_check endless = http_check("127.0.0.1", hostile_port("chunks"), "/");
-        char target[64];
+        char target[96];
 
         start(COUNT(rows), &endless);
         for (uint32_t i = 0; i < COUNT(rows); i++) {
@@ -74,7 +74,7 @@ static void test_every_kind_of_misbehaviour_has_its_reason(void **state)
         }
         /* libcurl goes on to the timeout, our own reader has enough before */
         stage_until_state(&stage, COUNT(rows), VERDICT_DOWN);
-        snprintf(target, sizeof(target), "http://127.0.0.1:%d/: status 503, wanted 200-399",
+        snprintf(target, sizeof(target), "http://127.0.0.1:%d/: unexpected status 503, expected 200-399",
                  hostile_port("status"));
         assert_string_equal(stage.text[10], target);
 }
@@ -310,12 +310,12 @@ static void test_a_copy_may_lack_something_for_a_while(void **state)
         } rows[] = {
                 {"owner", 0, REASON_WORKS, ""},
                 {"level", 0, REASON_WORKS, ""},
-                {"late", 0, REASON_LIMIT, "3 files are missing"},
+                {"late", 0, REASON_LIMIT, "3 files have been missing"},
                 {"late", 3, REASON_WORKS, ""},
-                {"unheard", 3, REASON_LIMIT, "not heard its owner for 20s"},
+                {"unheard", 3, REASON_LIMIT, "no contact with the active node for 20 s"},
                 {"beginner", 0, REASON_NOT_YET, ""},
-                {"empty", 0, REASON_MISSING, "no whole copy of /srv/www"},
-                {"closed", 0, REASON_MISSING, "no mirror /srv/www"},
+                {"empty", 0, REASON_MISSING, "no complete copy of /srv/www"},
+                {"closed", 0, REASON_MISSING, "does not mirror /srv/www"},
                 {"noise", 0, REASON_BAD_ANSWER, ""},
         };
 
@@ -490,7 +490,8 @@ static void send_trap(uint16_t port, const char *text)
 
 static bool is_over(const struct stage *s, int id)
 {
-        return s->last[id].reason == REASON_WORKS && strstr(s->text[id], "its last failure is over") != NULL;
+        return s->last[id].reason == REASON_WORKS &&
+               strstr(s->text[id], "the last reported failure has expired") != NULL;
 }
 
 static void test_a_trap_says_how_it_is_until_the_next_one(void **state)
@@ -518,7 +519,7 @@ static void test_a_trap_says_how_it_is_until_the_next_one(void **state)
         start(4, &late);
         start(5, &brief);
         stage_until_reason(&stage, 4, REASON_MISSING);
-        assert_non_null(strstr(stage.text[4], "trap web:smtp: is not there: no trap within 100ms"));
+        assert_non_null(strstr(stage.text[4], "trap web:smtp: not found: no trap within 100 ms"));
         for (uint32_t i = 1; i <= 3; i++)
                 stage_until_reason(&stage, i, REASON_NOT_YET);
 
@@ -610,7 +611,7 @@ static void test_icmp_hears_who_answers_and_whose_packets_get_lost(void **state)
         stage_until_state(&stage, 2, VERDICT_UP);
         assert_non_null(strstr(stage.text[2], "0 of 5 packets lost"));
         stage_until_reason(&stage, 3, REASON_LIMIT);
-        assert_non_null(strstr(stage.text[3], "at most 1us"));
+        assert_non_null(strstr(stage.text[3], "limit 1 us"));
         if (access("/proc/net/if_inet6", R_OK) == 0)
                 stage_until_state(&stage, 4, VERDICT_UP);
         stage_until_state(&stage, 5, VERDICT_DOWN);

@@ -257,13 +257,15 @@ static void test_words(void **state)
                 struct outcome outcome;
                 const char *text;
         } cases[] = {
-                {web, {REASON_BAD_STATUS, 503, {0}, "wanted 200-399"}, "status 503, wanted 200-399"},
-                {web, {REASON_WORKS, 0, {12000}, NULL}, "answers in 12ms"},
-                {web, {REASON_WORKS, 0, {12000}, "30 days left"}, "answers in 12ms: 30 days left"},
-                {web, {REASON_MISMATCH, 0, {0}, "no 'x'"}, "the answer is not the expected one: no 'x'"},
-                {mail, {REASON_REFUSED, 0, {0}, NULL}, "connection refused, nobody listens"},
-                {mail, {REASON_NO_CONNECTION, 0, {0}, NULL}, "no connection within 500ms"},
-                {mail, {REASON_UNREACHABLE, 113, {0}, NULL}, "cannot be reached: No route to host"},
+                {web,
+                 {REASON_BAD_STATUS, 503, {0}, "expected 200-399"},
+                 "unexpected status 503, expected 200-399"},
+                {web, {REASON_WORKS, 0, {12000}, NULL}, "succeeded in 12 ms"},
+                {web, {REASON_WORKS, 0, {12000}, "30 days left"}, "succeeded in 12 ms: 30 days left"},
+                {web, {REASON_MISMATCH, 0, {0}, "no 'x'"}, "unexpected response: no 'x'"},
+                {mail, {REASON_REFUSED, 0, {0}, NULL}, "connection refused"},
+                {mail, {REASON_NO_CONNECTION, 0, {0}, NULL}, "no connection within 500 ms"},
+                {mail, {REASON_UNREACHABLE, 113, {0}, NULL}, "unreachable: No route to host"},
         };
         struct config_check tcp = {.kind = CHECK_TCP, .port = 25};
         char text[REASON_TEXT], wanted[REASON_TEXT], target[CHECK_TARGET];

@@ -59,7 +59,7 @@ def test_it_makes_what_is_missing_and_forgets_what_nobody_reads(call, disk):
 
     done = call("start")
     assert done.returncode == 0, done.stderr
-    assert "haven-event:made %s" % (disk / "home") in done.stdout and (disk / "home").is_dir()
+    assert "haven-event:created the missing directory %s," % (disk / "home") in done.stdout and (disk / "home").is_dir()
     there = {entry.name for entry in memory.iterdir()}
     assert "another.lost00" in there and not there & {NAME + ".lost00", NAME + ".lost01"}, there
     assert call("start").stdout == "" and call("monitor").returncode == 0
