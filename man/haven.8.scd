@@ -191,6 +191,9 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 	*--accept-loss* is for a database whose latest writes exist only on unreachable nodes (see *haven-databases*(5)). The database
 	continues with the data that _NODE_ has. The option is refused while a copy that has all writes is in service.
 
+*switchover* _GROUP_ [_NODE_] [*--no-wait*] [*--accept-loss*]
+	Another name for *move*.
+
 *drill* _GROUP_ [*-p*|*--port* _PORT_]
 	Tests a failover. Run the command on the node that runs the group. It makes the group fail, measures how long a client gets no
 	response until another node serves the group, and then moves the group back. Alerts are sent as for a real failure. *status* shows the

@@ -219,7 +219,7 @@ enum cli_status command_move(const struct command *command, const struct argumen
 
         if (status != CLI_DONE)
                 return status;
-        request = json_pack("{s:s, s:s, s:s*}", "command", command->name, "group", w.group, "node", w.node);
+        request = json_pack("{s:s, s:s, s:s*}", "command", "move", "group", w.group, "node", w.node);
         if (a->given[OPTION_ACCEPT_LOSS])
                 json_object_set_new(request, "accept_loss", json_true());
         status = ask(a->socket, request, PATIENCE_ORDER_S, &answer);

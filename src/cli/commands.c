@@ -142,6 +142,11 @@ const struct command commands[] = {
          "  haven move shop-db beta --accept-loss\n"
          "                           promote beta although only failed nodes have the latest writes\n",
          command_move},
+        {"switchover", "GROUP [NODE]", 1, 3, BIT(OPTION_NO_WAIT) | BIT(OPTION_ACCEPT_LOSS),
+         "another name for 'move'",
+         "Moves the group to NODE, exactly as 'haven move' does. See 'haven move --help'.\n\n"
+         "  haven switchover shop-db beta\n",
+         command_move},
         {"drill", "GROUP", 1, 1, BIT(OPTION_PORT), "test a failover and measure the outage",
          "Simulates a failure of the group on this node, which must be its active node. Measures how long\n"
          "clients get no response until another node serves the group, then moves the group back. Alerts\n"

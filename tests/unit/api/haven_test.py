@@ -224,6 +224,16 @@ def test_a_move_listens_instead_of_asking_again(daemon, tmp_path):
     assert havend.asked == ["status", "move", "watch"]
 
 
+def test_switchover_is_another_name_for_move(daemon, tmp_path):
+    view = json.loads(haven("status", "--json", path=daemon).stdout)
+    havend = Scripted(tmp_path / "s", view, 3, ("started", "alpha", 1), ("started", "beta", 1))
+    moved = haven("switchover", "web", "beta", path=tmp_path / "s")
+    assert (moved.returncode, moved.stdout) == (0, "web: started on alpha\nweb: started on beta\n"), moved
+    assert havend.asked == ["status", "move", "watch"], "havend knows only the name 'move'"
+    assert haven("--complete", "sw").stdout == "switchover\n"
+    assert haven("--complete", "switchover", "web", "b", path=daemon).stdout == "beta\n"
+
+
 def test_a_move_that_does_not_begin_says_what_it_waits_for(daemon, tmp_path):
     view = json.loads(haven("status", "--json", path=daemon).stdout)
     havend = Scripted(tmp_path / "s", view, 4, ("started", "alpha", 30), ("started", "beta", 1))
