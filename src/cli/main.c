@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 bool cli_screen(void)
@@ -123,11 +124,23 @@ static enum cli_status finish(enum cli_status status)
         return status == CLI_DONE ? cli_flush() : status;
 }
 
+/* Standard error is unbuffered. If both streams go to one pipe or file, buffered output would appear after the
+ * warnings and errors that follow it. */
+static void keep_output_in_order(void)
+{
+        struct stat out, err;
+
+        if (fstat(STDOUT_FILENO, &out) == 0 && fstat(STDERR_FILENO, &err) == 0 && out.st_dev == err.st_dev &&
+            out.st_ino == err.st_ino)
+                setvbuf(stdout, NULL, _IOLBF, 0);
+}
+
 int main(int argc, char **argv)
 {
         const char *socket = getenv("HAVEN_SOCKET");
         int i = 1;
 
+        keep_output_in_order();
         if (!socket || !*socket)
                 socket = CLI_SOCKET;
         for (; i < argc && argv[i][0] == '-'; i++) {

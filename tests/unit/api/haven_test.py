@@ -234,6 +234,14 @@ def test_switchover_is_another_name_for_move(daemon, tmp_path):
     assert haven("--complete", "switchover", "web", "b", path=daemon).stdout == "beta\n"
 
 
+def test_output_and_errors_keep_their_order_in_one_pipe(daemon, tmp_path):
+    view = json.loads(haven("status", "--json", path=daemon).stdout)
+    Scripted(tmp_path / "s", view, 1)  # answers for the first watch only
+    done = subprocess.run([HAVEN, "-s", tmp_path / "s", "silence", "1h", "first", "second"], stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, timeout=60)
+    assert [line.split(":")[0] for line in done.stdout.splitlines()] == ["first", "haven"], done
+
+
 def test_a_move_that_does_not_begin_says_what_it_waits_for(daemon, tmp_path):
     view = json.loads(haven("status", "--json", path=daemon).stdout)
     havend = Scripted(tmp_path / "s", view, 4, ("started", "alpha", 30), ("started", "beta", 1))
