@@ -79,6 +79,7 @@ struct data {
                        decided yet whose counts) */
         struct data_memory memory;
         struct data_job job;
+        struct data_job side; /* a second job, independent of the first */
         struct data_server server;
         bool leading; /* between data_lead_begin() and the look that sees it lead */
         int talk;     /* the core */
@@ -113,6 +114,9 @@ bool data_job_ended(const struct data *d, const char *name);
 /* Ends it with SIGTERM, after 5 s with SIGKILL, whole process group: the loop goes on meanwhile. */
 void data_job_end(struct data *d);
 void data_job_clear(struct data *d);
+/* The same for d->side. */
+int data_side_start(struct data *d, const char *name, char *const argv[]);
+void data_side_end(struct data *d);
 
 /* The server, in a session of its own; standard output and errors are appended to `log`. 0 or a negative
  * errno. */

@@ -23,7 +23,8 @@
 
 #define TALK 3
 
-static struct data data = {.want.owner = DATA_NOBODY, .talk = TALK, .gone = -1, .job.output = -1};
+static struct data data = {
+        .want.owner = DATA_NOBODY, .talk = TALK, .gone = -1, .job.output = -1, .side.output = -1};
 
 /* The core reads why; the log has it, too. */
 static _Noreturn void fail(const char *why)
@@ -85,13 +86,13 @@ static void make_place(uid_t uid, gid_t gid)
         if (mkdir(path, 0700) == 0 && chown(path, uid, gid) == -1) {
                 char cause[PRIVILEGE_TEXT];
 
-                text_format(why, sizeof(why), "cannot give %s to the database user: %s", path,
+                text_format(why, sizeof(why), "cannot change the owner of %s to the database user: %s", path,
                             privilege_explain(CAP_CHOWN, -errno, cause));
                 rmdir(path); /* the next attempt changes the owner only of a directory that it creates */
                 fail(why);
         }
         if (access(path, F_OK) == -1) {
-                text_format(why, sizeof(why), "%s cannot be made: %s", path, strerror(errno));
+                text_format(why, sizeof(why), "cannot create %s: %s", path, strerror(errno));
                 fail(why);
         }
 }
@@ -103,14 +104,14 @@ static void become_user(const char *name, const char *engine)
         const struct passwd *user = find_user(name);
 
         if (user == NULL) {
-                text_format(why, sizeof(why), "user %s is not there: is the server's package installed?",
+                text_format(why, sizeof(why), "user %s does not exist; install the database server's package",
                             name);
                 fail(why);
         }
         uid_t uid = user->pw_uid;
         gid_t gid = user->pw_gid;
         if (uid == 0 && strcmp(engine, "drbd") != 0)
-                fail("user root cannot run a database server");
+                fail("a database server cannot run as root; set 'user' to another user");
         setenv("HOME", user->pw_dir, 1);
         setenv("USER", name, 1);
         setenv("LOGNAME", name, 1);
@@ -120,7 +121,7 @@ static void become_user(const char *name, const char *engine)
         if (initgroups(name, gid) == -1 || setresgid(gid, gid, gid) == -1 || setresuid(uid, uid, uid) == -1) {
                 char cause[PRIVILEGE_TEXT];
 
-                text_format(why, sizeof(why), "cannot become user %s: %s", name,
+                text_format(why, sizeof(why), "cannot switch to user %s: %s", name,
                             privilege_explain_user_switch(-errno, cause));
                 fail(why);
         }
@@ -139,7 +140,7 @@ static void load_engine(const char *name)
         void *object = dlopen(path, RTLD_NOW | RTLD_LOCAL);
         data.engine = object == NULL ? NULL : dlsym(object, "data_engine");
         if (data.engine == NULL) {
-                text_format(why, sizeof(why), "no %s here: %s", name, dlerror());
+                text_format(why, sizeof(why), "cannot load haven's support for %s: %s", name, dlerror());
                 fail(why);
         }
 }
@@ -152,7 +153,9 @@ static void begin(const char *engine)
 
         hear(&read, &message, 0);
         if (message != DATA_MESSAGE_SETTINGS) {
-                text_format(why, sizeof(why), "haven-data: the first message is no settings: %s", read.why);
+                text_format(why, sizeof(why),
+                            "haven-data: the first message from haven-core contains no valid settings: %s",
+                            read.why);
                 fail(why);
         }
         data.settings = read.settings;
@@ -161,8 +164,10 @@ static void begin(const char *engine)
         load_engine(engine);
         int r = data_memory_load(&data.settings, &data.memory);
         if (r != 0) {
-                text_format(why, sizeof(why), "%s: %s", data.settings.memory,
-                            r == -EBADMSG ? "is damaged, or of another node or group" : strerror(-r));
+                text_format(why, sizeof(why), "cannot load the replication state from %s: %s",
+                            data.settings.memory,
+                            r == -EBADMSG ? "the file is damaged, or belongs to another node or group"
+                                          : strerror(-r));
                 fail(why);
         }
         /* one of an earlier release does not say where the data lies */
@@ -184,7 +189,7 @@ static bool take_orders(void)
                         data.want = read.want;
                         data.wanted = any = true;
                 } else {
-                        log_error("haven-data: a message is passed over: %s", read.why);
+                        log_error("haven-data: ignoring an invalid message from haven-core: %s", read.why);
                 }
         }
         return any;
@@ -209,7 +214,8 @@ static _Noreturn void run(int signals)
                 struct pollfd fds[] = {{.fd = TALK, .events = POLLIN},
                                        {.fd = signals, .events = POLLIN},
                                        {.fd = data.job.output, .events = POLLIN},
-                                       {.fd = data.gone, .events = POLLIN}};
+                                       {.fd = data.gone, .events = POLLIN},
+                                       {.fd = data.side.output, .events = POLLIN}};
 
                 poll(fds, COUNT(fds), next > now ? (int)(next - now) : 0);
                 bool ended = false;
@@ -230,7 +236,7 @@ int main(int argc, char **argv)
         log_open("haven-data", true, LOG_LEVEL_INFO);
         if (argc != 2 || !text_is_name(argv[1]) ||
             getsockopt(TALK, SOL_SOCKET, SO_TYPE, &type, &size) == -1 || type != SOCK_SEQPACKET) {
-                fprintf(stderr, "haven-data is started by haven-core, not by hand\n");
+                fprintf(stderr, "haven-data is started by haven-core and cannot be run manually\n");
                 return 2;
         }
         fcntl(TALK, F_SETFD, FD_CLOEXEC);

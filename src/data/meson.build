@@ -10,7 +10,9 @@ haven_data = executable('haven-data', 'main.c', 'room.c', 'run.c', 'turn.c', dep
 data_engines = []
 if pq.found()
   data_engines += shared_module('haven-data-postgresql', 'postgresql/clone.c', 'postgresql/lead.c', 'postgresql/owner.c', 'postgresql/place.c', 'postgresql/server.c', 'postgresql/settings.c',
-                                'postgresql/slots.c', 'postgresql/sql.c', 'postgresql/wait.c', 'postgresql/postgresql.c', name_prefix: '', dependencies: [data_talk, pq.as_system()],
+                                'postgresql/slots.c', 'postgresql/sql.c', 'postgresql/wait.c', 'postgresql/postgresql.c',
+                                'postgresql/archive.c', 'postgresql/commit.c', 'postgresql/files.c', 'postgresql/keep.c', 'postgresql/unlogged.c',
+                                'postgresql/unlogged_tables.c', 'postgresql/wal.c', 'postgresql/warnings.c', name_prefix: '', dependencies: [data_talk, pq.as_system()],
                                 include_directories: inc, install: true, install_dir: libexecdir)
 endif
 if mariadb.found()

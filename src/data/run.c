@@ -91,11 +91,11 @@ static pid_t start(char *const argv[], char *const environment[], int output, bo
         return why != 0 ? -why : pid;
 }
 
-int data_job_start(struct data *d, const char *name, char *const argv[], char *const environment[])
+static int job_start(struct data_job *job, const char *name, char *const argv[], char *const environment[])
 {
         int output[2];
 
-        if (d->job.pid != 0)
+        if (job->pid != 0)
                 return -EBUSY;
         if (pipe2(output, O_CLOEXEC) == -1)
                 return -errno;
@@ -106,8 +106,18 @@ int data_job_start(struct data *d, const char *name, char *const argv[], char *c
                 return (int)pid;
         }
         fcntl(output[0], F_SETFL, O_NONBLOCK);
-        d->job = (struct data_job){.pid = pid, .output = output[0], .name = name};
+        *job = (struct data_job){.pid = pid, .output = output[0], .name = name};
         return 0;
+}
+
+int data_job_start(struct data *d, const char *name, char *const argv[], char *const environment[])
+{
+        return job_start(&d->job, name, argv, environment);
+}
+
+int data_side_start(struct data *d, const char *name, char *const argv[])
+{
+        return job_start(&d->side, name, argv, NULL);
 }
 
 bool data_job_ended(const struct data *d, const char *name)
@@ -115,12 +125,22 @@ bool data_job_ended(const struct data *d, const char *name)
         return d->job.pid == 0 && d->job.name != NULL && strcmp(d->job.name, name) == 0;
 }
 
+static void job_end(struct data_job *job)
+{
+        if (job->pid == 0 || job->ending != 0)
+                return;
+        job->ending = data_now_ms() + GRACE_MS;
+        kill(-job->pid, SIGTERM);
+}
+
 void data_job_end(struct data *d)
 {
-        if (d->job.pid == 0 || d->job.ending != 0)
-                return;
-        d->job.ending = data_now_ms() + GRACE_MS;
-        kill(-d->job.pid, SIGTERM);
+        job_end(&d->job);
+}
+
+void data_side_end(struct data *d)
+{
+        job_end(&d->side);
 }
 
 void data_job_clear(struct data *d)
@@ -130,9 +150,8 @@ void data_job_clear(struct data *d)
 }
 
 /* Keeps the end of what it says. */
-void data_job_hear(struct data *d)
+static void job_hear(struct data_job *job)
 {
-        struct data_job *job = &d->job;
         char more[512];
         ssize_t n = 1;
 
@@ -151,23 +170,36 @@ void data_job_hear(struct data *d)
         }
 }
 
-bool data_run_reap(struct data *d)
+void data_job_hear(struct data *d)
 {
-        bool any = false;
+        job_hear(&d->job);
+        job_hear(&d->side);
+}
+
+static bool job_reap(struct data_job *job)
+{
         int status;
 
-        if (d->job.pid != 0 && d->job.ending != 0 && data_now_ms() >= d->job.ending)
-                kill(-d->job.pid, SIGKILL);
-        data_job_hear(d);
-        if (d->job.pid != 0 && waitpid(d->job.pid, &status, WNOHANG) == d->job.pid) {
-                data_job_hear(d);
-                if (d->job.output != -1) /* a child of its own has it, too */
-                        close(d->job.output);
-                d->job.output = -1;
-                d->job.pid = 0;
-                d->job.status = status;
-                any = true;
-        }
+        if (job->pid != 0 && job->ending != 0 && data_now_ms() >= job->ending)
+                kill(-job->pid, SIGKILL);
+        job_hear(job);
+        if (job->pid == 0 || waitpid(job->pid, &status, WNOHANG) != job->pid)
+                return false;
+        job_hear(job);
+        if (job->output != -1) /* a child of its own has it, too */
+                close(job->output);
+        job->output = -1;
+        job->pid = 0;
+        job->status = status;
+        return true;
+}
+
+bool data_run_reap(struct data *d)
+{
+        bool any = job_reap(&d->job);
+        int status;
+
+        any |= job_reap(&d->side);
         if (d->server.pid != 0 && waitpid(d->server.pid, &status, WNOHANG) == d->server.pid) {
                 d->server = (struct data_server){.ended = true, .status = status};
                 any = true;

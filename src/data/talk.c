@@ -208,7 +208,7 @@ static void read_text(struct read *r, const char *key, char *to, size_t size)
         if (json == NULL)
                 return;
         if (!json_is_string(json))
-                wrong(r, key, "is no text");
+                wrong(r, key, "is not a string");
         else if (!text_copy(to, size, json_string_value(json)))
                 wrong(r, key, "is too long");
 }
@@ -217,14 +217,14 @@ static void read_name(struct read *r, const char *key, char to[static DATA_NAME]
 {
         read_text(r, key, to, DATA_NAME);
         if (to[0] != '\0' && !text_is_name(to))
-                wrong(r, key, "is no name");
+                wrong(r, key, "is not a valid name");
 }
 
 static void read_path(struct read *r, const char *key, char to[static DATA_PATH])
 {
         read_text(r, key, to, DATA_PATH);
         if (to[0] != '\0' && (to[0] != '/' || !text_is_clean(to)))
-                wrong(r, key, "is no absolute path");
+                wrong(r, key, "is not an absolute path");
 }
 
 static uint64_t read_number(struct read *r, const char *key, uint64_t most)
@@ -236,7 +236,7 @@ static uint64_t read_number(struct read *r, const char *key, uint64_t most)
         if (json_is_integer(json) && json_integer_value(json) >= 0 &&
             (uint64_t)json_integer_value(json) <= most)
                 return (uint64_t)json_integer_value(json);
-        wrong(r, key, "is no number, or out of range");
+        wrong(r, key, "is not a number in the permitted range");
         return 0;
 }
 
@@ -245,7 +245,7 @@ static int read_word(struct read *r, const char *key, const char *const *words, 
         int word = word_find(words, n, json_string_value(value(r, key)));
 
         if (word == -1)
-                wrong(r, key, "has none of its values");
+                wrong(r, key, "has an unknown value");
         return word == -1 ? 0 : word;
 }
 
@@ -255,7 +255,7 @@ static struct epoch read_epoch(struct read *r, const char *key)
         struct epoch e = {0};
 
         if (json != NULL && (!json_is_string(json) || data_epoch_parse(json_string_value(json), &e) != 0))
-                wrong(r, key, "is no epoch");
+                wrong(r, key, "is not a valid epoch");
         return e;
 }
 
@@ -267,7 +267,7 @@ static uint64_t read_names(struct read *r, const char *key, bool strict)
         size_t i;
 
         if (names != NULL && !json_is_array(names))
-                wrong(r, key, "is no list");
+                wrong(r, key, "is not a list");
         json_array_foreach(names, i, name)
         {
                 uint8_t node = data_node_find(r->s, json_string_value(name));
@@ -286,7 +286,7 @@ static void read_nodes(struct read *r, struct data_settings *s)
         size_t i;
 
         if (!json_is_array(nodes) || json_array_size(nodes) > DATA_NODES_MAX) {
-                wrong(r, "nodes", "is no list, or too long");
+                wrong(r, "nodes", "is not a list, or has too many entries");
                 return;
         }
         json_array_foreach(nodes, i, node)
@@ -299,9 +299,9 @@ static void read_nodes(struct read *r, struct data_settings *s)
                 read_text(&inner, "address", s->node[i].address, sizeof(s->node[i].address));
                 s->node[i].port = (uint16_t)read_number(&inner, "port", UINT16_MAX);
                 if (name[0] == '\0' || data_node_find(s, name) != DATA_NOBODY)
-                        wrong(r, "nodes", "has one without a name, or one twice");
+                        wrong(r, "nodes", "contains a node without a name, or a duplicate");
                 if (ip_parse(s->node[i].address, &ip) != 0)
-                        wrong(r, "address", "is none");
+                        wrong(r, "address", "is not a valid IP address");
                 memcpy(s->node[i].name, name, sizeof(name));
         }
 }
@@ -332,7 +332,7 @@ static void read_settings(struct read *r, struct data_settings *s)
         if (s->self == DATA_NOBODY)
                 wrong(r, "self", "is not among the nodes");
         if (s->data[0] == '\0' || s->memory[0] == '\0' || s->user[0] == '\0' || s->secret[0] == '\0')
-                wrong(r, "settings", "lack data, memory, user or secret");
+                wrong(r, "settings", "must contain data, memory, user and secret");
 }
 
 static void read_want(struct read *r, struct data_want *w)
@@ -353,7 +353,7 @@ static void read_want(struct read *r, struct data_want *w)
                                 .order = read_number(r, "order", INT64_MAX)};
         read_text(r, "document", w->document, sizeof(w->document));
         if (!text_is_clean(w->document))
-                wrong(r, "document", "is no plain text");
+                wrong(r, "document", "contains control characters or invalid UTF-8");
         if (value(r, "begin") != NULL)
                 w->begin = (enum data_begin)read_word(r, "begin", begins, DATA_BEGINS);
         if (owner != NULL) {
@@ -362,9 +362,9 @@ static void read_want(struct read *r, struct data_want *w)
                         wrong(r, "owner", "is an unknown node");
         }
         if (w->goal == DATA_LEAD && epoch_none(w->epoch))
-                wrong(r, "epoch", "is missing: nobody leads without one");
+                wrong(r, "epoch", "is required for a primary");
         if (r->s == NULL)
-                wrong(r, "want", "comes before the settings");
+                wrong(r, "want", "was sent before the settings");
 }
 
 static void read_followers(struct read *r, struct data_is *is)
@@ -433,7 +433,7 @@ static enum data_message read_json(struct read *r, struct data_read *to)
                 read_sentence(r, "event", to->event);
                 return DATA_MESSAGE_EVENT;
         }
-        wrong(r, "message", "is of no known kind");
+        wrong(r, "message", "has an unknown type");
         return DATA_MESSAGE_BAD;
 }
 

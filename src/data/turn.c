@@ -54,7 +54,7 @@ static int save(struct data *d)
         int r = data_memory_save(&d->settings, &d->memory);
 
         if (r != 0)
-                log_error("%s cannot be written: %s", d->settings.memory, strerror(-r));
+                log_error("cannot write %s: %s", d->settings.memory, strerror(-r));
         return r;
 }
 
@@ -65,12 +65,15 @@ int data_lead_begin(struct data *d)
         int r = d->want.mark && d->want.committed ? data_mark_write(&d->settings, &d->memory, &d->want) : 0;
 
         if (r != 0) {
-                log_error("%s/%s cannot be written: %s", d->settings.data, DATA_MARK_FILE, strerror(-r));
+                log_error("cannot write %s/%s: %s", d->settings.data, DATA_MARK_FILE, strerror(-r));
                 return r;
         }
+        const struct data_memory before = d->memory;
         d->memory.led = d->want.epoch;
         d->memory.left = false;
         r = save(d);
+        if (r != 0 && d->is.role == DATA_ROLE_LEADER) /* else it would report an epoch that is not on disk */
+                d->memory = before;
         d->leading = r == 0;
         return r;
 }
@@ -171,8 +174,7 @@ static void keep_mark(struct data *d)
                 if (r == 0)
                         d->is.data = DATA_COPY_MARKED;
                 else
-                        log_error("%s/%s cannot be written: %s", d->settings.data, DATA_MARK_FILE,
-                                  strerror(-r));
+                        log_error("cannot write %s/%s: %s", d->settings.data, DATA_MARK_FILE, strerror(-r));
         }
 }
 
@@ -192,7 +194,9 @@ static enum data_step refuse_to_lead(struct data *d)
         d->memory.led = d->want.epoch;
         data_lead_failed(d);
         d->is.left = d->memory.led;
-        data_text(d, "may not lead: its data is not what this node had");
+        data_text(
+                d,
+                "cannot become the primary: the data was restored or replaced, and may lack acknowledged writes");
         return DATA_DONE;
 }
 
@@ -204,14 +208,17 @@ static enum data_step step_to_lead(struct data *d)
         if (d->is.role == DATA_ROLE_LEADER && epoch_none(d->is.epoch))
                 return d->engine->follow(d); /* nobody has allowed that */
         if (order < 0 || (order == 0 && d->memory.left))
-                return wait_to_lead(d, "has led, and ended: waits for a new epoch");
+                return wait_to_lead(d,
+                                    "no longer the primary; waiting for the cluster to choose the next one");
         if (d->is.role != DATA_ROLE_LEADER && !d->leading && d->want.begin == DATA_KEPT &&
             data != DATA_COPY_MARKED)
                 return (data == DATA_COPY_STALE || data == DATA_COPY_NONE) && d->was.data == data
                                ? refuse_to_lead(d)
-                               : wait_to_lead(d, "looks at its data");
+                               : wait_to_lead(d, "checking whether the data is up to date");
         if (d->want.begin != DATA_KEPT && d->empty && data_memory_knows(&d->memory))
-                return wait_to_lead(d, "makes no empty database: this node had data, which is gone");
+                return wait_to_lead(
+                        d,
+                        "not creating an empty database, because this node had data that is now missing; check that its disk is mounted");
         return d->engine->lead(d);
 }
 
@@ -229,14 +236,21 @@ static enum data_step step_to_follow(struct data *d)
         if (order < 0) {
                 data_text(
                         d,
-                        "does not follow %s, whose time is over: this node has followed by a newer document",
+                        "not replicating from %s, because this node has already replicated from a more recent primary",
                         d->settings.node[w->owner].name);
                 return DATA_FAILED;
         }
         if (order > 0) {
+                char before[DATA_DOCUMENT];
+
+                text_copy(before, sizeof(before), m->followed);
                 text_copy(m->followed, sizeof(m->followed), w->document);
-                if (save(d) != 0)
+                int r = save(d);
+                if (r != 0) { /* K8: the next turn must try to save it again */
+                        text_copy(m->followed, sizeof(m->followed), before);
+                        data_text(d, "cannot write %s: %s", d->settings.memory, strerror(-r));
                         return DATA_FAILED;
+                }
         }
         return d->engine->follow(d);
 }
@@ -248,7 +262,7 @@ static enum data_step take_step(struct data *d)
         if (!d->wanted)
                 return DATA_DONE;
         if (w->alone && w->goal != DATA_DOWN && d->is.role == DATA_ROLE_DOWN) {
-                data_text(d, "is down, and left alone: maintenance is on");
+                data_text(d, "stopped; haven does not start it in maintenance mode");
                 return DATA_DONE;
         }
         switch (w->goal) {
@@ -259,7 +273,9 @@ static enum data_step take_step(struct data *d)
         /* A server from before haven serves on until the group has an owner. */
         if (w->owner == DATA_NOBODY && d->is.role == DATA_ROLE_LEADER && epoch_none(d->memory.led) &&
             !data_memory_knows(&d->memory)) {
-                data_text(d, "runs as before, until the group has an owner");
+                data_text(
+                        d,
+                        "the server was started outside haven, and keeps running until the cluster has chosen a primary");
                 return DATA_DONE;
         }
         return step_to_follow(d);

@@ -170,9 +170,12 @@ class DatabaseStorm(Storm):
     def __init__(self, lab, engine, seed, nodes=3, bound=60, say=lambda text: None):
         self.random = random.Random(seed)
         self.lab, self.engine, self.bound, self.say = lab, engine, bound, say
-        self.cluster = make_cluster(lab, engine, nodes, disk="700M", watch=False)  # an address may be held behind a shut gate
+        self.cluster = self.make_cluster(nodes)
         self.address, self.faults, self.writer = self.cluster.address, [], None
         self.program, self.copies = ENGINES[engine].program, min(nodes, ENGINES[engine].copies)
+
+    def make_cluster(self, nodes):
+        return make_cluster(self.lab, self.engine, nodes, disk="700M", watch=False)  # an address may be held behind a shut gate
 
     def start(self):
         self.cluster.start(timeout=120)

@@ -1,5 +1,6 @@
 """haven-data with real PostgreSQL servers (data_nodes.py)."""
 import contextlib
+import glob
 import os
 import pwd
 import re
@@ -171,7 +172,7 @@ def test_owner_is_lost(group):
     assert beta.ask("select count(*) from numbers where n < 0") == [(0,)]
     alpha.start()
     g.join(alpha)
-    assert any("taken back" in event for event in alpha.events), alpha.events
+    assert any("rolled back" in event for event in alpha.events), alpha.events
     assert alpha.ask("select count(*) from numbers where n < 0") == [(0,)]
     writer.more()
     writer.check()
@@ -188,7 +189,7 @@ def test_planned_moves(group):
         g.give(new)
         new.until("leads", role="leader", epoch=g.epoch)
         g.join(old)
-        assert not any("taken back" in event or "cop" in event for event in old.events[1:]), old.events
+        assert not any("rolled back" in event or "cop" in event for event in old.events[1:]), old.events
     writer.check()
 
 
@@ -305,7 +306,7 @@ def test_existing_server_is_taken_over(group):
         f.write("synchronous_commit = on\n")
     alpha.ask("select pg_reload_conf()")
     alpha.ask("alter role \"Shop's\" set synchronous_commit = local")
-    wait_for(lambda: "synchronous_commit is local for Shop's" in alpha.seen["text"], WAIT, alpha.story)
+    wait_for(lambda: "synchronous_commit is local for role Shop's" in alpha.seen["text"], WAIT, alpha.story)
     g.join(beta)
     assert beta.ask("select count(*) from pg_database where datname = 'shop ''n'") == [(1,)]
 
@@ -446,7 +447,7 @@ def test_programs_that_are_none_for_the_data(group):
     make_server(alpha)
     alpha.start(programs="/var/empty")
     alpha.want("follow")
-    says(alpha, "/var/empty", "no server")
+    says(alpha, "/var/empty", "no working postgres")
     alpha.close()
     with open(alpha.data + "/PG_VERSION", "r+", encoding="ascii") as f:
         version = f.read()
@@ -547,14 +548,14 @@ def test_log_is_gone(group):
     alpha.ask("create table large (t text) tablespace far")
     lose_log(alpha)
     g.tell()
-    wait_for(lambda: "copies" in beta.seen["text"], WAIT, lambda: "it begins a copy\n" + beta.story(), pause=0.001)
+    wait_for(lambda: "copying" in beta.seen["text"], WAIT, lambda: "it begins a copy\n" + beta.story(), pause=0.001)
     beta.process.kill()
     beta.process.wait()
     beta.start()
     g.join(beta)
     assert beta.ask("select count(*) from large") == [(80000,)]
     assert beta.ask("select pg_tablespace_location(oid) from pg_tablespace where spcname = 'far'") != [(place,)]
-    wait_for(lambda: not os.path.exists(beta.data + ".haven-old"), WAIT, "the old copy, of which alpha has all, is gone")
+    wait_for(lambda: not glob.glob(beta.data + ".haven-[od]*"), WAIT, "the old copy, of which alpha has all, is gone")
 
 
 def test_three_nodes(group):
@@ -577,7 +578,7 @@ def test_three_nodes(group):
         g.give(new)
         new.until("leads", role="leader", epoch=g.epoch)
         if turn % 2:
-            wait_for(lambda: any("taken back" in event for event in third.events), WAIT, third.story)
+            wait_for(lambda: any("rolled back" in event for event in third.events), WAIT, third.story)
             third.until("counts again", role="follower", data="marked")
             third.events.clear()
         owner.start()
@@ -616,7 +617,7 @@ def test_owner_changes_while_a_follower_starts(group):
     time.sleep(5)
     alpha.kill()
     g.give(beta)
-    wait_for(lambda: gamma.seen["text"] == "the server ends", WAIT, gamma.story)
+    wait_for(lambda: gamma.seen["text"] == "shutting down the server", WAIT, gamma.story)
     os.kill(pid, signal.SIGCONT)
     g.join(gamma)
     assert gamma.server() != pid

@@ -1,5 +1,6 @@
 /* clone.c - brings a copy back into the owner's history: by a rewind where the logs allow it, else by a
- * new copy, made beside the old one and put into its place when it is whole. Nothing is thrown away before.
+ * new copy, made beside the old one and put into its place when it is whole. The old directory is deleted only if
+ * keep.c finds that nothing in it is unique.
  */
 #include "data/postgresql/pg.h"
 
@@ -17,22 +18,15 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define NEW        "haven-new" /* suffix of the copy that is being made */
-#define OLD        "haven-old" /* of what it has replaced */
+#define NEW        "haven-new"       /* suffix of the copy that is being made */
+#define OLD        "haven-old"       /* of what it has replaced */
+#define DISCARDED  "haven-discarded" /* of what it has replaced, while that is being removed */
+#define SIZE_MS    60000
 #define PLACES_MAX 16
 
 struct places {
         char text[PLACES_MAX][2 * DATA_PATH + 64];
 };
-
-static void beside(const struct data *d, const char *suffix, char to[static DATA_PATH + 32])
-{
-        text_copy(to, DATA_PATH, d->settings.data);
-        for (size_t n = strlen(to); n > 1 && to[n - 1] == '/'; n--)
-                to[n - 1] = '\0';
-        size_t n = strlen(to);
-        text_format(to + n, DATA_PATH + 32 - n, ".%s", suffix);
-}
 
 static bool is_empty(const char *path)
 {
@@ -40,10 +34,11 @@ static bool is_empty(const char *path)
         const struct dirent *entry;
         int entries = 0;
 
-        while (folder != NULL && entries < 3 && (entry = readdir(folder)) != NULL)
+        if (folder == NULL)
+                return errno == ENOENT;
+        while (entries < 3 && (entry = readdir(folder)) != NULL)
                 entries++;
-        if (folder != NULL)
-                closedir(folder);
+        closedir(folder);
         return entries < 3; /* itself and the one above */
 }
 
@@ -81,15 +76,15 @@ static enum data_step begin_job(struct data *d, const char *name, char *const ar
 
         if (r == 0 || r == -EBUSY)
                 return DATA_AGAIN;
-        data_text(d, "%s cannot be run: %s", argv[0], strerror(-r));
+        data_text(d, "cannot run %s: %s", argv[0], strerror(-r));
         return DATA_FAILED;
 }
 
 static enum data_step remove_tree(struct data *d, char *path)
 {
-        static char program[] = "/bin/rm", how[] = "-rf", end[] = "--";
+        static char program[] = "/bin/rm", how[] = "-rf", here[] = "--one-file-system", end[] = "--";
 
-        return begin_job(d, "remove", (char *[]){program, how, end, path, NULL});
+        return begin_job(d, "remove", (char *[]){program, how, here, end, path, NULL});
 }
 
 /* As far as this user may. */
@@ -106,45 +101,52 @@ static void make_parents(char *path)
 /* Whether there is room beside, and it can be put into its place at the end. */
 static bool is_possible(struct data *d)
 {
-        char parent[DATA_PATH + 32], why[DATA_TEXT];
+        char parent[PG_PATH], old[PG_PATH], why[DATA_TEXT];
         struct stat above, here;
         struct statvfs disk;
         PGconn *conn = pg_owner_connect(d, false, why, sizeof(why));
 
-        pg_of(d)->lacks_room = false;
-        PGresult *r = pg_ask(conn, DATA_PATIENCE_MS * 5, "select sum(pg_database_size(oid)) from pg_database",
-                             0, NULL, NULL);
-        uint64_t needed = r == NULL ? 0 : pg_number(r, 0, 0);
+        pg_interrupt_by(d->talk);
+        PGresult *r =
+                pg_ask(conn, SIZE_MS, "select sum(pg_database_size(oid)) from pg_database", 0, NULL, NULL);
+        uint64_t needed = pg_number(r, 0, 0);
 
+        pg_interrupt_by(-1);
+        if (conn != NULL && r == NULL)
+                text_copy(why, sizeof(why), "it did not report the size of its databases");
         PQclear(r);
         PQfinish(conn);
-        if (conn == NULL) {
-                data_text(d, "has no copy yet, and waits for %s: %s", owner_name(d), why);
+        if (needed == 0) {
+                data_text(d, "cannot copy the data from the primary %s yet: %s", owner_name(d), why);
                 return false;
         }
-        beside(d, NEW, parent);
+        pg_beside(d, NEW, parent);
         dirname(parent);
         make_parents(parent);
         if (stat(parent, &above) == -1 || access(parent, W_OK | X_OK) == -1) {
-                data_text(d, "%s: %s: a copy cannot be made there by user %s", parent, strerror(errno),
-                          d->settings.user);
+                data_text(d, "cannot create a copy of the data in %s as user %s: %s", parent,
+                          d->settings.user, strerror(errno));
                 return false;
         }
         if (stat(d->settings.data, &here) == 0 && here.st_dev != above.st_dev) {
-                data_text(d,
-                          "%s is where a file system is mounted, and cannot be replaced: let 'data' be a "
-                          "directory in it",
-                          d->settings.data);
+                data_text(
+                        d,
+                        "cannot replace %s with a new copy, because it is on another file system than its parent "
+                        "directory; set 'data' to a subdirectory of the mount point",
+                        d->settings.data);
                 return false;
         }
         uint64_t left = statvfs(parent, &disk) == 0 ? (uint64_t)disk.f_bavail * disk.f_frsize : UINT64_MAX;
-        pg_of(d)->lacks_room = left / 11 * 10 < needed;
-        if (pg_of(d)->lacks_room) {
-                data_text(d, "a copy of %s needs %llu MB in %s, where %llu MB are free", owner_name(d),
-                          (unsigned long long)needed / 1000000, parent, (unsigned long long)left / 1000000);
-                return false;
-        }
-        return true;
+        if (left / 11 * 10 >= needed)
+                return true;
+        bool has_old = !is_empty(pg_beside(d, OLD, old));
+        data_text(
+                d,
+                "not enough disk space to copy the data from %s: %llu MB are needed in %s, and %llu MB are free%s%s%s",
+                owner_name(d), (unsigned long long)needed / 10 * 11 / 1000000, parent,
+                (unsigned long long)left / 1000000, has_old ? "; remove " : "", has_old ? old : "",
+                has_old ? " if you no longer need it" : "");
+        return false;
 }
 
 /* "OLD=NEW", where a sign of equality in a path is quoted. */
@@ -195,7 +197,7 @@ static void add_places(struct data *d, struct places *p, char **argv, size_t n)
 static enum data_step begin_copy(struct data *d)
 {
         const struct pg *pg = pg_of(d);
-        char program[DATA_PATH + 32], to[DATA_PATH + 32], from[2048], slot[DATA_NAME + 16];
+        char program[PG_PATH], to[PG_PATH], from[2048], slot[DATA_NAME + 16];
         struct places places;
         char *argv[14 + 2 * PLACES_MAX] = {program,
                                            (char[]){"-D"},
@@ -214,27 +216,26 @@ static enum data_step begin_copy(struct data *d)
 
         pg_place_find(d);
         if (pg->place.programs[0] == '\0') {
-                data_text(
-                        d,
-                        "no programs of PostgreSQL are on this node: install postgresql, or set 'programs'");
+                data_text(d,
+                          "PostgreSQL is not installed on this node; install postgresql, or set 'programs'");
                 return DATA_FAILED;
         }
-        beside(d, NEW, to);
+        if (!is_empty(pg_beside(d, DISCARDED, to)))
+                return remove_tree(d, to);
+        pg_beside(d, NEW, to);
         if (!is_empty(to))
                 return remove_tree(d, to);
         if (!pg_passfile_write(d))
                 return DATA_FAILED;
-        if (!is_possible(d)) {
-                beside(d, OLD, to); /* would go at the end, and may be what is in the way */
-                return pg->lacks_room && !is_empty(to) ? remove_tree(d, to) : DATA_FAILED;
-        }
+        if (!is_possible(d))
+                return DATA_FAILED;
         text_format(program, sizeof(program), "%s/pg_basebackup", pg->place.programs);
         pg_owner_conninfo(d, from, sizeof(from));
         pg_conninfo_add(from, sizeof(from), "application_name", "haven-copy");
         pg_slot_name(d, d->settings.self, slot, sizeof(slot));
         add_places(d, &places, argv, 13);
         pg_of(d)->copied_from = d->want.owner;
-        data_text(d, "copies the data of %s", owner_name(d));
+        data_text(d, "copying the data from %s", owner_name(d));
         return begin_job(d, "copy", argv);
 }
 
@@ -247,70 +248,99 @@ static void tell_progress(struct data *d)
         while (start != NULL && start > d->job.said && start[-1] >= '0' && start[-1] <= '9')
                 start--;
         if (start != percent)
-                data_text(d, "copies the data of %s: %.*s %%", owner_name(d), (int)(percent - start), start);
+                data_text(d, "copying the data from %s: %.*s%%", owner_name(d), (int)(percent - start),
+                          start);
 }
 
-static void sync_folder_of(char *path)
+/* A copy or rewind has brought the marks of its source. */
+static void forget_origin(const struct data *d)
 {
-        int fd = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-        if (fd != -1) {
-                fsync(fd);
-                close(fd);
-        }
+        (void)pg_signal_write(d);
+        for (enum pg_mark mark = 0; mark < PG_MARKS; mark++)
+                pg_unmark(d, mark);
 }
 
-/* At every moment there is a whole directory in its place, where the file system can do that. */
-static bool exchange(struct data *d, char *made, const char *old)
+/* Frees the name DATA.haven-old. What an earlier replacement has kept there gets a number. */
+static int make_way(const char *old)
 {
-        const char *data = d->settings.data;
-        int error = 0;
+        char numbered[PG_PATH];
+        unsigned int n = 1;
 
-        (void)rmdir(old);
-        if (renameat2(AT_FDCWD, made, AT_FDCWD, data, RENAME_EXCHANGE) == 0)
-                error = rename(made, old) == 0 ? 0 : errno;
-        else if ((rename(data, old) == -1 && errno != ENOENT) || rename(made, data) == -1)
-                error = errno;
-        if (error != 0) {
-                if (access(data, F_OK) == -1)
-                        (void)rename(old, data);
-                data_text(d, "%s cannot be put into the place of %s: %s", made, data, strerror(error));
-                return false;
-        }
-        sync_folder_of(made);
-        return true;
+        if (rmdir(old) == 0 || errno == ENOENT)
+                return 0;
+        do
+                text_format(numbered, sizeof(numbered), "%s.%u", old, n++);
+        while (access(numbered, F_OK) == 0);
+        return rename(old, numbered) == 0 ? 0 : -errno;
 }
 
-/* The old directory stays beside, once: what it replaces there is older still. */
+/* Puts the copy in the place of the data, and the data at `old`. If the old data is to be kept, it is at no moment at
+ * the name of an unfinished copy, which would be removed after a crash. */
+static int exchange(const char *data, const char *made, const char *old)
+{
+        int r = rename(made, old) == 0 ? pg_sync_parent(old) : -errno;
+
+        if (r == 0 && renameat2(AT_FDCWD, old, AT_FDCWD, data, RENAME_EXCHANGE) == 0)
+                return pg_sync_parent(old);
+        /* There is no data yet, or the file system cannot exchange names. */
+        if (r != 0 || rename(old, made) == -1 || (rename(data, old) == -1 && errno != ENOENT))
+                return r != 0 ? r : -errno;
+        if (rename(made, data) == 0)
+                return pg_sync_parent(old);
+        r = -errno;
+        (void)rename(old, data);
+        return r;
+}
+
+/* What an interrupted rewind has left is of no use; the rewind began only after the same proof. */
+static bool may_discard(const struct data *d)
+{
+        const struct pg *pg = pg_of(d);
+
+        return pg->replacing ? !pg_is_foreign(d)
+                             : pg->worthless && pg->judged_by == pg->copied_from && !pg_is_unique(d);
+}
+
 static enum data_step put_into_place(struct data *d)
 {
-        char made[DATA_PATH + 32], old[DATA_PATH + 32];
-        bool had = !is_empty(d->settings.data);
+        struct pg *pg = pg_of(d);
+        const char *from = d->settings.node[pg->copied_from].name;
+        char made[PG_PATH], old[PG_PATH];
+        bool had = !is_empty(d->settings.data), keeps = had && !may_discard(d),
+             saves = had && !keeps && !pg->replacing;
+        enum data_step step = pg_archive_move_out(d);
 
-        beside(d, NEW, made);
-        beside(d, OLD, old);
-        if (had && !is_empty(old)) {
-                enum data_step step = remove_tree(d, old);
-
-                pg_of(d)->swapping = true;
+        if (step != DATA_DONE)
                 return step;
-        }
-        if (data_copy_void(d) != 0) {
-                data_text(d, "%s cannot be written", d->settings.memory);
+        if (saves && !pg_keep_save(d, pg->fork))
+                return DATA_FAILED;
+        int r = data_copy_void(d);
+        if (r != 0) {
+                data_text(d, "cannot write %s: %s", d->settings.memory, strerror(-r));
                 return DATA_FAILED;
         }
-        if (!exchange(d, made, old))
+        pg_beside(d, NEW, made);
+        pg_beside(d, keeps ? OLD : DISCARDED, old);
+        r = make_way(old);
+        if (r == 0)
+                r = exchange(d->settings.data, made, old);
+        if (r != 0) {
+                data_text(d, "cannot replace %s with the new copy %s: %s", d->settings.data, made,
+                          strerror(-r));
+                pg->swapping = false;
                 return DATA_FAILED;
-        const char *from = d->settings.node[pg_of(d)->copied_from].name;
-        bool keeps = had && !pg_of(d)->worthless;
-        if (!had)
-                (void)rmdir(old);
-        else if (!keeps)
+        }
+        forget_origin(d);
+        if (keeps)
+                data_event(d, "copied the data from %s; the previous data directory is kept as %s", from,
+                           old);
+        else if (saves)
+                data_event(d, "copied the data from %s; the files that only this node had are saved in %s",
+                           from, pg->saved);
+        else
+                data_event(d, "copied the data from %s", from);
+        if (!keeps && rmdir(old) == -1 && errno != ENOENT)
                 remove_tree(d, old);
-        data_event(d,
-                   keeps ? "the data of %s has been copied; what was here before is in %s"
-                         : "the data of %s has been copied",
-                   from, old);
         return DATA_DONE;
 }
 
@@ -327,7 +357,7 @@ enum data_step pg_clone(struct data *d)
         }
         if (data_job_ended(d, "copy") && !ended_well(d)) {
                 last_line(d, why, sizeof(why));
-                data_text(d, "the data of %s could not be copied: %s", owner_name(d), why);
+                data_text(d, "cannot copy the data from %s: pg_basebackup failed: %s", owner_name(d), why);
                 data_job_clear(d);
                 return DATA_FAILED;
         }
@@ -340,11 +370,8 @@ enum data_step pg_clone(struct data *d)
         if (step != DATA_DONE)
                 return step;
         step = put_into_place(d);
-        if (step == DATA_AGAIN)
-                return step;
-        pg->swapping = false;
         if (step == DATA_DONE) {
-                pg->needs_clone = pg->worthless = pg->diverged = pg->replacing = false;
+                pg->swapping = pg->needs_clone = pg->worthless = pg->diverged = pg->replacing = false;
                 pg->position = 0;
                 pg_note_write(d);
         }
@@ -364,7 +391,7 @@ static uint64_t fork_in(const char *said)
 static enum data_step begin_rewind(struct data *d)
 {
         struct pg *pg = pg_of(d);
-        char program[DATA_PATH + 32], from[2048];
+        char program[PG_PATH], from[2048];
         char *argv[] = {program,
                         (char[]){"--target-pgdata"},
                         d->settings.data,
@@ -377,15 +404,21 @@ static enum data_step begin_rewind(struct data *d)
         pg_owner_conninfo(d, from, sizeof(from));
         pg_conninfo_add(from, sizeof(from), "application_name", "haven-rewind");
         pg_conninfo_add(from, sizeof(from), "dbname", "postgres");
+        enum data_step step = pg_archive_move_out(d);
+        if (step != DATA_DONE)
+                return step;
+        if (!pg->replacing && !pg_keep_save(d, pg->fork))
+                return DATA_FAILED;
         pg->replacing = true;
         pg->was_marked = pg->marked;
         pg->position = 0;
         pg_note_write(d);
-        if (data_copy_void(d) != 0) {
-                data_text(d, "%s cannot be written", d->settings.memory);
+        int r = data_copy_void(d);
+        if (r != 0) {
+                data_text(d, "cannot write %s: %s", d->settings.memory, strerror(-r));
                 return DATA_FAILED;
         }
-        data_text(d, "goes back to where the history of %s begins", owner_name(d));
+        data_text(d, "running pg_rewind to resynchronize with the primary %s", owner_name(d));
         return begin_job(d, "rewind", argv);
 }
 
@@ -404,19 +437,21 @@ enum data_step pg_rewind(struct data *d)
         if (ended_well(d)) {
                 uint64_t fork = fork_in(d->job.said);
 
-                pg->replacing = false;
+                pg_archive_rewound(d);
+                forget_origin(d);
+                pg->replacing = pg->worthless = false;
                 pg_note_write(d);
                 if (fork != 0 && fork < pg->last_position)
-                        data_event(d,
-                                   "%llu bytes of the log that only this node had, confirmed to nobody, were "
-                                   "taken back",
-                                   (unsigned long long)(pg->last_position - fork));
+                        data_event(
+                                d,
+                                "pg_rewind rolled back %llu bytes of WAL that only this node had; that WAL is saved in %s",
+                                (unsigned long long)(pg->last_position - fork), pg->saved);
                 data_job_clear(d);
                 return DATA_DONE;
         }
         pg->was_marked = false;
         last_line(d, why, sizeof(why));
-        data_event(d, "cannot go back to the history of %s (%s): its data is copied", owner_name(d), why);
+        data_event(d, "pg_rewind failed (%s); taking a new copy of the data from the primary", why);
         data_job_clear(d);
         pg->needs_clone = true;
         return DATA_AGAIN;

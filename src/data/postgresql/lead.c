@@ -35,7 +35,7 @@ static enum data_step make_database(struct data *d)
                 return DATA_AGAIN;
         if (data_job_ended(d, "initdb")) {
                 last = strstr(d->job.said, "initdb: error: ");
-                data_text(d, "a database cannot be made in %s: %s", d->settings.data,
+                data_text(d, "cannot create a database in %s: initdb failed: %s", d->settings.data,
                           last == NULL ? d->job.said : last + strlen("initdb: error: "));
                 data_job_clear(d);
                 return DATA_FAILED;
@@ -43,15 +43,17 @@ static enum data_step make_database(struct data *d)
         data_job_clear(d);
         pg_place_find(d);
         if (pg->place.programs[0] == '\0') {
-                data_text(
-                        d,
-                        "no programs of PostgreSQL are on this node: install postgresql, or set 'programs'");
+                data_text(d,
+                          "PostgreSQL is not installed on this node; install postgresql, or set 'programs'");
                 return DATA_FAILED;
         }
         text_format(program, sizeof(program), "%s/initdb", pg->place.programs);
         text_format(owner, sizeof(owner), "--username=%s", d->settings.user);
         int r = data_job_start(d, "initdb", argv, NULL);
-        data_text(d, r == 0 ? "makes an empty database" : "initdb cannot be run");
+        if (r == 0)
+                data_text(d, "creating an empty database");
+        else
+                data_text(d, "cannot run %s: %s", program, strerror(-r));
         return r == 0 ? DATA_AGAIN : DATA_FAILED;
 }
 
@@ -69,7 +71,7 @@ static void await_promotion(struct data *d)
 
         text_format(path, sizeof(path), "%s/standby.signal", d->settings.data);
         while (!writes && (now = data_now_ms()) < until) {
-                if (access(path, F_OK) == -1)
+                if (access(path, F_OK) == -1 && pg_unlogged_promoted(d))
                         pg_signal_write(d);
                 PGresult *r = pg_ask(pg->conn, DATA_PATIENCE_MS, sql, 0, NULL, NULL);
                 writes = r != NULL && pg_value(r, 0, 0)[0] == 'f';
@@ -84,6 +86,46 @@ static void await_promotion(struct data *d)
         }
 }
 
+static bool enter_epoch(struct data *d)
+{
+        int r = data_lead_begin(d);
+
+        if (r != 0)
+                data_text(d, "cannot write %s or %s/%s: %s", d->settings.memory, d->settings.data,
+                          DATA_MARK_FILE, strerror(-r));
+        return r == 0;
+}
+
+static bool prepare_promotion(struct data *d)
+{
+        struct pg *pg = pg_of(d);
+        int r = pg_mark(d, PG_MARK_PROMOTED);
+
+        if (r == 0)
+                r = pg_mark(d, PG_MARK_PROMOTING);
+        if (r != 0) {
+                data_text(d, "cannot create a file in %s: %s", d->settings.data, strerror(-r));
+                return false;
+        }
+        if (!pg->commit_checked)
+                pg_commit_look(d, false);
+        /* What was found out about this data as a replica no longer applies. */
+        pg->worthless = pg->diverged = pg->needs_clone = pg->swapping = false;
+        pg_archive_hand_back(d);
+        return pg_unlogged_restore(d) && enter_epoch(d);
+}
+
+/* Commits that are acknowledged without a replica exist on this node only, until a replica has caught up. */
+static void mark_if_alone(struct data *d, uint64_t nodes)
+{
+        if (nodes == 0) {
+                (void)pg_mark(d, PG_MARK_UNIQUE);
+        } else if (d->is.complete != 0) {
+                pg_unmark(d, PG_MARK_FOREIGN);
+                pg_unmark(d, PG_MARK_UNIQUE);
+        }
+}
+
 static enum data_step begin_to_lead(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -94,16 +136,14 @@ static enum data_step begin_to_lead(struct data *d)
 
                 if (!pg_wait_set(d, nodes)) {
                         if (nodes != 0 && pg->seen.names[0] != '\0' && !pg->defined) {
-                                data_text(d, "the server is started again, so that it waits for the others");
+                                data_text(d, "restarting the server to enable synchronous replication");
                                 pg->restart = true;
                         }
                         return DATA_AGAIN;
                 }
-                if (data_lead_begin(d) != 0) {
-                        data_text(d, "%s cannot be written", d->settings.memory);
+                if (!prepare_promotion(d))
                         return DATA_FAILED;
-                }
-                data_text(d, "begins to lead");
+                data_text(d, "promoting the server");
                 pg->prepared = false;
                 pg->house_from = data_now_ms() + HOUSE_MS;
                 if (!pg_do(pg->conn, DATA_PATIENCE_MS, "select pg_promote(false)")) {
@@ -111,7 +151,7 @@ static enum data_step begin_to_lead(struct data *d)
 
                         pg_reason(pg->conn, why, sizeof(why));
                         data_lead_failed(d);
-                        data_text(d, "cannot be promoted: %s", why);
+                        data_text(d, "cannot promote the server: %s", why);
                         return DATA_FAILED;
                 }
         }
@@ -167,7 +207,6 @@ static void name_nodes(const struct data *d, uint64_t nodes, char *to, size_t si
 /* People read this before they pull a plug: who confirms is only who has everything, and is known to. */
 static void tell(struct data *d, uint64_t nodes)
 {
-        const struct pg *pg = pg_of(d);
         char text[DATA_TEXT], names[DATA_TEXT / 4];
         uint64_t silent = nodes & ~d->is.answers, safe = nodes & d->want.set & d->is.waits & ~silent;
         uint64_t comes = d->is.answers & ~safe;
@@ -184,34 +223,9 @@ static void tell(struct data *d, uint64_t nodes)
                 n = text_format(text, sizeof(text), "primary; no synchronous replica");
         if (comes != 0) {
                 name_nodes(d, comes, names, sizeof(names));
-                n += text_format(text + n, sizeof(text) - n, "; catching up: %s", names);
+                text_format(text + n, sizeof(text) - n, "; catching up: %s", names);
         }
-        if (pg->careless[0] != '\0')
-                n += text_format(text + n, sizeof(text) - n, "; %s: what was acknowledged last can be lost",
-                                 pg->careless);
-        if (pg->sorting[0] != '\0')
-                text_format(text + n, sizeof(text) - n, "; %s", pg->sorting);
-        data_text(d, "%s", text);
-}
-
-/* What the user's files say, or is set for a role or a database: this session has its own. `remote_write` is enough
- * while one machine at a time loses its power. */
-void pg_careless_find(struct data *d)
-{
-        static const char sql[] =
-                "select what || ' is ' || setting || coalesce(' for ' || whose, '') from ("
-                "(select distinct on (name) name as what, setting, null as whose, 1 as place from pg_file_settings "
-                "where applied and name in ('synchronous_commit', 'fsync') order by name, seqno desc) union all "
-                "select split_part(word, '=', 1), split_part(word, '=', 2), coalesce(rolname, datname), 2 "
-                "from pg_db_role_setting cross join unnest(setconfig) word left join pg_roles r on r.oid = setrole "
-                "left join pg_database d on d.oid = setdatabase where word like 'synchronous_commit=%'"
-                ") s where lower(setting) in ('off', 'local', 'remote_write', 'false', 'no', '0') order by place limit 1";
-        struct pg *pg = pg_of(d);
-        PGresult *r = pg_ask(pg->conn, DATA_PATIENCE_MS, sql, 0, NULL, NULL);
-
-        if (r != NULL)
-                text_copy(pg->careless, sizeof(pg->careless), pg_value(r, 0, 0));
-        PQclear(r);
+        pg_status(d, text);
 }
 
 /* Once after it began. Not at once: the first clients come then, and while the server makes a checkpoint it does not
@@ -260,7 +274,9 @@ enum data_step pg_lead(struct data *d)
                 return DATA_AGAIN;
         data_job_clear(d);
         if (pg->replacing) {
-                data_text(d, "the data here is not whole: a copy of it has not come to its end");
+                data_text(
+                        d,
+                        "cannot become the primary: the data is incomplete, because a rewind was interrupted");
                 return DATA_FAILED;
         }
         if (pg->restart) {
@@ -280,9 +296,10 @@ enum data_step pg_lead(struct data *d)
         pg->flush_began = 0;
         uint64_t nodes = to_wait_for(d);
         bool in_force = pg_wait_set(d, nodes);
-        if (in_force && epoch_compare(d->want.epoch, d->memory.led) > 0 && data_lead_begin(d) != 0)
+        if (in_force && epoch_compare(d->want.epoch, d->memory.led) > 0 && !enter_epoch(d))
                 return DATA_FAILED;
         begin_house(d);
+        mark_if_alone(d, nodes);
         tell(d, nodes);
         return in_force ? DATA_DONE : DATA_AGAIN;
 }

@@ -2,10 +2,12 @@
  * it is, has to go back to where their histories part, or needs a new copy. */
 #include "data/postgresql/pg.h"
 
+#include "base/file.h"
 #include "base/text.h"
 
 #include <ctype.h>
 #include <dirent.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +15,9 @@
 #include <unistd.h>
 
 #define CONNECT_MS   2000
-#define SEGMENT_NAME 24 /* 8 digits of the timeline, 16 of the place */
+#define HISTORY_MAX  (1024 * 1024)
+#define COMPARED     4096 /* bytes of WAL, at most */
+#define SEGMENT_NAME 24   /* 8 digits of the timeline, 16 of the place */
 
 static uint16_t port_of(const struct data *d, uint8_t node)
 {
@@ -99,6 +103,15 @@ static uint32_t own_timeline(const struct data *d, uint64_t position, uint64_t s
         return timeline;
 }
 
+/* Any other error, such as a lost connection or a shutdown, says nothing about the histories. */
+static enum pg_verdict verdict_of_error(const char *state)
+{
+        if (strcmp(state, "58P01") == 0) /* undefined_file */
+                return PG_LOG_IS_GONE;
+        /* a position or timeline that is not in the server's history has no error code of its own */
+        return strcmp(state, "XX000") == 0 ? PG_HAS_DIVERGED : PG_OWNER_SILENT;
+}
+
 /* Asks for the log from where we need it, as the follower would, and hears what the answer is. Where that is the very end of a
  * timeline the answer is the next one, whose log may be gone. */
 static enum pg_verdict try_to_stream(struct data *d, PGconn *conn, uint32_t timeline, uint64_t from)
@@ -128,9 +141,8 @@ static enum pg_verdict try_to_stream(struct data *d, PGconn *conn, uint32_t time
                 if (status == PGRES_TUPLES_OK)
                         next = (uint32_t)pg_number(result, 0, 0);
                 PQclear(result);
-                if (status ==
-                    PGRES_FATAL_ERROR) /* undefined_file: the piece is gone; else: not in its history */
-                        return strcmp(state, "58P01") == 0 ? PG_LOG_IS_GONE : PG_HAS_DIVERGED;
+                if (status == PGRES_FATAL_ERROR)
+                        return verdict_of_error(state);
                 if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK)
                         continue;
                 if (status != PGRES_COPY_BOTH)
@@ -153,9 +165,11 @@ static bool has_written_timeline(struct data *d, uint32_t timeline)
 {
         char why[DATA_TEXT];
         PGconn *conn = pg_owner_connect(d, false, why, sizeof(why));
-        PGresult *r = pg_ask(conn, DATA_PATIENCE_MS,
-                             "select timeline_id from pg_control_checkpoint() where not pg_is_in_recovery()",
-                             0, NULL, NULL);
+        PGresult *r =
+                pg_ask(conn, DATA_PATIENCE_MS,
+                       "select timeline_id from pg_control_checkpoint() where not pg_is_in_recovery() and "
+                       "timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int",
+                       0, NULL, NULL);
         bool written = r != NULL && pg_number(r, 0, 0) == timeline;
 
         PQclear(r);
@@ -163,52 +177,132 @@ static bool has_written_timeline(struct data *d, uint32_t timeline)
         return written;
 }
 
-/* False: not known. */
-static bool is_other_system(struct data *d, uint64_t theirs)
+/* The system identifier and the size of a WAL segment of the local server. False: it does not answer. */
+static bool read_own(struct data *d, uint64_t *ret_system, uint64_t *ret_segment_size)
 {
-        struct pg *pg = pg_of(d);
+        PGresult *r = pg_ask(
+                pg_of(d)->conn, DATA_PATIENCE_MS,
+                "select system_identifier, bytes_per_wal_segment from pg_control_system(), pg_control_init()",
+                0, NULL, NULL);
 
-        if (pg->system == 0) {
-                PGresult *r = pg_ask(pg->conn, DATA_PATIENCE_MS,
-                                     "select system_identifier from pg_control_system()", 0, NULL, NULL);
-
-                pg->system = r == NULL ? 0 : pg_number(r, 0, 0);
-                PQclear(r);
-        }
-        return pg->system != 0 && pg->system != theirs;
+        *ret_system = pg_number(r, 0, 0);
+        *ret_segment_size = pg_number(r, 0, 1);
+        PQclear(r);
+        return *ret_system != 0 && *ret_segment_size != 0;
 }
 
-static uint64_t segment_size(struct data *d)
+/* Sets pg->fork. `ret_same_number`: the owner's history uses the number of our timeline, too. False: no answer. */
+static bool find_fork(struct data *d, PGconn *conn, uint32_t ours, uint32_t theirs, bool *ret_same_number)
 {
-        PGresult *r =
-                pg_ask(pg_of(d)->conn, DATA_PATIENCE_MS,
-                       "select setting from pg_settings where name = 'wal_segment_size'", 0, NULL, NULL);
-        uint64_t size = r == NULL ? 0 : pg_number(r, 0, 0);
+        static char own[HISTORY_MAX + 1];
+        char text[PG_PATH], line[16];
 
+        text_format(text, sizeof(text), "TIMELINE_HISTORY %u", theirs);
+        PGresult *r = theirs == 1 ? NULL : pg_ask(conn, DATA_PATIENCE_MS, text, PG_SIMPLE, NULL, NULL);
+        if (theirs != 1 && r == NULL)
+                return false;
+        const char *history = pg_value(r, 0, 1);
+        text_format(text, sizeof(text), "%s/pg_wal/%08X.history", d->settings.data, ours);
+        ssize_t n = ours == 1 ? 0 : file_read(text, own, HISTORY_MAX);
+        own[n > 0 ? n : 0] = '\0';
+        pg_of(d)->fork = n < 0 ? 0 : pg_history_fork(own, ours, history, theirs);
+        text_format(line, sizeof(line), "\n%u\t", ours);
+        /* The same timeline began at the same position, and so it has the same history. */
+        *ret_same_number = n >= 0 && (ours == theirs || strstr(history, line) != NULL) &&
+                           strncmp(history, own, (size_t)n) != 0;
         PQclear(r);
-        return size == 0 ? 16 * 1024 * 1024 : size;
+        return true;
+}
+
+/* Two nodes that are promoted at the same position without hearing of each other write identical history files. Only the
+ * WAL itself differs. This compares the bytes before our position, if the owner still has them. */
+static enum pg_verdict compare_wal(struct data *d, uint32_t timeline, uint64_t position,
+                                   uint64_t segment_size)
+{
+        uint64_t start = (position - 1) / COMPARED * COMPARED, segment = start / segment_size;
+        uint64_t each = 0x100000000 / segment_size;
+        char name[48], path[PG_PATH], offset[24], length[8], hex[2 * COMPARED + 1] = "", why[DATA_TEXT];
+        const char *values[] = {name, offset, length};
+        unsigned char bytes[COMPARED];
+
+        text_format(name, sizeof(name), "pg_wal/%08X%08X%08X", timeline, (unsigned int)(segment / each),
+                    (unsigned int)(segment % each));
+        int fd = open(pg_path(d, name, path), O_RDONLY | O_CLOEXEC);
+        if (fd == -1)
+                return PG_CAN_FOLLOW;
+        ssize_t n = pread(fd, bytes, position - start, (off_t)(start % segment_size));
+        close(fd);
+        for (ssize_t i = 0; i < n; i++)
+                text_format(hex + 2 * i, 3, "%02x", bytes[i]);
+        text_format(offset, sizeof(offset), "%llu", (unsigned long long)(start % segment_size));
+        text_format(length, sizeof(length), "%zd", n);
+        PGconn *conn = n <= 0 ? NULL : pg_owner_connect(d, false, why, sizeof(why));
+        PGresult *r = pg_ask(conn, DATA_PATIENCE_MS,
+                             "select encode(pg_read_binary_file($1, $2::bigint, $3::bigint, true), 'hex')", 3,
+                             values, NULL);
+        enum pg_verdict verdict = r == NULL ? PG_OWNER_SILENT
+                                  : PQgetisnull(r, 0, 0) || strcmp(pg_value(r, 0, 0), hex) == 0
+                                          ? PG_CAN_FOLLOW
+                                          : PG_SAME_NUMBER;
+        if (r == NULL && n > 0) {
+                if (conn != NULL)
+                        pg_reason(conn, why, sizeof(why));
+                data_text(d, "cannot compare this node's WAL with the primary's: %s", why);
+        }
+        PQclear(r);
+        PQfinish(conn);
+        return verdict;
+}
+
+static enum pg_verdict compare(struct data *d, PGconn *conn, uint32_t theirs, uint64_t segment_size)
+{
+        struct pg *pg = pg_of(d);
+        uint64_t from = pg->seen.replayed;
+        uint32_t ours = own_timeline(d, from, segment_size);
+        bool same_number;
+
+        if (!find_fork(d, conn, ours, theirs, &same_number))
+                return PG_OWNER_SILENT;
+        enum pg_verdict verdict = same_number ? PG_SAME_NUMBER : try_to_stream(d, conn, ours, from);
+        if (verdict == PG_HAS_DIVERGED && ours == theirs) /* we are ahead of the primary of our timeline */
+                verdict = PG_SAME_NUMBER;
+        if (verdict == PG_CAN_FOLLOW && pg_has_mark(d, PG_MARK_PROMOTED))
+                verdict = compare_wal(d, ours, from, segment_size);
+        if (verdict == PG_LOG_IS_GONE &&
+            !pg->seen.exhausted) { /* how far our own WAL goes is not known yet */
+                data_text(d, "replaying the local WAL");
+                return PG_OWNER_NOT_YET;
+        }
+        if (verdict == PG_SAME_NUMBER)
+                pg->fork = 0;
+        else if (verdict == PG_LOG_IS_GONE && pg->seen.position <= pg->fork)
+                pg->fork = UINT64_MAX;
+        return verdict;
 }
 
 static enum pg_verdict judge(struct data *d)
 {
-        struct pg *pg = pg_of(d);
         const char *name = d->settings.node[d->want.owner].name;
         char why[DATA_TEXT];
         PGconn *conn = pg_owner_connect(d, true, why, sizeof(why));
         PGresult *r = pg_ask(conn, DATA_PATIENCE_MS, "IDENTIFY_SYSTEM", PG_SIMPLE, NULL, NULL);
         enum pg_verdict verdict = PG_OWNER_SILENT;
+        uint64_t system, segment_size;
 
         if (r == NULL || PQntuples(r) != 1) {
-                data_text(d, "waits for %s: %s", name, conn == NULL ? why : "it does not say who it is");
-        } else if (is_other_system(d, pg_number(r, 0, 0))) {
+                data_text(d, "cannot connect to the primary %s: %s", name,
+                          conn == NULL ? why : "no reply to IDENTIFY_SYSTEM");
+        } else if (!read_own(d, &system, &segment_size)) {
+                data_text(d, "the server on this node is not responding");
+        } else if (system != pg_number(r, 0, 0)) {
                 verdict = PG_IS_ANOTHER;
         } else {
-                uint32_t timeline = (uint32_t)pg_number(r, 0, 1);
-                uint64_t size = segment_size(d), from = pg->seen.replayed;
+                uint32_t theirs = (uint32_t)pg_number(r, 0, 1);
 
-                verdict = try_to_stream(d, conn, own_timeline(d, from, size), from);
-                if (verdict == PG_HAS_DIVERGED && !has_written_timeline(d, timeline)) {
-                        data_text(d, "waits for %s, which has just begun to lead", name);
+                verdict = compare(d, conn, theirs, segment_size);
+                if ((verdict == PG_HAS_DIVERGED || verdict == PG_SAME_NUMBER) &&
+                    !has_written_timeline(d, theirs)) {
+                        data_text(d, "waiting for the new primary %s to complete its first checkpoint", name);
                         verdict = PG_OWNER_NOT_YET;
                 }
         }
@@ -274,6 +368,10 @@ bool pg_owner_forget(struct data *d)
 
         if (!has_parted(d))
                 return false;
+        if (pg_is_unique(d)) {
+                pg_of(d)->needs_clone = true;
+                return true;
+        }
         text_format(path, sizeof(path), "%s/pg_wal", d->settings.data);
         DIR *wal = opendir(path);
         while (wal != NULL && (entry = readdir(wal)) != NULL) {

@@ -17,6 +17,14 @@
 #define PG_HBA_FILE      "haven_hba.conf"
 #define PG_NOBODY        "FIRST 1 (\"-\")" /* while nobody has said whom to wait for, nothing is acknowledged */
 #define PG_SAID          2048
+#define PG_PATH          (DATA_PATH + 512)
+#define PG_WAL_NAME      64
+#define PG_WARNING_TEXT  300
+#define PG_REINDEX_FILE  "pgsql_tmp.haven-reindex" /* in a database's directory: see unlogged_tables.c */
+
+/* States in global/pg_control. */
+#define PG_SHUT_DOWN     1 /* cleanly, as a primary */
+#define PG_IN_PRODUCTION 6
 
 /* Where things are. */
 struct pg_place {
@@ -63,11 +71,38 @@ struct pg_seen {
         char names[4096], conninfo[2048], started[40];
 };
 
+/* In the order in which the status shows them. */
+enum pg_warning {
+        PG_WARN_COMMIT,
+        PG_WARN_ARCHIVE,
+        PG_WARN_UNLOGGED,
+        PG_WARN_REINDEX,
+        PG_WARN_COLLATION,
+        PG_WARN_OVERRIDDEN,
+        PG_WARNINGS
+};
+
+enum pg_archive_mode { PG_ARCHIVE_ON, PG_ARCHIVE_OFF, PG_ARCHIVE_ALWAYS };
+
+struct pg_archive {
+        enum pg_archive_mode mode; /* by the user's files; assumed to be on until they are read */
+        char name[PG_WAL_NAME];    /* the file for which archive_command ran last */
+        char error[160];           /* of that run; "": none */
+        uint64_t began, due;       /* of the last and the next run */
+        bool copying;              /* more files must be copied to the spool */
+};
+
+struct pg_unlogged {
+        uint32_t digest; /* of the init forks at the last scan */
+        uint64_t scan_due, names_due;
+        PGconn *reindex; /* NULL: no REINDEX is running */
+        char reindex_file[PG_PATH];
+};
+
 struct pg {
         struct pg_place place;
         struct pg_control control; /* known only while no server runs */
         uint16_t port;             /* by the user's files; 0: not asked yet */
-        uint64_t system;           /* identifier of the one that runs; 0: not asked yet */
         struct pg_running running;
         struct pg_seen seen;
         PGconn *conn; /* to our server, NULL: none */
@@ -100,22 +135,28 @@ struct pg {
         uint64_t position_saved, position_next;
         bool position_proven;
         bool prepared;       /* leader: role, slots, checkpoint are seen to */
-        char careless[192];  /* a setting of the user's by which acknowledged writes can be lost */
-        char sorting[256];   /* why texts are not sorted here as in the indexes; "": they are */
         bool restart;        /* the server has to end first */
         char why[DATA_TEXT]; /* it cannot be asked */
-        uint64_t house_due, ask_due;
+        uint64_t house_due, ask_due, commit_due;
         uint64_t house_from;    /* before, what can wait does: it has just begun to lead */
         uint64_t hurries_until; /* then the user's wal_init_zero counts again; UINT64_MAX: it does */
         bool marked;            /* as it was when the server last ran */
         bool was_marked;  /* the data that has gone back counted, and does again as soon as it is whole */
         bool diverged;    /* has to go back before it can follow */
-        bool worthless;   /* the owner has all that this data has */
+        bool worthless;   /* may be deleted: the owner has all of it, apart from the WAL after `fork` */
         bool needs_clone; /* cannot follow as it is, nor go back */
-        bool lacks_room;  /* for a copy beside */
         bool swapping;    /* the new copy is whole, and is put into its place */
         uint8_t copied_from;
         uint64_t last_position; /* of the server that ran last */
+        uint64_t fork;     /* where our WAL leaves the owner's history; UINT64_MAX: nowhere; 0: not known */
+        uint8_t judged_by; /* the owner to which `fork`, `diverged` and `worthless` refer */
+
+        char warning[PG_WARNINGS][PG_WARNING_TEXT]; /* "": none */
+        bool commit_checked;                        /* the server's settings, since its start */
+        struct pg_archive archive;
+        struct pg_unlogged unlogged;
+        char saved[PG_PATH]; /* the directory of the last pg_keep_save() */
+        bool saving;         /* that call failed */
 };
 
 static inline struct pg *pg_of(const struct data *d)
@@ -208,8 +249,9 @@ enum pg_verdict {
         PG_OWNER_NOT_YET, /* does not lead yet, or has not written down that it does */
         PG_CAN_FOLLOW,    /* would send what we need */
         PG_HAS_DIVERGED,  /* we have what it has not */
-        PG_LOG_IS_GONE,   /* it no longer has what we need */
-        PG_IS_ANOTHER,    /* is of another database system */
+        PG_SAME_NUMBER, /* has used the number of our timeline for a different one, which pg_rewind cannot see */
+        PG_LOG_IS_GONE, /* it no longer has what we need */
+        PG_IS_ANOTHER,  /* is of another database system */
 };
 enum pg_verdict pg_owner_judge(struct data *d);
 /* For one that does not start since it knows the owner's history already, and has itself gone another way before
@@ -231,8 +273,108 @@ void pg_slots_keep(struct data *d);
 
 /* lead.c */
 enum data_step pg_lead(struct data *d);
-void pg_careless_find(struct data *d);
+
+/* commit.c. Without `thorough`, only what must not wait is checked. */
+void pg_commit_look(struct data *d, bool thorough);
+
+/* warnings.c */
+void pg_warn(struct data *d, enum pg_warning kind, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+void pg_warn_clear(struct data *d, enum pg_warning kind);
+/* Sets the status text to `state`, followed by all warnings. */
+void pg_status(struct data *d, const char *state);
+/* A list for a warning: "a, b and 3 more". */
+struct pg_names {
+        char text[200];
+        unsigned int more;
+};
+void pg_names_add(struct pg_names *names, const char *name);
+const char *pg_names_text(const struct pg_names *names, char to[static PG_WARNING_TEXT]);
+
+/* files.c. The functions that make a path return `to`. */
+char *pg_path(const struct data *d, const char *file, char to[static PG_PATH]);     /* DATA/file */
+char *pg_beside(const struct data *d, const char *suffix, char to[static PG_PATH]); /* DATA.suffix */
+/* The same, or a name in the directory of the memory if nothing can be created beside the data. */
+char *pg_outside(const struct data *d, const char *suffix, char to[static PG_PATH]);
+/* True only if the file is known not to exist. */
+bool pg_is_absent(const char *path);
+int pg_sync(const char *path);
+int pg_sync_parent(const char *path);
+int pg_touch(const char *path);
+int pg_make_directory(const char *path);
+int pg_copy_file(const char *from, const char *to);
+/* The state and the position of the last checkpoint, from global/pg_control. */
+int pg_state_read(const struct data *d, uint32_t *ret_state, uint64_t *ret_checkpoint);
+
+/* wal.c */
+struct pg_segment {
+        uint32_t timeline;
+        uint64_t start, size;
+};
+/* False: the file is not a WAL segment, or has not been written yet. */
+bool pg_wal_segment(const char *directory, const char *name, struct pg_segment *ret_segment);
+/* Whether the server went on to the next segment of the same timeline. */
+bool pg_wal_is_complete(const char *directory, const char *name);
+/* Copies the used pages of a segment, from the one that contains `from`, into a sparse file. */
+int pg_wal_copy_from(const char *source, const struct pg_segment *segment, uint64_t from, const char *target);
+/* The position up to which two timelines share their WAL, given their history files; UINT64_MAX: all of it. */
+uint64_t pg_history_fork(const char *ours, uint32_t our_timeline, const char *theirs,
+                         uint32_t their_timeline);
+
+/* keep.c */
+enum pg_mark {
+        PG_MARK_FOREIGN, /* the server was a primary outside haven's control: no history can be trusted */
+        PG_MARK_UNIQUE,  /* the data was found or restored, or acknowledged commits without a replica */
+        PG_MARK_PROMOTED, /* its timeline may be unknown to others: compare it with the owner's before connecting */
+        PG_MARK_PROMOTING, /* standby.signal may be missing because haven has promoted the server */
+        PG_MARKS
+};
+bool pg_has_mark(const struct data *d, enum pg_mark mark);
+int pg_mark(const struct data *d, enum pg_mark mark);
+void pg_unmark(const struct data *d, enum pg_mark mark);
+bool pg_is_foreign(const struct data *d);
+/* Whether the directory as a whole must be kept if it cannot replicate as it is. */
+bool pg_is_unique(const struct data *d);
+/* Whether pg_wal still has all the WAL after `fork`. */
+bool pg_keep_is_possible(const struct data *d, uint64_t fork);
+/* Saves the configuration files and the WAL after `fork` in pg->saved. False: data_text() says why. */
+bool pg_keep_save(struct data *d, uint64_t fork);
+
+/* unlogged.c. False: data_text() says why. */
+bool pg_unlogged_stash(struct data *d, uint32_t state, uint64_t checkpoint); /* before a start */
+bool pg_unlogged_restore(struct data *d);  /* immediately before the promotion */
+bool pg_unlogged_promoted(struct data *d); /* when recovery has ended */
+void pg_unlogged_expire(struct data *d);   /* on a running standby */
+/* Visits the directory of each database in each tablespace, until the result is not 0, and returns that result. */
+typedef int pg_visit(const char *directory, void *user);
+int pg_each_database(const struct data *d, pg_visit *visit, void *user);
+/* The sorted file numbers of the unlogged relations in such a directory. The caller frees them. */
+int pg_unlogged_list(const char *directory, unsigned long **ret_numbers, size_t *ret_count);
+
+/* unlogged_tables.c */
+void pg_unlogged_report(struct data *d);
+/* Continues a REINDEX. With `search`, also looks for a database that needs one. */
+void pg_unlogged_reindex(struct data *d, bool search);
+
+/* archive.c */
+/* Before a start. If `ret_any` is set, the server must not recycle segments. False: data_text() says why. */
+bool pg_archive_spool(struct data *d, uint32_t state, bool *ret_any);
+/* Before the promotion. */
+void pg_archive_hand_back(const struct data *d);
+/* Before pg_wal is overwritten or replaced. */
+enum data_step pg_archive_move_out(struct data *d);
+/* After a rewind, which has copied the .ready files of the source. The source archives those segments itself. */
+void pg_archive_rewound(const struct data *d);
+/* False: archive_command is still running. It is ended if it takes too long. */
+bool pg_archive_is_idle(struct data *d);
+void pg_archive_look(struct data *d, bool thorough);
+/* Replaces %p, %f and %% in an archive_command. */
+void pg_archive_expand(const char *command, const char *name, char *to, size_t size);
 
 /* postgresql.c */
 void pg_note_write(struct data *d);
 void pg_disconnect(struct data *d);
+/* A session of our own in a database of the local server. Its commits wait for no replica. NULL: `why` says why. */
+PGconn *pg_connect_local(const struct data *d, const char *database, char *why, size_t why_size);
+/* Whether the server may connect to the owner yet. */
+bool pg_may_replicate(const struct data *d);

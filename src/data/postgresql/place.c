@@ -210,15 +210,18 @@ bool pg_programs_fit(struct data *d)
         if (p->programs[0] == '\0')
                 data_text(
                         d,
-                        "no programs of PostgreSQL %d are on this node: install postgresql-%d, or set 'programs'",
+                        "PostgreSQL %d is not installed on this node; install postgresql-%d, or set 'programs'",
                         p->version, p->version);
         else if (p->version == 0)
-                data_text(d, "%s, which 'programs' names, has no server of PostgreSQL's", p->programs);
+                data_text(d, "'programs' is set to %s, which contains no working postgres executable",
+                          p->programs);
         else if (data != 0 && data != p->version)
-                data_text(d, "the data is of PostgreSQL %d, and the programs in %s are of PostgreSQL %d",
-                          data, p->programs, p->version);
+                data_text(
+                        d,
+                        "the data directory requires PostgreSQL %d, but %s contains PostgreSQL %d; correct 'programs'",
+                        data, p->programs, p->version);
         else if (p->version < PG_VERSION_LEAST)
-                data_text(d, "PostgreSQL %d is too old: %d and later can follow", p->version,
+                data_text(d, "PostgreSQL %d is not supported; version %d or later is required", p->version,
                           PG_VERSION_LEAST);
         else
                 return true;
@@ -335,7 +338,7 @@ void pg_running_read(struct data *d)
 
         *r = (struct pg_running){0};
         if (realpath(d->settings.data, data) == NULL)
-                return;
+                text_copy(data, sizeof(data), d->settings.data);
         text_format(path, sizeof(path), "%s/postmaster.pid", data);
         ssize_t n = file_read(path, text, sizeof(text) - 1);
         text[n > 0 ? n : 0] = '\0';
@@ -348,6 +351,9 @@ void pg_running_read(struct data *d)
                 text_copy(r->socket, sizeof(r->socket), line[4] == NULL ? "" : line[4]);
                 if (pid != was.pid)
                         watch(d, pid);
+        } else if (was.pid != 0 && d->gone != -1 &&
+                   poll(&(struct pollfd){.fd = d->gone, .events = POLLIN}, 1, 0) == 0) {
+                *r = was; /* its file is missing or unreadable, but the process has not exited */
         } else if (was.pid != 0 || was.leftovers || pid > 0) {
                 r->leftovers = any_server(data);
         }

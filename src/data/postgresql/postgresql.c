@@ -13,6 +13,7 @@
 #define CONNECT_MS     500
 #define REMEMBER_MS    2000
 #define HOUSE_MS       5000
+#define COMMIT_MS      1000
 #define JUDGE_MS       500
 #define OTHER_OWNER_MS 5000
 #define SLACK          64 /* a page's header may lie between two ways to say the same position */
@@ -25,7 +26,7 @@ void pg_note_write(struct data *d)
                     pg->position, pg->replacing, pg->defined_for);
         int r = data_memory_save(&d->settings, &d->memory);
         if (r != 0)
-                log_error("%s cannot be written: %s", d->settings.memory, strerror(-r));
+                log_error("cannot write %s: %s", d->settings.memory, strerror(-r));
 }
 
 static void read_note(struct data *d)
@@ -59,41 +60,47 @@ void pg_disconnect(struct data *d)
 
         PQfinish(pg->conn);
         PQfinish(pg->side);
-        pg->conn = pg->side = NULL;
+        PQfinish(pg->unlogged.reindex);
+        pg->conn = pg->side = pg->unlogged.reindex = NULL;
 }
 
-/* As the user that the server runs as, whom our first line of pg_hba.conf lets in without a password. What we
- * write ourselves waits for nobody. */
+/* As the user that the server runs as, whom our first line of pg_hba.conf lets in without a password. */
+PGconn *pg_connect_local(const struct data *d, const char *database, char *why, size_t why_size)
+{
+        const struct pg *pg = pg_of(d);
+        char port[16], options[256];
+        const struct pg_option all[] = {{"host", pg->running.socket},
+                                        {"port", port},
+                                        {"user", d->settings.user},
+                                        {"dbname", database},
+                                        {"application_name", "haven"},
+                                        {"options", options},
+                                        {NULL, NULL}};
+
+        text_format(port, sizeof(port), "%u", pg->running.port);
+        text_format(options, sizeof(options),
+                    "-c synchronous_commit=local -c search_path=pg_catalog -c statement_timeout=%d "
+                    "-c default_transaction_read_only=off -c client_min_messages=error",
+                    DATA_PATIENCE_MS);
+        return pg_connect(all, CONNECT_MS, why, why_size);
+}
+
 static bool connect_here(struct data *d)
 {
         struct pg *pg = pg_of(d);
-        char port[16], options[256];
-        struct pg_option all[] = {{"host", pg->running.socket},
-                                  {"port", port},
-                                  {"user", d->settings.user},
-                                  {"dbname", "postgres"},
-                                  {"application_name", "haven"},
-                                  {"options", options},
-                                  {NULL, NULL}};
 
         if (pg->conn != NULL && PQstatus(pg->conn) == CONNECTION_OK &&
             PQtransactionStatus(pg->conn) == PQTRANS_IDLE)
                 return true;
         pg_disconnect(d);
         if (pg->running.socket[0] == '\0') {
-                text_format(pg->why, sizeof(pg->why), "the server has no socket yet");
+                text_format(pg->why, sizeof(pg->why), "the server has not opened its Unix socket yet");
                 return false;
         }
-        text_format(port, sizeof(port), "%u", pg->running.port);
-        text_format(options, sizeof(options),
-                    "-c synchronous_commit=local -c search_path=pg_catalog -c statement_timeout=%d "
-                    "-c default_transaction_read_only=off -c client_min_messages=error",
-                    DATA_PATIENCE_MS);
-        pg->conn = pg_connect(all, CONNECT_MS, pg->why, sizeof(pg->why));
-        if (pg->conn == NULL && strstr(pg->why, "\"postgres\"") != NULL) {
-                all[3].value = "template1"; /* somebody has removed the other */
-                pg->conn = pg_connect(all, CONNECT_MS, pg->why, sizeof(pg->why));
-        }
+        pg->conn = pg_connect_local(d, "postgres", pg->why, sizeof(pg->why));
+        if (pg->conn == NULL &&
+            strstr(pg->why, "\"postgres\"") != NULL) /* somebody has removed that database */
+                pg->conn = pg_connect_local(d, "template1", pg->why, sizeof(pg->why));
         return pg->conn != NULL;
 }
 
@@ -194,6 +201,7 @@ static bool is_unused(struct data *d)
                              "and not exists (select from pg_authid where oid >= 16384) "
                              "and not exists (select from pg_class where oid >= 16384) "
                              "and not exists (select from pg_proc where oid >= 16384) "
+                             "and not exists (select from pg_largeobject_metadata) "
                              "and (not pg_is_in_recovery() or "
                              "(select next_oid from pg_control_checkpoint()) < 16384)",
                              0, NULL, NULL);
@@ -241,12 +249,14 @@ bool pg_data_refuses(struct data *d)
 {
         int error = pg_of(d)->running.pid != 0 ? 0 : pg_data_error(d);
 
-        if (error != 0)
-                data_text(d,
-                          error == ENOTEMPTY ? "%s holds something that is no database%s%s"
-                                             : "%s: %s: it must belong to user %s",
-                          d->settings.data, error == ENOTEMPTY ? "" : strerror(error),
-                          error == ENOTEMPTY ? "" : d->settings.user);
+        if (error == ENOTEMPTY)
+                data_text(
+                        d,
+                        "%s is not empty and is not a PostgreSQL data directory; empty it, or correct 'data'",
+                        d->settings.data);
+        else if (error != 0)
+                data_text(d, "cannot read %s: %s; the directory must belong to user %s", d->settings.data,
+                          strerror(error), d->settings.user);
         return error != 0;
 }
 
@@ -254,7 +264,7 @@ static void look_down(struct data *d)
 {
         struct pg *pg = pg_of(d);
 
-        pg->system = 0;
+        d->leading = false; /* a request for promotion does not outlive the server */
         if (pg->seen.position != 0)
                 pg->last_position = pg->seen.position;
         pg_disconnect(d);
@@ -272,27 +282,44 @@ static void look_down(struct data *d)
 static void see_sorting(struct data *d)
 {
         static const char sql[] =
-                "select format('the indexes of database %s were made by collation %s, and this machine has %s: reindex, or "
-                "give all nodes the same system', datname, datcollversion, pg_database_collation_actual_version(oid)) "
+                "select datname, datcollversion, pg_database_collation_actual_version(oid) "
                 "from pg_database where datcollversion <> pg_database_collation_actual_version(oid) and datallowconn limit 1";
         struct pg *pg = pg_of(d);
         PGresult *r = pg->place.version < 15 ? NULL : pg_ask(pg->conn, DATA_PATIENCE_MS, sql, 0, NULL, NULL);
 
-        if (r != NULL)
-                text_copy(pg->sorting, sizeof(pg->sorting), pg_value(r, 0, 0));
+        if (PQntuples(r) > 0)
+                pg_warn(d, PG_WARN_COLLATION,
+                        "the indexes of database %s were built with collation version %s, but this node has version %s; "
+                        "run REINDEX, or install the same operating system release on all nodes",
+                        pg_value(r, 0, 0), pg_value(r, 0, 1), pg_value(r, 0, 2));
+        else if (r != NULL)
+                pg_warn_clear(d, PG_WARN_COLLATION);
         PQclear(r);
 }
 
 static void keep_house(struct data *d)
 {
         struct pg *pg = pg_of(d);
+        bool thorough = data_now_ms() > pg->house_due;
 
-        if (data_now_ms() > pg->house_due) {
+        if (thorough) {
                 pg->house_due = data_now_ms() + HOUSE_MS;
                 pg_slots_keep(d);
                 see_sorting(d);
-                if (!pg->seen.recovery)
-                        pg_careless_find(d);
+        }
+        if (thorough || !pg->commit_checked || data_now_ms() > pg->commit_due) {
+                pg->commit_due = data_now_ms() + COMMIT_MS;
+                pg_commit_look(d, thorough);
+        }
+        pg_archive_look(d, thorough);
+        if (pg->seen.recovery) {
+                pg_warn_clear(d, PG_WARN_UNLOGGED);
+                pg_warn_clear(d, PG_WARN_REINDEX);
+                pg->unlogged.names_due = 0;
+        } else {
+                pg_unlogged_reindex(d, thorough);
+                if (thorough)
+                        pg_unlogged_report(d);
         }
         if (data_now_ms() > pg->hurries_until && (pg->seen.streams || !pg->seen.recovery) &&
             pg_do(pg->conn, DATA_PATIENCE_MS, "alter system reset wal_init_zero") &&
@@ -317,7 +344,7 @@ static void look_at_end(struct data *d)
         pg_of(d)->seen.up = false;
 }
 
-static void look(struct data *d)
+static void look_at_server(struct data *d)
 {
         struct pg *pg = pg_of(d);
 
@@ -351,10 +378,50 @@ static void look(struct data *d)
                 d->is.waits = d->is.complete = d->is.answers = d->is.told = 0;
         }
         see_lag(d);
+        if (pg->seen.recovery)
+                pg_unlogged_expire(d);
+        else if (pg_unlogged_promoted(d) && d->was.role != DATA_ROLE_LEADER && pg->seen.ours)
+                pg_unlogged_reindex(d, true);
         if (d->is.data == DATA_COPY_FOUND)
                 remember_position(d);
         if (pg->seen.ours && data_now_ms() >= pg->house_from)
                 keep_house(d);
+}
+
+/* Data that this node did not get from haven's own replication may exist nowhere else. This must be recorded before the
+ * memory declares the data unproven, which a new copy or a rewind does too. */
+static void mark_if_found(struct data *d)
+{
+        enum data_copy copy = d->is.data;
+
+        if (d->memory.unproven || pg_of(d)->replacing ||
+            (copy == DATA_COPY_FOUND && d->was.data == DATA_COPY_MARKED))
+                return;
+        if (copy == DATA_COPY_STALE ||
+            (copy == DATA_COPY_FOUND && data_mark_judge(&d->settings, &d->memory) != DATA_COPY_MARKED))
+                (void)pg_mark(d, PG_MARK_UNIQUE);
+}
+
+static void look(struct data *d)
+{
+        look_at_server(d);
+        mark_if_found(d);
+}
+
+bool pg_may_replicate(const struct data *d)
+{
+        return pg_has_owner(d) && !pg_has_mark(d, PG_MARK_PROMOTED) && !pg_is_foreign(d);
+}
+
+/* Decides how data that cannot replicate as it is gets back into the owner's history, and whether it is kept. */
+static void plan_repair(struct data *d, bool can_rewind)
+{
+        struct pg *pg = pg_of(d);
+
+        pg->judged_by = d->want.owner;
+        pg->worthless = !pg_is_unique(d) && pg_keep_is_possible(d, pg->fork);
+        pg->diverged = can_rewind && pg->worthless;
+        pg->needs_clone = !pg->diverged;
 }
 
 /* Why a follower gets nothing, asked now and then. */
@@ -366,23 +433,32 @@ static enum data_step find_out(struct data *d)
         if (data_now_ms() < pg->ask_due)
                 return DATA_AGAIN;
         pg->ask_due = data_now_ms() + JUDGE_MS;
-        switch (pg_owner_judge(d)) {
+        enum pg_verdict verdict = pg_owner_judge(d);
+        switch (verdict) {
         case PG_CAN_FOLLOW:
-                data_text(d, "begins to follow %s", owner);
+                if (pg_is_foreign(d)) {
+                        plan_repair(d, false);
+                        return DATA_AGAIN;
+                }
+                /* Until it has replayed all of its own WAL, the part that differs may be still to come. */
+                if (pg->seen.exhausted)
+                        pg_unmark(d, PG_MARK_PROMOTED);
+                data_text(d, "connecting to the primary %s", owner);
                 pg_do(pg->conn, DATA_PATIENCE_MS, "select pg_reload_conf()"); /* it tries again at once */
                 return DATA_AGAIN;
-        case PG_HAS_DIVERGED: pg->diverged = true; return DATA_AGAIN;
-        case PG_LOG_IS_GONE: pg->needs_clone = pg->worthless = true; return DATA_AGAIN;
+        case PG_HAS_DIVERGED:
+        case PG_SAME_NUMBER:
+        case PG_LOG_IS_GONE: plan_repair(d, verdict == PG_HAS_DIVERGED); return DATA_AGAIN;
         case PG_IS_ANOTHER:
                 if (is_unused(d)) { /* a new release's package has made it */
                         pg->needs_clone = true;
                         return DATA_AGAIN;
                 }
-                data_text(d,
-                          "%s holds another database than %s, made apart from it: nothing of it is thrown "
-                          "away. Move the "
-                          "directory away, and it is copied",
-                          d->settings.data, owner);
+                data_text(
+                        d,
+                        "%s contains another database system than the primary %s, and haven does not discard it. Stop "
+                        "havend on this node and move the directory away to get a copy of the primary",
+                        d->settings.data, owner);
                 return DATA_FAILED;
         default: return DATA_AGAIN;
         }
@@ -413,17 +489,21 @@ static bool set_owner(struct data *d, bool nobody)
 static enum data_step follow_running(struct data *d, bool nobody)
 {
         const struct pg *pg = pg_of(d);
+        char text[DATA_TEXT];
 
-        if (!set_owner(d, nobody))
+        if (!set_owner(d, !pg_may_replicate(d)))
                 return DATA_AGAIN;
         if (nobody) {
-                data_text(d, "is ready, and follows nobody yet");
+                pg_status(d, "running read-only; waiting for a primary");
                 return DATA_DONE;
         }
         if (!pg->seen.streams)
                 return find_out(d);
-        data_text(d, "replicating from %s%s%s", d->settings.node[d->want.owner].name,
-                  pg->sorting[0] ? "; " : "", pg->sorting);
+        if (d->want.mark &&
+            d->is.data == DATA_COPY_MARKED) /* a synchronous replica has what the primary has */
+                pg_unmark(d, PG_MARK_UNIQUE);
+        text_format(text, sizeof(text), "replicating from %s", d->settings.node[d->want.owner].name);
+        pg_status(d, text);
         return DATA_DONE;
 }
 
@@ -480,6 +560,10 @@ static enum data_step follow(struct data *d)
         }
         bool copies = d->empty && !nobody;
 
+        /* What was found out about one owner is not true of the next. */
+        if (!nobody && pg->worthless && pg->judged_by != d->want.owner && !pg->replacing && !pg->swapping)
+                pg->worthless = pg->diverged = pg->needs_clone = false;
+
         /* One that needs the log of an owner to start at all: of this one now. */
         if (!pg->seen.up && pg->start_began != 0 && !nobody && pg->start_owner != d->want.owner &&
             data_now_ms() > pg->start_began + OTHER_OWNER_MS)
@@ -496,8 +580,9 @@ static enum data_step follow(struct data *d)
         if (pg_data_refuses(d))
                 return DATA_FAILED;
         if (nobody && (d->empty || pg->replacing) && pg_clone_end(d)) {
-                data_text(d,
-                          pg->replacing ? "has to copy the data of whoever leads next" : "has no data yet");
+                data_text(d, pg->replacing
+                                     ? "a rewind was interrupted; waiting for a primary to copy the data from"
+                                     : "no data yet; waiting for a primary");
                 return DATA_DONE;
         }
         step = mend(d, nobody);
@@ -514,11 +599,11 @@ static enum data_step follow(struct data *d)
 
 static enum data_step down(struct data *d)
 {
-        if (!pg_clone_end(d))
+        if (!pg_clone_end(d) || !pg_archive_is_idle(d))
                 return DATA_AGAIN;
         enum data_step step = pg_stop(d);
         if (step == DATA_DONE)
-                data_text(d, "is down");
+                data_text(d, "stopped");
         return step;
 }
 

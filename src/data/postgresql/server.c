@@ -97,7 +97,7 @@ static enum data_step failed_start(struct data *d)
         pg->starts_failed++;
         pg->start_began = 0;
         read_why(d, why, sizeof(why));
-        data_text(d, "the server ended at once: %s (%s)", why[0] == '\0' ? "it did not say why" : why,
+        data_text(d, "the server failed to start: %s (see %s)", why[0] == '\0' ? "no error was logged" : why,
                   pg->place.log);
         return DATA_FAILED;
 }
@@ -113,20 +113,50 @@ static void turn_log(const struct pg *pg)
         (void)rename(pg->place.log, old);
 }
 
+/* A start as a standby destroys some things that only a primary has, and hides that the server was one. */
+static bool prepare_files(struct data *d, bool *ret_spooled)
+{
+        uint64_t checkpoint;
+        uint32_t state;
+        int r = pg_state_read(d, &state, &checkpoint);
+
+        if (r != 0) {
+                data_text(d, "cannot read %s/global/pg_control: %s", d->settings.data, strerror(-r));
+                return false;
+        }
+        r = pg_is_foreign(d) ? pg_mark(d, PG_MARK_FOREIGN) : 0;
+        if (r != 0) {
+                data_text(d, "cannot create a file in %s: %s", d->settings.data, strerror(-r));
+                return false;
+        }
+        return pg_unlogged_stash(d, state, checkpoint) && pg_settings_write(d) &&
+               pg_archive_spool(d, state, ret_spooled);
+}
+
 static enum data_step begin_start(struct data *d)
 {
         struct pg *pg = pg_of(d);
         char program[DATA_PATH + 32], config[DATA_PATH + 64];
-        char *argv[] = {program, (char[]){"-D"}, d->settings.data, (char[]){"-c"}, config, NULL};
+        char *argv[] = {program,
+                        (char[]){"-D"},
+                        d->settings.data,
+                        (char[]){"-c"},
+                        config,
+                        (char[]){"-c"},
+                        (char[]){"wal_recycle=off"},
+                        NULL};
+        bool spooled;
 
         pg_place_find(d);
         if (!pg_programs_fit(d))
                 return DATA_FAILED;
         pg_control_read(d);
-        if (!pg_settings_write(d))
+        if (!prepare_files(d, &spooled))
                 return DATA_FAILED;
+        if (!spooled)
+                argv[5] = NULL;
         if (port_is_taken(port_wanted(d))) {
-                data_text(d, "the server cannot start: another program has port %u", port_wanted(d));
+                data_text(d, "cannot start the server: port %u is in use by another program", port_wanted(d));
                 return DATA_FAILED;
         }
         turn_log(pg);
@@ -135,17 +165,17 @@ static enum data_step begin_start(struct data *d)
         text_format(config, sizeof(config), "config_file=%s", pg->place.config);
         int r = data_server_start(d, argv, NULL, pg->place.log);
         if (r != 0) {
-                data_text(d, "%s cannot be started: %s", program, strerror(-r));
+                data_text(d, "cannot start %s: %s", program, strerror(-r));
                 return DATA_FAILED;
         }
         pg->start_began = data_now_ms();
         pg->hurries_until = pg->start_began + HURRY_MS;
         pg->start_owner = pg_has_owner(d) ? d->want.owner : DATA_NOBODY;
-        pg->asked_any = false;
+        pg->asked_any = pg->commit_checked = false;
         pg->defined = true; /* from its start */
         pg->defined_for[0] = '\0';
         if (pg->starts_failed == 0)
-                data_text(d, "the server starts");
+                data_text(d, "starting the server");
         return DATA_AGAIN;
 }
 
@@ -155,7 +185,7 @@ enum data_step pg_start(struct data *d)
         uint64_t limit = d->settings.start_timeout == 0 ? START_MS : d->settings.start_timeout * 1000ULL;
 
         if (pg->running.leftovers) {
-                data_text(d, "processes of the last server still end");
+                data_text(d, "waiting for the processes of the previous server to exit");
                 return DATA_AGAIN;
         }
         if (pg->running.pid == 0 && d->server.pid == 0)
@@ -166,7 +196,7 @@ enum data_step pg_start(struct data *d)
                 return DATA_DONE;
         }
         if (pg->start_began != 0 && data_now_ms() > pg->start_began + limit)
-                data_text(d, "the server has been starting for %llu s: %s says what it does",
+                data_text(d, "the server has been starting for %llu s; see %s for its progress",
                           (unsigned long long)(data_now_ms() - pg->start_began) / 1000, pg->place.log);
         return DATA_AGAIN;
 }
@@ -181,7 +211,7 @@ static bool writes_pages(struct data *d)
         if (pg->flush_began == 0) {
                 pg->flush_began = data_now_ms();
                 pg_checkpoint(d, false);
-                data_text(d, "the server writes out its pages before it ends");
+                data_text(d, "running a checkpoint before the shutdown");
         }
         return pg->side != NULL && data_now_ms() < pg->flush_began + FLUSH_MS;
 }
@@ -190,24 +220,20 @@ static bool writes_pages(struct data *d)
  * clients. Its last word has gone to the followers when no sender is left. */
 bool pg_has_ended(const struct data *d)
 {
-        enum { STATE_AT = 16, SHUT_DOWN = 1 }; /* in the control file of every version */
-        char path[DATA_PATH + 32], children[4096] = "", title[256], *at = children, *child;
-        uint32_t state = 0;
-
-        text_format(path, sizeof(path), "%s/global/pg_control", d->settings.data);
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        ssize_t n = fd == -1 ? -1 : pread(fd, &state, sizeof(state), STATE_AT);
-        if (fd != -1)
-                close(fd);
+        char path[64], children[4096] = "", title[8192], *at = children, *child;
         pid_t pid = pg_of(d)->running.pid;
+        uint64_t checkpoint;
+        uint32_t state;
+
         text_format(path, sizeof(path), "/proc/%d/task/%d/children", (int)pid, (int)pid);
-        if (n != sizeof(state) || state != SHUT_DOWN || file_read(path, children, sizeof(children) - 1) < 0)
+        if (pg_state_read(d, &state, &checkpoint) != 0 || state != PG_SHUT_DOWN ||
+            file_read(path, children, sizeof(children) - 1) < 0)
                 return false;
         while ((child = strsep(&at, " ")) != NULL) {
                 text_format(path, sizeof(path), "/proc/%d/cmdline", atoi(child));
-                n = file_read(path, title, sizeof(title) - 1);
+                ssize_t n = file_read(path, title, sizeof(title) - 1);
                 title[n > 0 ? n : 0] = '\0';
-                if (strstr(title, "walsender") != NULL)
+                if ((n < 0 && n != -ENOENT && n != -ESRCH) || strstr(title, "walsender") != NULL)
                         return false;
         }
         return true;
@@ -244,12 +270,14 @@ enum data_step pg_stop(struct data *d)
                 pg->stopping = pid;
                 pg->stop_began = now;
                 kill(pid, SIGINT);
-                data_text(d, "the server ends");
+                data_text(d, "shutting down the server");
                 d->is.answers = 0;
                 await_end(d);
         } else if (now > pg->stop_began + limit) {
                 kill(pid, now > pg->stop_began + limit + 5000 ? SIGKILL : SIGQUIT);
-                data_text(d, "the server has not ended in time: it is ended without its checkpoint");
+                data_text(
+                        d,
+                        "the shutdown is taking too long; forcing an immediate shutdown, which requires crash recovery at the next start");
         }
         return DATA_AGAIN;
 }
@@ -267,6 +295,6 @@ bool pg_set(struct data *d, const char *name, const char *value)
             pg_do(pg->conn, DATA_PATIENCE_MS, "select pg_reload_conf()"))
                 return true;
         pg_reason(pg->conn, why, sizeof(why));
-        data_text(d, "%s cannot be set: %s", name, why);
+        data_text(d, "cannot set %s: %s", name, why);
         return false;
 }

@@ -7,7 +7,6 @@
 #include "base/text.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -56,11 +55,6 @@ static struct {
         uint64_t wal_keep, slot_keep; /* MB */
         bool slot_endless;
 } user;
-
-static void path_of(const struct data *d, const char *file, char to[static DATA_PATH + 64])
-{
-        text_format(to, DATA_PATH + 64, "%s/%s", d->settings.data, file);
-}
 
 /* Whole, with an end; the caller frees it. NULL and errno. */
 static char *read_whole(const char *path)
@@ -128,8 +122,8 @@ static bool read_user(struct data *d)
         struct stat file, beside = {0};
 
         if (stat(config, &file) == -1) {
-                data_text(d, "%s: %s%s", config, strerror(errno),
-                          errno == ENOENT ? ": the server's configuration is not on this node" : "");
+                data_text(d, "cannot read the server's configuration file %s: %s%s", config, strerror(errno),
+                          errno == ENOENT ? "; copy it from another node, or set 'config'" : "");
                 return false;
         }
         text_format(folder, sizeof(folder), "%s", config);
@@ -141,10 +135,11 @@ static bool read_user(struct data *d)
                 return true;
         user.config[0] = '\0';
         if (!ask_program(d, "hba_file", user.hba, sizeof(user.hba))) {
-                data_text(d,
-                          "%s cannot be read by the server: %s/postgres -D %s -c config_file=%s -C hba_file "
-                          "says why",
-                          config, pg_of(d)->place.programs, d->settings.data, config);
+                data_text(
+                        d,
+                        "PostgreSQL rejects the configuration in %s; to see the error, run: %s/postgres -D %s "
+                        "-c config_file=%s -C hba_file",
+                        config, pg_of(d)->place.programs, d->settings.data, config);
                 return false;
         }
         pg_of(d)->port = ask_program(d, "port", text, sizeof(text)) ? (uint16_t)atoi(text) : 0;
@@ -193,17 +188,17 @@ static void write_room(struct data *d, FILE *to)
 
 static void write_ours(struct data *d, FILE *to)
 {
-        char path[DATA_PATH + 64], conninfo[2048] = "", slot[64] = "";
+        char path[PG_PATH], conninfo[2048] = "", slot[64] = "";
 
         /* After a rewind it needs the owner's log before it lets anybody in. */
-        if (pg_has_owner(d)) {
+        if (pg_may_replicate(d)) {
                 pg_owner_conninfo(d, conninfo, sizeof(conninfo));
                 pg_slot_name(d, d->settings.self, slot, sizeof(slot));
         }
         setting(to, "synchronous_standby_names", PG_NOBODY);
         setting(to, "primary_conninfo", conninfo);
         setting(to, "primary_slot_name", slot);
-        path_of(d, PG_HBA_FILE, path);
+        pg_path(d, PG_HBA_FILE, path);
         setting(to, "hba_file", path);
         setting(to, "listen_addresses", "*"); /* the group's address comes and goes */
         if (d->settings.port != 0)
@@ -228,12 +223,16 @@ static void write_ours(struct data *d, FILE *to)
 /* All lines but ours, then ours if wanted. */
 static bool rewrite(struct data *d, bool with_ours)
 {
-        char path[DATA_PATH + 64], *old, *text = NULL, *at, *line;
+        char path[PG_PATH], *old, *text = NULL, *at, *line;
         size_t n = 0;
         int r = -ENOMEM;
 
-        path_of(d, "postgresql.auto.conf", path);
+        pg_path(d, "postgresql.auto.conf", path);
         old = read_whole(path);
+        if (old == NULL && errno != ENOENT) { /* it holds the user's ALTER SYSTEM settings */
+                data_text(d, "cannot read %s: %s", path, strerror(errno));
+                return false;
+        }
         FILE *to = open_memstream(&text, &n);
         for (at = old; to != NULL && (line = strsep(&at, "\n")) != NULL;)
                 if (!is_ours(line) && (line[0] != '\0' || at != NULL))
@@ -247,24 +246,18 @@ static bool rewrite(struct data *d, bool with_ours)
         free(text);
         free(old);
         if (r != 0)
-                data_text(d, "%s cannot be written: %s", path, strerror(-r));
+                data_text(d, "cannot write %s: %s", path, strerror(-r));
         return r == 0;
 }
 
 bool pg_signal_write(const struct data *d)
 {
-        char path[DATA_PATH + 64];
+        char path[PG_PATH];
+        int r = pg_touch(pg_path(d, "standby.signal", path));
 
-        path_of(d, "standby.signal", path);
-        int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-        if (fd == -1)
-                return false;
-        int r = fsync(fd);
-        close(fd);
-        int folder = open(d->settings.data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        r |= folder == -1 ? -1 : fsync(folder);
-        if (folder != -1)
-                close(folder);
+        if (r == 0)
+                pg_unmark(d, PG_MARK_PROMOTING);
+        errno = -r;
         return r == 0;
 }
 
@@ -285,7 +278,7 @@ bool pg_passfile_write(struct data *d)
                 return true;
         int r = file_replace(path, text, n, 0600);
         if (r != 0)
-                data_text(d, "%s cannot be written: %s", path, strerror(-r));
+                data_text(d, "cannot write %s: %s", path, strerror(-r));
         return r == 0;
 }
 
@@ -349,7 +342,7 @@ static void write_hba(const struct data *d, FILE *to, char *theirs)
         text_copy(directory, sizeof(directory), user.hba);
         *strrchr(directory, '/') = '\0';
         fprintf(to,
-                "# Made by haven from %s: change that one.\n"
+                "# Generated by haven from %s. Edit that file instead.\n"
                 "local all \"%s\" peer\n"
                 "host replication,postgres,template1 \"%s\" all scram-sha-256\n"
                 "host all \"%s\" all reject\n",
@@ -362,14 +355,14 @@ static void write_hba(const struct data *d, FILE *to, char *theirs)
 
 static bool write_hba_file(const struct data *d)
 {
-        char path[DATA_PATH + 64], *theirs, *had, *text = NULL;
+        char path[PG_PATH], *theirs, *had, *text = NULL;
         size_t n = 0;
         bool changed = false;
 
         theirs = user.hba[0] == '/' ? read_whole(user.hba) : NULL;
         if (theirs == NULL)
                 return false;
-        path_of(d, PG_HBA_FILE, path);
+        pg_path(d, PG_HBA_FILE, path);
         had = read_whole(path);
         FILE *to = open_memstream(&text, &n);
         if (to != NULL) {
@@ -388,21 +381,33 @@ bool pg_hba_follow(struct data *d)
         return user.hba[0] == '/' && has_changed(user.hba) && write_hba_file(d);
 }
 
+/* Not cached: ALTER SYSTEM and included files can change it. */
+static void read_archive_mode(struct data *d)
+{
+        char text[16];
+        bool known = ask_program(d, "archive_mode", text, sizeof(text));
+
+        pg_of(d)->archive.mode = known && strcmp(text, "off") == 0      ? PG_ARCHIVE_OFF
+                                 : known && strcmp(text, "always") == 0 ? PG_ARCHIVE_ALWAYS
+                                                                        : PG_ARCHIVE_ON;
+}
+
 bool pg_settings_write(struct data *d)
 {
-        char path[DATA_PATH + 64];
+        char path[PG_PATH];
 
         if (!pg_signal_write(d)) {
-                data_text(d, "%s/standby.signal cannot be written: %s", d->settings.data, strerror(errno));
+                data_text(d, "cannot write %s/standby.signal: %s", d->settings.data, strerror(errno));
                 return false;
         }
         /* Without ours first: what the user wants is asked of the server's program. */
         if (!rewrite(d, false) || !read_user(d) || !rewrite(d, true) || !pg_passfile_write(d))
                 return false;
+        read_archive_mode(d);
         write_hba_file(d);
-        path_of(d, PG_HBA_FILE, path);
+        pg_path(d, PG_HBA_FILE, path);
         if (access(path, R_OK) == -1) {
-                data_text(d, "%s cannot be made of %s: %s", path, user.hba, strerror(errno));
+                data_text(d, "cannot generate %s from %s: %s", path, user.hba, strerror(errno));
                 return false;
         }
         return true;

@@ -32,7 +32,7 @@ static bool wait_for(const PGconn *conn, short events, uint64_t until)
 
 void pg_reason(const PGconn *conn, char *to, size_t size)
 {
-        const char *text = conn == NULL ? "no memory" : PQerrorMessage(conn);
+        const char *text = conn == NULL ? "out of memory" : PQerrorMessage(conn);
         const char *cause = strstr(text, " failed: ");
         const char *start = cause == NULL ? text : cause + strlen(" failed: ");
         const char *colon = strstr(start, ":  "); /* "FATAL:  ", in whatever language */
@@ -62,7 +62,7 @@ PGconn *pg_connect(const struct pg_option *options, uint32_t ms, char *why, size
                 if (next == PGRES_POLLING_FAILED)
                         break;
                 if (!wait_for(conn, next == PGRES_POLLING_READING ? POLLIN : POLLOUT, until)) {
-                        text_format(why, why_size, "no answer");
+                        text_format(why, why_size, "the connection timed out");
                         PQfinish(conn);
                         return NULL;
                 }

@@ -3,6 +3,8 @@ test('data-memory', executable('test-data-memory', 'memory_test.c', dependencies
 if pq.found()
   test('data-postgresql', executable('test-data-postgresql', 'postgresql_test.c', '../../../src/data/postgresql/place.c', '../../../src/data/postgresql/settings.c',
                                      '../../../src/data/postgresql/slots.c', '../../../src/data/postgresql/wait.c',
+                                     '../../../src/data/postgresql/archive.c', '../../../src/data/postgresql/files.c', '../../../src/data/postgresql/keep.c',
+                                     '../../../src/data/postgresql/wal.c', '../../../src/data/postgresql/warnings.c',
                                      dependencies: [data_talk, cmocka, pq.as_system()]))
 endif
 if mariadb.found()

@@ -50,6 +50,20 @@ void pg_note_write(struct data *of)
 void data_text(struct data *of, const char *format, ...)
 {
 }
+bool pg_may_replicate(const struct data *of)
+{
+        return false;
+}
+void data_event(struct data *of, const char *format, ...)
+{
+}
+int data_side_start(struct data *of, const char *name, char *const argv[])
+{
+        return 0;
+}
+void data_side_end(struct data *of)
+{
+}
 uint64_t data_now_ms(void)
 {
         return 0;
@@ -115,11 +129,52 @@ static void test_hba_lines(void **state)
         }
 }
 
+static void test_history_fork(void **state)
+{
+        static const char two[] = "1\t0/3000000\tno recovery target specified\n";
+        static const char three[] = "1\t0/3000000\tx\n\n# a comment\n2\t1/50\tx\n";
+        static const char restored[] = "1\t0/2000100\tat restore point \"good\"\n";
+
+        assert_int_equal(pg_history_fork("", 1, "", 1), UINT64_MAX);
+        assert_int_equal(pg_history_fork(three, 3, three, 3), UINT64_MAX);
+        assert_int_equal(pg_history_fork("", 1, three, 3), 0x3000000);
+        assert_int_equal(pg_history_fork(two, 2, three, 3), UINT64_C(0x100000050));
+        assert_int_equal(pg_history_fork(three, 3, two, 2), UINT64_C(0x100000050));
+        assert_int_equal(pg_history_fork(restored, 4, three, 3), 0x2000100);
+        assert_int_equal(pg_history_fork(restored, 2, two, 2), 0x2000100); /* the same number */
+        assert_int_equal(pg_history_fork(two, 2, two, 4), 0x3000000);      /* two children of one parent */
+}
+
+static void test_archive_command(void **state)
+{
+        char to[256];
+
+        pg_archive_expand("date +%%f %d; cp %p /ä/%f%", "00000002.history", to, sizeof(to));
+        assert_string_equal(
+                to,
+                "date +%f %d; cp pg_wal/pgsql_tmp.haven-unarchived/00000002.history /ä/00000002.history%");
+        for (size_t size = 1; size < 60; size++) {
+                pg_archive_expand("cp %p %f", "00000002.history", to, size);
+                assert_int_equal(strlen(to), size - 1);
+        }
+}
+
+static void test_long_lists_are_counted(void **state)
+{
+        struct pg_names names = {0};
+        char text[PG_WARNING_TEXT];
+
+        for (int i = 0; i < 30; i++)
+                pg_names_add(&names, "shop.public.carts2");
+        assert_string_equal(strstr(pg_names_text(&names, text), " and"), " and 20 more");
+}
+
 int main(void)
 {
-        const struct CMUnitTest tests[] = {cmocka_unit_test(test_lists_differ),
-                                           cmocka_unit_test(test_slot_names),
-                                           cmocka_unit_test(test_hba_lines)};
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(test_lists_differ),    cmocka_unit_test(test_slot_names),
+                cmocka_unit_test(test_hba_lines),       cmocka_unit_test(test_history_fork),
+                cmocka_unit_test(test_archive_command), cmocka_unit_test(test_long_lists_are_counted)};
 
         return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,162 @@
+/* keep.c - protects data that may exist on this node only.
+ *
+ * Empty files in the data directory (enum pg_mark) record where its content came from. They move with the directory.
+ * A directory that may be unique is never rewound or deleted: it is replaced by a new copy and kept (clone.c). Of any
+ * other directory, the WAL that the primary lacks and the configuration files are saved first. */
+#include "data/postgresql/pg.h"
+
+#include "base/text.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#define SAVED "haven-saved"
+
+static const char *const marks[PG_MARKS] = {[PG_MARK_FOREIGN] = "haven.foreign",
+                                            [PG_MARK_UNIQUE] = "haven.unique",
+                                            [PG_MARK_PROMOTED] = "haven.promoted",
+                                            [PG_MARK_PROMOTING] = "haven.promoting"};
+
+bool pg_has_mark(const struct data *d, enum pg_mark mark)
+{
+        char path[PG_PATH];
+
+        return !pg_is_absent(pg_path(d, marks[mark], path));
+}
+
+/* The marks of a promotion are not synced, which would delay a failover: PostgreSQL syncs the directory when it removes
+ * standby.signal. */
+int pg_mark(const struct data *d, enum pg_mark mark)
+{
+        char path[PG_PATH];
+
+        if (access(pg_path(d, marks[mark], path), F_OK) == 0)
+                return 0;
+        if (mark != PG_MARK_PROMOTED && mark != PG_MARK_PROMOTING)
+                return pg_touch(path);
+        int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+        return fd == -1 || close(fd) == -1 ? -errno : 0;
+}
+
+void pg_unmark(const struct data *d, enum pg_mark mark)
+{
+        char path[PG_PATH];
+
+        if (unlink(pg_path(d, marks[mark], path)) == 0 && mark != PG_MARK_PROMOTING)
+                (void)pg_sync_parent(path);
+}
+
+bool pg_is_foreign(const struct data *d)
+{
+        char path[PG_PATH];
+
+        return pg_has_mark(d, PG_MARK_FOREIGN) ||
+               (access(pg_path(d, "standby.signal", path), F_OK) == -1 && !pg_has_mark(d, PG_MARK_PROMOTING));
+}
+
+bool pg_is_unique(const struct data *d)
+{
+        return pg_is_foreign(d) || pg_has_mark(d, PG_MARK_UNIQUE);
+}
+
+/* PostgreSQL removes old segments in order, so the one with the fork proves that the later ones exist. */
+bool pg_keep_is_possible(const struct data *d, uint64_t fork)
+{
+        char wal[PG_PATH];
+        DIR *dir = opendir(pg_path(d, "pg_wal", wal));
+        const struct dirent *entry;
+        struct pg_segment segment;
+        bool found = fork == UINT64_MAX;
+
+        while (dir != NULL && !found && (entry = readdir(dir)) != NULL)
+                found = pg_wal_segment(wal, entry->d_name, &segment) && segment.start <= fork &&
+                        fork < segment.start + segment.size;
+        if (dir != NULL)
+                closedir(dir);
+        return found;
+}
+
+static int save_wal(const struct data *d, uint64_t fork, const char *to)
+{
+        char wal[PG_PATH], source[PG_PATH], target[PG_PATH];
+        DIR *dir = opendir(pg_path(d, "pg_wal", wal));
+        const struct dirent *entry;
+        struct pg_segment segment;
+        int r = 0;
+
+        if (dir == NULL)
+                return -errno;
+        while (r == 0 && (entry = readdir(dir)) != NULL) {
+                if (!pg_wal_segment(wal, entry->d_name, &segment) || segment.start + segment.size <= fork)
+                        continue;
+                text_format(source, sizeof(source), "%s/%s", wal, entry->d_name);
+                text_format(target, sizeof(target), "%s/%s", to, entry->d_name);
+                r = pg_wal_copy_from(source, &segment, fork, target);
+        }
+        closedir(dir);
+        return r;
+}
+
+/* A rewind and a new copy both bring the primary's configuration files with them. */
+static int save_configuration(const struct data *d, const char *to)
+{
+        char source[PG_PATH], target[PG_PATH];
+        DIR *dir = opendir(d->settings.data);
+        const struct dirent *entry;
+        int r = 0;
+
+        if (dir == NULL)
+                return -errno;
+        while (r == 0 && (entry = readdir(dir)) != NULL) {
+                const char *dot = strrchr(entry->d_name, '.');
+
+                if (dot == NULL || strcmp(dot, ".conf") != 0 || strcmp(entry->d_name, PG_HBA_FILE) == 0 ||
+                    entry->d_type == DT_DIR || entry->d_type == DT_LNK)
+                        continue;
+                text_format(target, sizeof(target), "%s/%s", to, entry->d_name);
+                r = pg_copy_file(pg_path(d, entry->d_name, source), target);
+        }
+        closedir(dir);
+        return r;
+}
+
+static int make_saved_directory(const struct data *d, char to[static PG_PATH])
+{
+        time_t now = time(NULL);
+        struct tm utc;
+        int r = pg_make_directory(pg_outside(d, SAVED, to));
+        size_t n = strlen(to);
+
+        n += strftime(to + n, PG_PATH - n, "/%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
+        for (unsigned int i = 2; r == 0 && access(to, F_OK) == 0; i++)
+                text_format(to + n, PG_PATH - n, ".%u", i);
+        return r != 0 ? r : pg_make_directory(to);
+}
+
+bool pg_keep_save(struct data *d, uint64_t fork)
+{
+        struct pg *pg = pg_of(d);
+        /* A failed attempt is continued in the same directory. */
+        int r = pg->saving && access(pg->saved, F_OK) == 0 ? 0 : make_saved_directory(d, pg->saved);
+
+        pg->saving = r == 0;
+        if (r == 0)
+                r = save_configuration(d, pg->saved);
+        if (r == 0 && fork != UINT64_MAX)
+                r = save_wal(d, fork, pg->saved);
+        if (r == 0)
+                r = pg_sync(pg->saved);
+        if (r != 0) {
+                data_text(
+                        d,
+                        "cannot resynchronize %s, because the files that only this node has cannot be saved in %s: %s",
+                        d->settings.data, pg->saved, strerror(-r));
+                return false;
+        }
+        pg->saving = false;
+        return true;
+}
