@@ -53,6 +53,8 @@ static void look_at(const struct config_resource *r)
         if (r->settings[0] && access(r->settings, F_OK) == -1)
                 fprintf(stderr, "on this machine: %s %s: %s is missing\n", kind, r->name, r->settings);
         look_at_units(r);
+        if (r->kind == RESOURCE_POSTGRESQL)
+                check_postgresql(r);
 }
 
 void check_databases(const struct config *c)

@@ -34,6 +34,8 @@ void check_forwarding(const struct config *c, int self);
 void check_services(const struct config *c, int self);
 /* check_databases.c: who else would start them here, and what is missing; on stderr. */
 void check_databases(const struct config *c);
+/* check_postgresql.c: the UNLOGGED tables of the server, if it is running; on stderr. */
+void check_postgresql(const struct config_resource *r);
 
 /* check_trees.c: what in a mirrored directory is not mirrored; on stderr. */
 void check_tree(const char *path);
