@@ -194,6 +194,37 @@ wrote in the meantime.
 A node that returns first catches up and then becomes synchronous again. Writes that exist only on that node are rolled back. Such
 writes were never acknowledged to a client.
 
+## PostgreSQL commits that do not wait for a replica
+
+If *fsync* is off, or *synchronous_commit* is off, local or remote_write for the whole server, haven sets it to on with ALTER SYSTEM.
+haven also sets *synchronous_commit* to on for each subscription that has the default value, off. Each change is logged as an event.
+
+A weaker *synchronous_commit* for one role, database, subscription or extension stays in effect. *haven status* names it, because a
+failover can lose those commits. haven cannot detect a session that changes the setting for itself.
+
+## PostgreSQL UNLOGGED tables
+
+The contents of UNLOGGED tables and sequences are not replicated. *Every failover and every switchover empties them*, and so does a crash.
+They are kept when haven takes over an existing server, and across a clean restart after which the same node is the primary.
+*haven status* on the primary names these tables. *haven check* names them if it is run as root while the server is running.
+
+## PostgreSQL WAL archiving
+
+A former primary may have WAL files that it has not archived. haven keeps them in _pg_wal/pgsql_tmp.haven-unarchived_, and runs
+*archive_command* for each until it succeeds. During a rewind or a new copy, they are in _DATA.haven-unarchived_. *haven status* on that
+node shows how many remain. haven cannot run an *archive_library*; such files stay until you archive and remove them, or until the node
+is the primary again. The archive has a gap while the former primary is down. If that node does not return, take a new base backup.
+
+## PostgreSQL data that haven keeps
+
+A data directory that may contain data that exists nowhere else is neither rewound nor deleted. This applies if it was restored from a
+backup, was written outside haven's control, or acknowledged commits without a synchronous replica. If such a directory cannot
+replicate from the primary as it is, haven takes a new copy and keeps the directory as _DATA.haven-old_. An earlier directory of that name
+is renamed to _DATA.haven-old.N_.
+
+Before haven rewinds or deletes any other directory, it saves the WAL that only this node has, and the directory's configuration files, in
+_DATA.haven-saved/TIME_. haven removes neither kind of directory. An event names each one.
+
 ## Full disk
 
 When less than 24 MB is free on the file system that holds the data or its log, the database moves to a synchronous replica that has
