@@ -121,7 +121,7 @@ static void become_user(const char *name, const char *engine)
         if (initgroups(name, gid) == -1 || setresgid(gid, gid, gid) == -1 || setresuid(uid, uid, uid) == -1) {
                 char cause[PRIVILEGE_TEXT];
 
-                text_format(why, sizeof(why), "cannot switch to user %s: %s", name,
+                text_format(why, sizeof(why), "cannot become user %s: %s", name,
                             privilege_explain_user_switch(-errno, cause));
                 fail(why);
         }

@@ -185,7 +185,7 @@ def test_owner_crashes_and_the_next_one_dies(group):
     g.owner = "alpha"
     g.tell()
     alpha.until("refuses", left=g.epoch)
-    assert any("may not lead" in text for text in alpha.texts)
+    assert any("cannot become the primary" in text for text in alpha.texts)
     beta.start()
     g.owner = "alpha"
     g.give(beta)
