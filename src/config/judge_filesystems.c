@@ -27,24 +27,24 @@ static void judge_split(struct tree *t, const struct config *c, const struct con
         if (g->node_count < 2)
                 return;
         if (g->accept_split)
-                tree_mistake(t, judge_place(t, g, "accept-split"),
-                             "group %s: accept-split would have %s mounted on two nodes, which destroys it: "
-                             "leave it out, and add a witness, a third node or fence devices",
-                             g->name, r->name);
+                tree_mistake(
+                        t, judge_place(t, g, "accept-split"),
+                        "group %s: accept-split could mount %s on two nodes at once, which would corrupt it; "
+                        "remove accept-split, and add a witness, a node or fence devices instead",
+                        g->name, r->name);
         else if (weak)
-                tree_mistake(t, r->place,
-                             "filesystem %s: with an even number of nodes and arbiter %s a network split "
-                             "would have it mounted on both sides, which destroys it: add a witness, arbiter "
-                             "disk, etcd, a third node, or fence devices for all of its nodes",
-                             r->name, arbiter_kind_name(c->arbiter.kind));
-        else if (!fenced && !c->watchdog.present && !config_disks_shut_out(c, g))
-                tree_note(
+                tree_mistake(
                         t, r->place,
-                        "filesystem %s: when its node dies, nothing proves that it does not write any "
-                        "more, and group "
-                        "%s waits for a person's 'haven confirm-off': add watchdog { }, fence devices, or guard = "
-                        "reservation where the disk can",
-                        r->name, g->name);
+                        "filesystem %s: with an even number of nodes and arbiter %s, a network partition "
+                        "could mount it on both sides (split brain) and corrupt it; add a node, use arbiter "
+                        "witness, disk or etcd, or add fence devices for all nodes of the group",
+                        r->name, arbiter_kind_name(c->arbiter.kind));
+        else if (!fenced && !c->watchdog.present && !config_disks_shut_out(c, g))
+                tree_note(t, r->place,
+                          "filesystem %s: haven cannot confirm that a failed node has stopped writing, so a "
+                          "failover of group %s waits for 'haven confirm-off'; add watchdog { }, fence "
+                          "devices, or guard = reservation if the disk supports it",
+                          r->name, g->name);
 }
 
 static void judge_group(struct tree *t, const struct config *c, const struct config_group *g,
@@ -54,20 +54,20 @@ static void judge_group(struct tree *t, const struct config *c, const struct con
 
         if (g->everywhere)
                 tree_mistake(t, r->place,
-                             "filesystem %s: group %s runs everywhere, and a disk is mounted on one node "
-                             "alone: leave everywhere out",
+                             "filesystem %s can be mounted on only one node, but group %s has everywhere = "
+                             "yes; remove everywhere",
                              r->name, g->name);
         else if (copy && copy->kind == RESOURCE_DRBD)
                 return; /* judge_drbd() */
         else if (copy)
                 tree_mistake(t, r->place,
-                             "filesystem %s: each node keeps its own copy of %s %s, beside a disk that one "
-                             "node has: put them into two groups",
+                             "filesystem %s is mounted on only one node, but %s %s in the same group is "
+                             "replicated to every node; put them in separate groups",
                              r->name, resource_kind_name(copy->kind), copy->name);
         else if (g->exclusive != EXCLUSIVE_DATA)
                 tree_mistake(
                         t, judge_place(t, g, "exclusive"),
-                        "group %s: exclusive = address lets %s be mounted twice for a moment: leave it out",
+                        "group %s: exclusive = address could briefly mount %s on two nodes; remove exclusive",
                         g->name, r->name);
         else
                 judge_split(t, c, g, r);
@@ -79,40 +79,47 @@ static void judge_words(struct tree *t, const struct config_resource *r)
 {
         static const char *const shared[] = {"nfs",       "nfs4", "cifs",  "smb3",   "ceph",
                                              "glusterfs", "gfs2", "ocfs2", "lustre", "tmpfs"};
-        static const char *const wrong[][2] = {
-                {"ro", "it would be mounted read-only"}, {"loop", "a file is no disk that two machines see"},
-                {"bind", "a directory is no disk"},      {"nofail", "haven has to know when it fails"},
-                {"noauto", "that is for /etc/fstab"},    {"remount", "it is not mounted yet"}};
+        static const char *const wrong[][2] = {{"ro", "the file system must be writable"},
+                                               {"loop", "the device must be a shared disk, not a file"},
+                                               {"bind", "the device must be a shared disk, not a directory"},
+                                               {"nofail", "haven must detect a failed mount"},
+                                               {"noauto", "it applies only to /etc/fstab"},
+                                               {"remount", "haven always creates a new mount"}};
 
         if (r->name[0] == '/' && !r->name[1])
                 tree_mistake(t, r->place,
-                             "filesystem /: the machine has one there: mount it below, as on /srv/data");
+                             "filesystem /: cannot mount over the root file system; use a directory such as "
+                             "/srv/data");
         if (r->guard == DISK_GUARD_LEASE && !r->lease[0])
+                tree_mistake(t, r->place,
+                             "filesystem %s: guard = lease requires a small shared partition for its "
+                             "heartbeat; add lease = /dev/disk/by-id/...",
+                             r->name);
+        else if (r->guard != DISK_GUARD_LEASE && r->lease[0])
+                tree_mistake(t, r->place,
+                             "filesystem %s: lease requires guard = lease; set guard or remove lease",
+                             r->name);
+        if (r->lease[0] && strcmp(r->lease, r->disk) == 0)
                 tree_mistake(
                         t, r->place,
-                        "filesystem %s: guard = lease writes its sign of life on a small partition beside the "
-                        "file system: name that, too, as lease = /dev/disk/by-id/...",
+                        "filesystem %s: lease and device are the same; use a separate partition for lease",
                         r->name);
-        else if (r->guard != DISK_GUARD_LEASE && r->lease[0])
-                tree_mistake(t, r->place, "filesystem %s: lease goes with guard = lease", r->name);
-        if (r->lease[0] && strcmp(r->lease, r->disk) == 0)
-                tree_mistake(t, r->place,
-                             "filesystem %s: lease is a partition of its own, not the file system's",
-                             r->name);
         if (r->key[0] && r->argv)
                 tree_mistake(t, r->place,
-                             "filesystem %s: key and key-command: where its key is stands in one of them",
-                             r->name);
+                             "filesystem %s: both key and key-command are set; remove one of them", r->name);
         for (size_t i = 0; i < COUNT(shared); i++)
                 if (strcmp(r->fstype, shared[i]) == 0)
                         tree_mistake(t, r->place,
-                                     "filesystem %s: type: many machines may have %s at once: leave it to "
-                                     "/etc/fstab, or write ocf NAME { agent = heartbeat:Filesystem }",
+                                     "filesystem %s: type %s is not supported, because it is not a "
+                                     "single-node disk file system; mount it in /etc/fstab, or use ocf NAME "
+                                     "{ agent = heartbeat:Filesystem }",
                                      r->name, r->fstype);
         for (size_t i = 0; i < COUNT(wrong); i++)
                 if (text_has_word(r->mount_options, wrong[i][0]))
-                        tree_mistake(t, r->place, "filesystem %s: options: %s: %s", r->name, wrong[i][0],
-                                     wrong[i][1]);
+                        tree_mistake(t, r->place,
+                                     "filesystem %s: the mount option %s is not allowed, because %s; remove "
+                                     "it from options",
+                                     r->name, wrong[i][0], wrong[i][1]);
 }
 
 /* --- two file systems, by their devices --- */
@@ -125,10 +132,14 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
 
         tree_place(t, r->place.file, o->place, place);
         if (r->disk[0] && strcmp(o->disk, r->disk) == 0)
-                tree_mistake(t, r->place, "filesystem %s: %s is mounted on %s already, by group %s on %s",
+                tree_mistake(t, r->place,
+                             "filesystem %s: device %s is already used by filesystem %s in group %s on %s; "
+                             "choose a different device",
                              r->name, r->disk, o->name, og->name, place);
         else if (r->lease[0] && (strcmp(o->lease, r->lease) == 0 || strcmp(o->disk, r->lease) == 0))
-                tree_mistake(t, r->place, "filesystem %s: lease %s is used by %s already, of group %s on %s",
+                tree_mistake(t, r->place,
+                             "filesystem %s: lease %s is already used by filesystem %s in group %s on %s; "
+                             "choose a different partition",
                              r->name, r->lease, o->name, og->name, place);
         else if (strict() && o->lease[0] && strcmp(o->lease, r->disk) == 0)
                 tree_mistake(
@@ -140,8 +151,8 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
                  strncmp(o->disk, r->disk, config_volume_group(r->disk)) == 0)
                 tree_note(
                         t, r->place,
-                        "filesystem %s: its volume group is that of %s in group %s, too, and LVM wants one machine to have all of it: "
-                        "give each group of haven its own",
+                        "filesystem %s shares an LVM volume group with %s in group %s, but a volume group "
+                        "should be active on only one node; use a separate volume group for each haven group",
                         r->name, o->name, og->name);
 }
 

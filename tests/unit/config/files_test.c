@@ -185,7 +185,7 @@ static void what_may_be_meant_otherwise_is_told(void **state)
                 {"address 10.0.0.8/24 { route = \"default via 10.0.0.1\" }", NULL},
                 {"filesystem /a { device = /dev/shop/a } }\ngroup h { nodes = a  filesystem /b { device = "
                  "/dev/shop/b }",
-                 "LVM wants one machine"},
+                 "shares an LVM volume group"},
                 {"filesystem /a { device = /dev/mapper/san-a } }\n"
                  "group h { nodes = a  filesystem /b { device = /dev/mapper/san-b }",
                  NULL},
