@@ -87,10 +87,17 @@ static void find_addresses(struct hb *h, struct medium *m, bool is_first)
                 m->address[here] = own_address(h->im, m->device);
         if (here >= 0 && h->node_count == 2 && m->peer_count == 1)
                 m->address[!here] = m->peer[0];
+        bool on_device = here >= 0 && m->address[here];
         for (int n = 0; n < h->node_count && is_first; n++) {
                 const struct ip *ip = m->address[n] ? NULL : names_find(&h->im->machine.hosts, h->node[n]);
-                if (ip)
-                        m->address[n] = arena_format(&h->im->arena, "%s", ip_format(ip, text));
+                if (!ip)
+                        continue;
+                m->address[n] = arena_format(&h->im->arena, "%s", ip_format(ip, text));
+                const struct machine_address *network = machine_network(h->im, ip);
+                if (on_device && (!network || strcmp(network->device, m->device) != 0))
+                        remark(h->im, REMARK_WRITE, m->at, NULL,
+                               "address %s of node %s comes from /etc/hosts and is not on the network of %.50s; replace it with the node's address on that link",
+                               m->address[n], h->node[n], m->device);
         }
 }
 

@@ -114,7 +114,7 @@ static const char *property_advice(const struct pcm *p, const char *name, const 
                     "stonith-enabled fencing-enabled stonith-action fencing-action stonith-timeout fencing-timeout "
                     "stonith-watchdog-timeout fencing-watchdog-timeout symmetric-cluster resource-stickiness default-resource-stickiness "
                     "dc-version cluster-infrastructure cluster-name last-lrm-refresh expected-quorum-votes start-failure-is-fatal "
-                    "default-action-timeout cluster-recheck-interval pe-error-series-max pe-input-series-max pe-warn-series-max "
+                    "cluster-recheck-interval pe-error-series-max pe-input-series-max pe-warn-series-max "
                     "cluster-delay batch-limit dc-deadtime"))
                 return NULL;
         if (strcmp(name, "no-quorum-policy") == 0)
@@ -126,6 +126,8 @@ static const char *property_advice(const struct pcm *p, const char *name, const 
                                           : NULL;
         if (strcmp(name, "maintenance-mode") == 0)
                 return pcm_is_true(value) ? "run 'haven maintenance on' instead" : NULL;
+        if (strcmp(name, "default-action-timeout") == 0)
+                return "set 'start-timeout' and 'stop-timeout' in each resource instead";
         if (is_listed(name, "migration-threshold failure-timeout"))
                 return "this is not a cluster property; set 'restart' and 'forgive' in each group instead";
         return "haven has no equivalent";

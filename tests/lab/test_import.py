@@ -7,6 +7,7 @@ import pytest
 
 from lab import now, wait_for
 from lab.haven import haven_program
+from lab.switch import Switch
 
 KEEPALIVED = """
 vrrp_script chk_service {
@@ -216,6 +217,41 @@ def test_a_pair_of_pacemaker_survives_a_power_cut_and_leaves_where_a_resource_fa
     assert c.owner("web") == "beta", "a node where it has failed is not tried again by itself"
     c["alpha"].haven("clear", "web")
     c.wait_group("web", "alpha")
+
+
+FENCED_CRM = """node alpha
+node beta
+primitive web IPaddr2 params ip=%s cidr_netmask=24
+primitive power stonith:fence_lab params pcmk_host_list=alpha,beta
+"""
+
+
+def test_a_fenced_pair_of_pacemaker_has_one_owner_after_a_partition(lab, cluster):
+    c, switch = cluster(watch=False, service=None), Switch(lab)
+    paths = [os.path.join(lab.directory, name) for name in ("show.crm", "corosync.conf")]
+    for path, text in zip(paths, (FENCED_CRM % c.address, COROSYNC % tuple(m.address["front"] for m in c.machines()))):
+        with open(path, "w", encoding="utf-8") as f:
+            f.write(text)
+    take(c, c.machine("alpha").run(haven_program(), "import", "pacemaker", *paths).stdout.replace("fence_lab", switch.agent))
+    c.start()
+    c.wait_group("web", "alpha")
+    switch.cluster = c
+    lab.cut_pair(c.machine("alpha"), c.machine("beta"))
+    wait_for(lambda: switch.at, 60, "one node is powered off")
+    survivor = c.machine("beta" if "alpha" in switch.at else "alpha")
+    wait_for(lambda: survivor.holds(c.address), 60, "the other node has the address")
+    assert len(switch.at) == 1, switch.calls()
+
+
+def test_haven_ldirectord_stops_its_daemon_while_the_file_is_invalid(cluster):
+    """The lab has no IPVS, so a sleeping process with ldirectord's name takes the daemon's place."""
+    machine = cluster(watch=False, service=None).machine("alpha")
+    program = os.path.abspath(os.path.join(os.environ["HAVEN_BUILD"], "src/main/haven-ldirectord"))
+    script = """echo colour=blue >/run/www.cf; (exec -a ldirectord sleep 60) & daemon=$!; echo $daemon >/run/ldirectord.www.cf.pid
+        until grep -q ^ldirectord /proc/$daemon/cmdline; do sleep 0.1; done
+        for command in start reload stop; do "$0" /run/www.cf $command; echo $command $?; done; wait $daemon; echo daemon $?"""
+    done = machine.run("bash", "-c", script, program)
+    assert done.stdout.splitlines() == ["start 2", "reload 2", "stop 0", "daemon 143"], done.stderr
 
 
 MON_CF = """alertdir = %(here)s

@@ -250,8 +250,8 @@ def test_resource_sets_in_xml(crm):
     primitives = "".join('<primitive id="%s" class="systemd" type="%s"/>' % (name, name) for name in "xyz")
     sets = '<resource_set sequential="false"><resource_ref id="x"/><resource_ref id="y"/></resource_set>' \
            '<resource_set><resource_ref id="z"/></resource_set>'
-    groups = sections(crm('<cib><node uname="a"/><node uname="b"/>%s<rsc_order id="o">%s</rsc_order><rsc_colocation id="c" score="INFINITY">%s'
-                          "</rsc_colocation></cib>" % (primitives, sets, sets)), "group")
+    groups = sections(crm('<cib><node uname="a"/><node uname="b"/>%s<rsc_order id="o">%s</rsc_order>'
+                          '<rsc_colocation id="c" score="INFINITY">%s</rsc_colocation></cib>' % (primitives, sets, sets)), "group")
     assert "with = {z} service x" in groups["x"] and "with = {z} service y" in groups["y"]
     assert "after = {x, y} service z" in groups["z"]
 
