@@ -240,6 +240,8 @@ static bool step_starting(struct group_run *g)
                 resource_start(r, g->epoch, g->probe);
                 return true;
         }
+        if (g->part == ENGINE_WARM && group_catches_up(g))
+                return false;
         become_up(g);
         return true;
 }
