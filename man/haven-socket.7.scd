@@ -62,7 +62,8 @@ the given event number. If *all* is true, the events of all nodes are returned; 
 
 The *foresee* query reports which groups would move to which nodes, and why. With *node* alone, it simulates the failure of that node
 (*what* is "loss") and putting the node in standby (*what* is "standby"). Without members, it does so for every node. With both *group* and
-*node*, it simulates moving the group to that node (*what* is "move").
+*node*, it simulates moving the group to that node (*what* is "move"). If the move is not possible, the case has the members *refused*, a
+message, and *code*.
 
 ## Commands
 
@@ -105,8 +106,13 @@ address with an optional port.
 
 # RESPONSES
 
-A successful response has *ok*: true. A failed one has *ok*: false and the member *error*, which gives the reason and what to do. Both end
-with *version*, the release of the responding havend.
+A successful response has *ok*: true. A failed one has *ok*: false and the members *error* and *code*. Both end with *version*, the release
+of the responding havend.
+
+*error* is a message that gives the reason and what to do. Its wording may change between releases. *code* is a stable name for the error,
+such as *unknown-command*, *permission-denied*, *not-found* or *no-leader*. Events, nodes, groups and the quorum have a *code* too. The
+document _events-and-metrics.md_ lists all codes. Earlier releases send none, and later releases may add more, so a client must tolerate a
+missing or unknown code.
 
 The response to *status* also has *api*, the protocol version, which is 1. Within a protocol version, members may be added, but they are
 never renamed and their meaning never changes. Clients should ignore members that they do not know.
@@ -132,8 +138,8 @@ one hour, and the default is 10000. havend responds with { lock, state }, where 
 *leaving*
 	The program must finish its work and close the connection.
 
-On an error, havend sends { ok: false, error } and closes the connection. After a restart of havend, a program that holds a lock must
-reconnect within 5 s and add the *token* to its request.
+On an error, havend sends { ok: false, error, code } and closes the connection. After a restart of havend, a program that holds a lock
+must reconnect within 5 s and add the *token* to its request.
 
 On a separate connection, the request { *confine*: "@_NAME_" } moves the process that sends it into the cgroup of a lock that is held on
 this node. havend kills all processes in that cgroup before the lock can pass to another holder. root can also give the name of a group. The

@@ -44,7 +44,7 @@ _leader_ is the node that makes decisions for the cluster; it need not be the pr
 *events* [_GROUP_|_NODE_] [*-f*|*--follow*] [*--json*] [*-n*|*--count* _NUMBER_]
 	Prints the last 20 events of this node, or the last _NUMBER_ (at most 1000), each with its time and cause. With a name, prints only
 	the events about that group or node. *-f* continues to print new events, even across restarts of havend. *--json* prints one object
-	per line. These event kinds need explanation:
+	per line. The document _events-and-metrics.md_ lists all event kinds. These need explanation:
 
 	- *timing*: the cluster has adjusted *heartbeat* and *dead* automatically.
 	- *held*: haven's own work delayed heartbeats for a quarter of the lease.
@@ -492,15 +492,16 @@ A duration is a number followed by one of the units *us*, *ms*, *s*, *m*, *h* or
 *status --json* prints one object. Its members are never renamed, but new members may be added.
 
 ```
-{ version, revision, cluster, self, leader, term, document, promise, timing,
+{ version, revision, cluster, self, leader, term, document, promise, timing, timing_pending,
   speed:       { heartbeat_us, dead_us, held_us, chosen, least_us, could_us, without_us, cause, late_us, wall_us },
-  quorum:      { held, arbiter, strength, text, age_us, votes, needed, survives, stops },
+  quorum:      { held, code, arbiter, arbiter_code, strength, text, age_us, votes, needed, survives, stops },
   gate:        { state, text },
   unavailable: [{ name, text }],
   maintenance: { on, text, who, why },
-  nodes:  [{ name, state, text, watchdog, power, self, config_differs, boot, core,
+  nodes:  [{ name, state, code, text, watchdog, power, self, config_differs, boot, core,
              links: [{ name, state, silent_us }] }],
-  groups: [{ name, state, node, epoch, text, failed_on, since_us, age_us,
+  groups: [{ name, state, node, epoch, code, text, failed_on, failure, since_us, age_us,
+             eligibility: [{ node, code }],
              resources: [{ name, kind, state, text }],
              checks:    [{ name, state, text, age_us }],
              everywhere: [{ node, state, since_us, age_us }] }],
@@ -522,6 +523,16 @@ A duration is a number followed by one of the units *us*, *ms*, *s*, *m*, *h* or
 	For a group: *started*, *starting*, *stopping*, *stopped*, *failed* or *blocked*.
 
 	For *gate*, the eBPF lease filter of this node: *in-force*, *incomplete* (not attached to every interface), *impossible* or *off*.
+
+*code*, *arbiter_code*
+	A stable name for the cause that *text* describes, or empty if there is nothing to explain. Programs should compare codes, because
+	messages change between releases. The document _events-and-metrics.md_ lists all codes.
+
+*failure*
+	The cause of the group's last failure on this node, if *failed_on* includes this node and the cause is known.
+
+*timing_pending*
+	True if the configuration has *heartbeat* and *dead* values that are not in effect yet.
 
 *unavailable*
 	The protections and features that this node lacked the privileges for when its core started. *text* gives the cause and the remedy;
@@ -553,9 +564,9 @@ A duration is a number followed by one of the units *us*, *ms*, *s*, *m*, *h* or
 *locks*
 	*node* is the node of the program that holds the lock. *waiting* names the nodes on which other programs are waiting for it.
 
-*events --json* prints objects of the form { number, wall_us, kind, subject, text }. *number* is a sequence number per node. *wall_us* is
-the time in microseconds since 1970. *subject* is a node, a group, or empty. With *--all*, the additional member *node* names the node that
-recorded the event.
+*events --json* prints objects of the form { number, wall_us, kind, code, subject, text }. *number* is a sequence number per node.
+*wall_us* is the time in microseconds since 1970. *code* is a stable name for what happened; it is absent from events that earlier releases
+recorded. *subject* is a node, a group, or empty. With *--all*, the additional member *node* names the node that recorded the event.
 
 # EXIT STATUS
 

@@ -121,7 +121,7 @@ errors, or if the new program cannot read the persistent state or the shared mem
 core is started again.
 
 Nodes that run two different releases can work together for as long as necessary. New features that all nodes must support take effect when
-the last node has been upgraded. *haven events* then shows "every member understands feature level". From then on, a node with the older
+the last node has been upgraded. *haven events* then shows "all nodes support feature level". From then on, a node with the older
 release does not follow the leader, and reports why.
 
 Until then, you can downgrade in the same way, provided that both releases use the same layout of the shared memory state. If the layouts

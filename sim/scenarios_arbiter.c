@@ -40,7 +40,7 @@ static void split_both_see(struct stage *s)
         expect_settles(s, span_s(5));
         nobody_twice(s);
         expect(s, side == NODE_NONE || world_moves(s->w, side) == 0, "what the winning side had moved");
-        expect_told(s, world_story(s->w), "arbiter: stands in for the silent");
+        expect_told(s, world_story(s->w), "the arbiter provides the deciding vote");
 }
 
 static void split_one_sees(struct stage *s)
@@ -178,7 +178,7 @@ static void older_release_stays_out(struct stage *s)
         stage_run(s, span_s(3));
         expect(s, world_leader(s->w) == NODE_NONE,
                "it leads by a document that is older than the committed one");
-        expect_told(s, world_story(s->w), "install the later haven here");
+        expect_told(s, world_story(s->w), "upgrade haven on this node");
         world_restart_as(s->w, other, 1);
         stage_run(s, span_s(4));
         for (uint8_t g = 0; g < 2; g++)
@@ -198,7 +198,7 @@ static void expect_readmitted(struct stage *s)
         world_isolate(s->w, 0, false);
         stage_run(s, span_s(5));
         expect_settles(s, span_s(5));
-        expect_told(s, world_story(s->w), "arbiter: readmitted");
+        expect_told(s, world_story(s->w), "the arbiter was readmitted");
         world_reset_figures(s->w);
         world_power_off(s->w, 0);
         stage_run(s, span_s(2));
@@ -236,7 +236,7 @@ static void older_state(struct stage *s)
                 world_kill_core(s->w, 0, span_ms(20)); /* what it was told is on its disk */
         stage_run(s, span_s(4));
         expect_nobody(s);
-        expect_told(s, world_story(s->w), "arbiter: its state is older than what it has told");
+        expect_told(s, world_story(s->w), "the arbiter's state is outdated");
         world_arbiter_memory(s->w, ARBITER_RESTARTED);
         expect_readmitted(s);
 }

@@ -133,7 +133,7 @@ static void only_current_copy_is_off(struct stage *s)
                 cluster_group(world_brain(s->w, leader), 0, (instant){INT64_MAX / 2}, text, sizeof(text));
         expect(s, state == GROUP_BLOCKED, "it is %s", group_state_name(state));
         expect(s,
-               strstr(text, "waits for alpha") && strstr(text, "haven move group0") &&
+               strstr(text, "waiting for alpha") && strstr(text, "haven move group0") &&
                        strstr(text, "--accept-loss"),
                "said: %s", text);
         if (s->seed % 2) { /* it comes back: nothing is lost */
@@ -202,7 +202,8 @@ static void older_copy_comes_back_after_a_leave(struct stage *s)
                 return;
         cluster_group(world_brain(s->w, leader), 0, (instant){INT64_MAX / 2}, text, sizeof(text));
         expect(s,
-               strstr(text, "only a person can say") && strstr(text, "haven move group0 alpha --accept-loss"),
+               strstr(text, "an operator must choose") &&
+                       strstr(text, "haven move group0 alpha --accept-loss"),
                "said: %s", text);
         stage_order(s, ORDER_ACCEPT, 0, 0, SPAN_ZERO); /* and nothing is lost */
         stage_run(s, span_s(8));
@@ -473,7 +474,7 @@ static void earlier_release_comes_back(struct stage *s)
         stage_run(s, span_s(3));
         expect_holder(s, 0, 0);
         expect_told(s, world_story(s->w),
-                    "the cluster has reached feature level 2, this node's haven knows 1");
+                    "the cluster uses feature level 2, but this node supports only level 1");
         expect_writes(s, span_ms(100));
         world_power_off(s->w, 0);
         stage_run(s, span_s(3));
@@ -494,8 +495,7 @@ static void upgraded_node_by_node(struct stage *s)
                 if (i == 0) {
                         cluster_group(world_brain(s->w, first), 0, (instant){INT64_MAX / 2}, text,
                                       sizeof(text));
-                        expect(s, strstr(text, "waits until every node runs a haven that knows of copies"),
-                               "said: %s", text);
+                        expect(s, strstr(text, "waiting until all nodes are upgraded"), "said: %s", text);
                 }
         }
         expect_holder(s, 0, 0);

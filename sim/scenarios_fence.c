@@ -78,7 +78,7 @@ static void fence_limit(struct stage *s)
                 stage_run(s, span_s(4));
         }
         expect(s, world_up(s->w, 0), "powered off every time");
-        expect_told(s, world_story(s->w), "tried 3 times");
+        expect_told(s, world_story(s->w), "fencing was attempted 3 times");
         stage_order(s, ORDER_FENCE, 0, 0, SPAN_ZERO);
         stage_run(s, span_s(3));
         expect(s, !world_up(s->w, 0), "an operator's order is not obeyed");

@@ -115,7 +115,8 @@ static void waits_for_all(struct stage *s)
         world_configure(s->w, 1, FILE_SLOW, true);
         stage_run(s, span_s(3));
         expect_timing(s, 0);
-        expect_told(s, world_story(s->w), "gamma: it is offline -> heartbeat and dead stay as they are");
+        expect_told(s, world_story(s->w),
+                    "gamma: cannot change heartbeat and dead yet, because the node is offline");
         world_power_on(s->w, 2); /* with the old file */
         stage_run(s, span_s(5));
         expect_timing(s, 0);
@@ -138,7 +139,7 @@ static void lost_state_waits_as_long_as_all(struct stage *s)
         stage_run(s, span_ms(1900));
         expect(s, !strstr(world_story(s->w), "readmitted"), "readmitted while its promises may last");
         stage_run(s, span_s(2));
-        expect_told(s, world_story(s->w), "holds its lease without us -> readmitted");
+        expect_told(s, world_story(s->w), "readmitted in term");
 }
 
 static void rolling(struct stage *s, uint8_t nodes)
@@ -186,7 +187,7 @@ static void a_third_comes(struct stage *s)
         stage_run(s, span_s(4));
         expect_voters(s, 7);
         expect_nothing_happened(s);
-        expect_told(s, world_story(s->w), "it votes from now on");
+        expect_told(s, world_story(s->w), "is now a voting member");
         world_power_off(s->w, world_holder(s->w, 0)); /* and its vote is one */
         stage_run(s, span_s(3));
         expect_settles(s, span_s(3));
@@ -306,7 +307,8 @@ static void nobody_is_taken_out_while_another_is_dead(struct stage *s)
                 world_name_nodes(s->w, i, 15);
         stage_run(s, span_s(5));
         expect_voters(s, 31);
-        expect_told(s, world_story(s->w), "delta: it is offline -> the nodes that vote stay as they are");
+        expect_told(s, world_story(s->w),
+                    "delta: cannot change the voting members yet, because the node is offline");
         world_name_nodes(s->w, 3, 15);
         world_power_on(s->w, 3);
         stage_run(s, span_s(6));
@@ -322,7 +324,7 @@ static void files_that_contradict(struct stage *s)
         world_name_nodes(s->w, 1, 11);
         stage_run(s, span_s(6));
         expect_voters(s, 3);
-        expect_told(s, world_story(s->w), "another file");
+        expect_told(s, world_story(s->w), "a different configuration file");
         for (uint8_t i = 0; i < 4; i++)
                 world_name_nodes(s->w, i, 15);
         stage_run(s, span_s(8));
@@ -338,7 +340,7 @@ static void replaced_by_another_of_its_name(struct stage *s)
         world_lose_state(s->w, 2);
         world_power_on(s->w, 2);
         stage_run(s, span_s(5));
-        expect_told(s, world_story(s->w), "holds its lease without us -> readmitted");
+        expect_told(s, world_story(s->w), "readmitted in term");
         expect_voters(s, 7);
         expect_settles(s, span_s(5));
 }

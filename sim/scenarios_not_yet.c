@@ -64,7 +64,8 @@ static void switch_boots_last(struct stage *s, uint8_t nodes)
         expect(s,
                cluster_group(world_brain(s->w, leader), 0, (instant){INT64_MAX / 2}, text, sizeof(text)) ==
                                GROUP_STOPPED &&
-                       strstr(text, "waits for a carrier") && strstr(text, "here no carrier"),
+                       strstr(text, "waiting for a network carrier") &&
+                       strstr(text, "on this node: no carrier"),
                "what is waited for is not said, but: %s", text);
         carriers_come(s, nodes);
         expect_settles(s, span_s(1));

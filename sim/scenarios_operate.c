@@ -10,7 +10,7 @@ static void planned_move(struct stage *s)
         expect_holder(s, 0, 1);
         expect(s, world_moves(s->w, 0) == 1, "group0 moved %u times", world_moves(s->w, 0));
         expect_unheld_at_most(s, 0, span_ms(4));
-        expect_told(s, world_story(s->w), "-> beta, moved there by an operator");
+        expect_told(s, world_story(s->w), "assigned to beta: moved there by an operator");
 }
 
 static void leave(struct stage *s)
@@ -25,7 +25,7 @@ static void leave(struct stage *s)
                 expect(s, world_holder(s->w, g) != who, "group%u is still there", g);
                 expect_unheld_at_most(s, g, g == who ? span_ms(8) : SPAN_ZERO);
         }
-        expect_told(s, world_story(s->w), "holds nothing -> has left");
+        expect_told(s, world_story(s->w), "stopped all groups and left the cluster");
 }
 
 static void failback(struct stage *s)
@@ -111,7 +111,7 @@ static void fails_everywhere(struct stage *s)
         stage_order(s, ORDER_CLEAR, 0, NODE_NONE, SPAN_ZERO);
         expect_settles(s, span_s(1));
         expect_holder(s, 0, 0);
-        expect_told(s, world_story(s->w), "-> not there until 'haven clear group0'");
+        expect_told(s, world_story(s->w), "until you run 'haven clear group0'");
 }
 
 static void unfit_carrier(struct stage *s)
@@ -162,7 +162,7 @@ static void standby_expires(struct stage *s)
         expect(s, world_holder(s->w, 0) != 0, "standby ended early");
         stage_run(s, span_s(5));
         expect_holder(s, 0, 0);
-        expect_told(s, world_story(s->w), "its standby is over -> online");
+        expect_told(s, world_story(s->w), "the standby period has expired");
         stage_order(s, ORDER_STANDBY, 0, 1, SPAN_ZERO);
         stage_run(s, span_s(30));
         expect(s, world_holder(s->w, 1) != 1, "still on the standby node");
@@ -184,7 +184,7 @@ static void maintenance(struct stage *s)
         stage_run(s, span_s(6));
         expect(s, world_holder(s->w, 0) != 0, "group0 was not moved after the maintenance");
         expect(s, world_holder(s->w, 1) != 1, "group1 was not moved after the maintenance");
-        expect_told(s, world_story(s->w), "maintenance is over -> haven acts again");
+        expect_told(s, world_story(s->w), "maintenance mode has expired");
 }
 
 /* An order given on a node that does not lead is done all the same, once. */

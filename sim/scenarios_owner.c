@@ -20,7 +20,7 @@ static void fencing_failed(struct stage *s)
                 expect_frozen_alone(s, 0, 0);
         else
                 expect_holder(s, 0, NODE_NONE);
-        expect_told(s, world_story(s->w), "could not be powered off");
+        expect_told(s, world_story(s->w), "fencing failed");
         world_power_off(s->w, 0);
         stage_order(s, ORDER_CONFIRM_OFF, 0, 0, SPAN_ZERO);
         expect_settles(s, span_s(2));

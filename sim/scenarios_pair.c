@@ -14,8 +14,9 @@ static void power_cut(struct stage *s)
         expect_unheld_at_most(s, other, SPAN_ZERO);
         const char *story = world_story(s->w);
         expect_told(s, story,
-                    dead ? "node-down beta: silent on all links for" : "node-down alpha: silent on all");
-        expect_told(s, story, "is silent and every lease it had is over -> taken");
+                    dead ? "node-down beta: offline: no heartbeat on any link for"
+                         : "node-down alpha: offline: no heartbeat on any link");
+        expect_told(s, story, "is unreachable and its lease has expired; starting failover");
 }
 
 /* The inner links break for good: both run both, as was admitted; healed, each has what it had, unbroken. */
@@ -40,8 +41,8 @@ static void split_heals(struct stage *s)
                        "group%u: two owners after the heal", g);
         }
         const char *story = world_story(s->w);
-        expect_told(s, story, "a split has healed: ");
-        expect_told(s, story, " held it before and holds it still -> keeps it, ");
+        expect_told(s, story, "a network partition has ended with the group running on two nodes; ");
+        expect_told(s, story, " had it first and keeps it, ");
 }
 
 static void split_heals_twice(struct stage *s)
@@ -149,7 +150,7 @@ static void probe_refused(struct stage *s)
                 expect(s, world_both_held(s->w, g).us == 0, "two held group%u", g);
                 expect(s, epoch_equal(world_epoch(s->w, g, g), before[g]), "group%u was stopped", g);
         }
-        expect_told(s, world_story(s->w), "another station answers for its address");
+        expect_told(s, world_story(s->w), "another host uses the group's address");
 }
 
 /* The holder really dies after a refusal: it is asked again, and taken. */
@@ -205,7 +206,7 @@ static void one_link_of_two(struct stage *s)
                 expect_unheld_at_most(s, g, SPAN_ZERO);
                 expect(s, world_moves(s->w, g) == 0, "group%u moved for one lost link", g);
         }
-        expect_told(s, world_story(s->w), "alpha link beta: link 0: no heartbeat for ");
+        expect_told(s, world_story(s->w), "alpha link beta: link 0 is late: no heartbeat for ");
 }
 
 static void core_killed(struct stage *s)
@@ -259,8 +260,9 @@ static void without_state(struct stage *s)
         world_power_on(s->w, 1);
         stage_run(s, span_s(3));
         const char *story = world_story(s->w);
-        expect_told(s, story, "beta member beta: no valid state on disk -> neither votes nor runs anything");
-        expect_told(s, story, "leader alpha holds its lease without us -> readmitted");
+        expect_told(s, story,
+                    "beta member beta: no valid state on disk; this node cannot vote or run groups");
+        expect_told(s, story, "by leader alpha; this node can vote again");
         expect_unheld_at_most(s, 0, SPAN_ZERO);
         stage_move(s, 1, 1);
         stage_run(s, span_s(1));

@@ -141,10 +141,11 @@ static void leader_dies(struct stage *s)
                "a gate closed elsewhere");
         expect_unheld_at_most(s, 0, TAKEN_WITHIN);
         const char *story = world_story(s->w);
-        expect_told(s, story, "beta leader beta: term 2: elected -> leader\n");
-        expect_told(s, story,
-                    "beta group-moved group0: alpha is silent and every lease it had is over -> taken\n"
-                    "beta group-moved group0: -> beta, the first fit node in order of preference");
+        expect_told(s, story, "beta leader beta: elected leader for term 2\n");
+        expect_told(
+                s, story,
+                "beta group-moved group0: alpha is unreachable and its lease has expired; starting failover\n"
+                "beta group-moved group0: assigned to beta: the first eligible node in order of preference");
 }
 
 static void leader_core_killed(struct stage *s)
@@ -218,8 +219,8 @@ static void frozen_owner_of_data(struct stage *s)
         stage_run(s, span_ms(3900));
         expect_holder(s, 0, 0); /* what it was writing it may still write */
         expect_told(s, world_story(s->w),
-                    "group-blocked group0: nothing proves that the old owner let go of its data (alpha) -> "
-                    "blocked");
+                    "group-blocked group0: cannot start: the previous owner has not confirmed that it "
+                    "stopped the group (alpha)");
         stage_run(s, span_s(4));
         expect_settles(s, span_s(2));
 }

@@ -35,14 +35,6 @@ struct api {
         char text[API_TEXT_SIZE];
 };
 
-json_t *api_refusal(const char *error)
-{
-        json_t *json = json_pack("{s:b, s:o}", "ok", 0, "error", text_to_json(error));
-
-        assert(json);
-        return json;
-}
-
 static json_t *consent(const char *text)
 {
         json_t *json = json_pack("{s:b, s:o}", "ok", 1, "text", text_to_json(text));
@@ -133,9 +125,8 @@ static struct api_reply *owe(struct client *c)
 static void answer_events(struct api *api, struct client *c, const struct request *r)
 {
         if (r->all && (r->follow || r->after)) {
-                client_send(c,
-                            api_refusal("the events of all nodes are those of the past: neither 'follow' nor "
-                                        "'after' goes with 'all'"));
+                client_send(c, api_refusal(API_ERROR_INVALID_REQUEST,
+                                           "'all' cannot be combined with 'follow' or 'after'"));
                 return;
         }
         if (r->all && api->hooks.gather) {
@@ -143,7 +134,7 @@ static void answer_events(struct api *api, struct client *c, const struct reques
                 return;
         }
         if (!api->journal) {
-                client_send(c, api_refusal("this daemon keeps no events"));
+                client_send(c, api_refusal(API_ERROR_NOT_SUPPORTED, "this daemon does not record events"));
                 return;
         }
         journal_read(api->journal, r->after, r->count, send_event, c);
@@ -157,7 +148,7 @@ static void answer_explain(struct api *api, struct client *c, const struct reque
 {
         api->text[0] = '\0';
         int error = api->hooks.explain(api->user, r->group, api->text, sizeof(api->text));
-        client_send(c, error ? api_refusal(api->text) : consent(api->text));
+        client_send(c, error ? api_refusal(api_error_from_errno(error), api->text) : consent(api->text));
 }
 
 static void answer_foresee(struct api *api, struct client *c, const struct request *r)
@@ -168,21 +159,33 @@ static void answer_foresee(struct api *api, struct client *c, const struct reque
         int error = api->hooks.foresee
                             ? api->hooks.foresee(api->user, r, api->text, sizeof(api->text), &cases)
                             : -ENOSYS;
-        client_send(c, error ? api_refusal(api->text) : json_pack("{s:b, s:o}", "ok", 1, "cases", cases));
+        client_send(c, error ? api_refusal(api_error_from_errno(error), api->text)
+                             : json_pack("{s:b, s:o}", "ok", 1, "cases", cases));
 }
 
-/* Why this client may not order that; NULL: it may. */
-static const char *forbidden(const struct api *api, const struct client *c, const struct request *r)
+/* Returns an error response if this client may not send the request, otherwise NULL. */
+static json_t *forbidden(const struct api *api, const struct client *c, const struct request *r)
 {
         if (!request_is_order(r))
                 return NULL;
+        if (c->right == API_MAY_MOVE && !request_is_daily(r))
+                return api_refusal(API_ERROR_PERMISSION_DENIED,
+                                   "permission denied: the dashboard may only move groups and change standby "
+                                   "and maintenance mode");
         if (c->right == API_MAY_MOVE)
-                return !request_is_daily(r) ? "from here groups are moved, nodes put in standby, and no more"
-                       : !r->who[0]         ? "the member 'who' is missing: who wants it?"
-                                            : NULL;
+                return r->who[0] ? NULL
+                                 : api_refusal(API_ERROR_INVALID_REQUEST,
+                                               "the member 'who' is required and must name the user");
         if (c->right != API_MAY_ORDER)
-                return "only root and the 'operators' of haven.conf may order";
-        return api->hooks.looks_only ? "nobody orders by this socket: use haven.sock beside it" : NULL;
+                return api_refusal(
+                        API_ERROR_PERMISSION_DENIED,
+                        "permission denied: only root and the 'operators' in haven.conf may change "
+                        "the cluster");
+        if (api->hooks.looks_only)
+                return api_refusal(
+                        API_ERROR_READ_ONLY,
+                        "this socket is read-only; send commands to haven.sock in the same directory");
+        return NULL;
 }
 
 void api_answer(struct api *api, struct client *c, const char *line, size_t n)
@@ -190,22 +193,24 @@ void api_answer(struct api *api, struct client *c, const char *line, size_t n)
         char error[REQUEST_ERROR_SIZE];
         struct request r;
 
-        if (request_parse(line, n, &r, error) != 0) {
-                client_send(c, api_refusal(error));
+        enum api_error code = request_parse(line, n, &r, error);
+        if (code != API_ERROR_NONE) {
+                client_send(c, api_refusal(code, error));
                 return;
         }
         if (api->hooks.report) {
                 client_send(
-                        c,
-                        r.kind == REQUEST_STATUS
-                                ? json_pack("{s:b, s:o}", "ok", 1, api->hooks.report_name,
-                                            api->hooks.report(api->user))
-                                : api_refusal("this is not a node of a cluster: it answers 'status' only"));
+                        c, r.kind == REQUEST_STATUS
+                                   ? json_pack("{s:b, s:o}", "ok", 1, api->hooks.report_name,
+                                               api->hooks.report(api->user))
+                                   : api_refusal(
+                                             API_ERROR_NOT_SUPPORTED,
+                                             "this daemon is not a cluster node and supports only 'status'"));
                 return;
         }
-        const char *why_not = forbidden(api, c, &r);
-        if (why_not) {
-                client_send(c, api_refusal(why_not));
+        json_t *refusal = forbidden(api, c, &r);
+        if (refusal) {
+                client_send(c, refusal);
                 return;
         }
         switch (r.kind) {
@@ -227,7 +232,7 @@ void api_answer(struct api *api, struct client *c, const char *line, size_t n)
         case REQUEST_LVS:
                 client_send(c, api->hooks.lvs
                                        ? json_pack("{s:b, s:o}", "ok", 1, "lvs", api->hooks.lvs(api->user))
-                                       : api_refusal("this node has no directors"));
+                                       : api_refusal(API_ERROR_NOT_SUPPORTED, "this node has no directors"));
                 return;
         default:
                 if (api->hooks.ordered)
@@ -249,16 +254,30 @@ static struct client *pay(struct api_reply *reply)
         return c;
 }
 
-void api_reply_send(struct api_reply *reply, int error, const char *text)
+/* Takes over the reference to `response`. */
+static void respond(struct api_reply *reply, json_t *response)
 {
         struct client *c = pay(reply);
 
-        assert(error <= 0);
-        if (!c)
+        if (!c) {
+                json_decref(response);
                 return;
-        client_send(c, error ? api_refusal(text[0] ? text : strerror(-error)) : consent(text));
+        }
+        client_send(c, response);
         if (!c->closing)
                 client_work(c);
+}
+
+void api_reply_send(struct api_reply *reply, int error, const char *text)
+{
+        assert(error <= 0);
+        respond(reply, error ? api_refusal(api_error_from_errno(error), text[0] ? text : strerror(-error))
+                             : consent(text));
+}
+
+void api_reply_refuse(struct api_reply *reply, enum api_error code, const char *text)
+{
+        respond(reply, api_refusal(code, text));
 }
 
 void api_reply_events(struct api_reply *reply, json_t *events, json_t *silent)
@@ -324,8 +343,9 @@ static void on_excess_closed(uv_handle_t *handle)
 static void turn_away(uv_stream_t *server)
 {
         static char text[] =
-                "{\"ok\":false,\"error\":\"the control socket has its 32 clients already: end one "
-                "(haven watch, haven events -f) and try again\",\"version\":\"" HAVEN_VERSION "\"}\n";
+                "{\"ok\":false,\"error\":\"the control socket has reached its limit of 32 clients; "
+                "close one (haven watch, haven events -f) and try again\","
+                "\"code\":\"busy\",\"version\":\"" HAVEN_VERSION "\"}\n";
         uv_buf_t buffer = uv_buf_init(text, sizeof(text) - 1);
         uv_pipe_t *pipe = malloc(sizeof(*pipe));
 
@@ -355,9 +375,11 @@ static void judge(struct api *api, struct client *c)
                    : known           ? api->hooks.right(api->user, &c->peer)
                                      : API_MAY_NOTHING;
         if (c->right == API_MAY_NOTHING)
-                client_refuse(c, "only root, and the 'operators' and 'viewers' of haven.conf, may look");
+                client_refuse(c, API_ERROR_PERMISSION_DENIED,
+                              "permission denied: only root and the 'operators' and 'viewers' in "
+                              "haven.conf may query the cluster");
         else if (c->right == API_MAY_LOOK && !has_place(api))
-                client_refuse(c, "too many look at once: try again");
+                client_refuse(c, API_ERROR_BUSY, "too many read-only clients are connected; try again");
 }
 
 static void on_connection(uv_stream_t *server, int status)
@@ -459,7 +481,8 @@ int api_new(uv_loop_t *loop, const char *path, const struct api_hooks *hooks, vo
 void api_open_to_all(struct api *api, bool all)
 {
         if (api->path[0] && chmod(api->path, all ? 0666 : 0660) == -1)
-                log_warning("control socket %s: %s", api->path, strerror(errno));
+                log_warning("cannot change the permissions of control socket %s: %s", api->path,
+                            strerror(errno));
 }
 
 void api_free(struct api *api)

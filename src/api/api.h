@@ -5,7 +5,7 @@
  *     {"ok": true, "view": {...}}             status
  *     {"ok": true, "checks": {...}}           checks
  *     {"ok": true, "text": "..."}             explain, and every order that was carried out
- *     {"ok": false, "error": "..."}           why not, and what to do
+ *     {"ok": false, "error": "..."}           why not, and what to do; with a "code" (error.h)
  *     {"ok": true, "lvs": {...}}              lvs
  *     {"ok": true, "cases": [...]}            foresee
  *     {"event": {...}} ... {"ok": true}       events; with "follow" they go on instead of ending; with "all"
@@ -92,6 +92,9 @@ void api_free(struct api *api);
 /* Answers an order and frees `reply`. `error`: 0 done, or a negative errno, with the reason and what to do in
  * `text`. The client may have gone meanwhile. */
 void api_reply_send(struct api_reply *reply, int error, const char *text);
+
+/* Refuses a command with a more specific code than its errno would give, and frees `reply`. */
+void api_reply_refuse(struct api_reply *reply, enum api_error code, const char *text);
 
 /* The same for events: lists of them, the oldest first, and of the names of nodes that have not answered.
  * Takes over both references. */

@@ -90,7 +90,7 @@ void client_send_bytes(struct client *c, const char *bytes, size_t n)
         /* one answer alone may be larger, as a table of 10 000 servers is */
         size_t unread = uv_stream_get_write_queue_size((uv_stream_t *)&c->pipe);
         if (unread > 0 && unread + n > API_UNREAD_MAX) {
-                log_warning("control socket: a client does not fetch its answers, dropped");
+                log_warning("control socket: disconnected a client that does not read its responses");
                 client_drop(c);
                 return;
         }
@@ -127,7 +127,7 @@ void client_check_patience(struct client *c, span passed)
         c->quiet = span_add(c->quiet, passed);
         if (c->quiet.us < API_PATIENCE.us || (waits_for_us && client_fetched_all(c)))
                 return;
-        log_debug("control socket: a client has been idle for too long, dropped");
+        log_debug("control socket: disconnected an idle client");
         client_drop(c);
 }
 
@@ -166,12 +166,12 @@ void client_work(struct client *c)
         client_end(c);
 }
 
-void client_refuse(struct client *c, const char *why)
+void client_refuse(struct client *c, enum api_error code, const char *why)
 {
         c->input_used = 0;
         c->ended = true;
         uv_read_stop((uv_stream_t *)&c->pipe);
-        client_send(c, api_refusal(why));
+        client_send(c, api_refusal(code, why));
         client_end(c);
 }
 
@@ -212,7 +212,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
                 c->stopped = true;
                 uv_read_stop(stream);
         } else {
-                client_refuse(c, "a request must be one line of at most 64 KiB");
+                client_refuse(c, API_ERROR_INVALID_REQUEST, "a request must be one line of at most 64 KiB");
         }
 }
 

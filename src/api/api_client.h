@@ -35,7 +35,7 @@ void client_drop(struct client *c);
 /* Works off the whole lines of its input, up to an order that is still being carried out. */
 void client_work(struct client *c);
 /* Says what is wrong and closes as soon as that has been fetched. */
-void client_refuse(struct client *c, const char *why);
+void client_refuse(struct client *c, enum api_error code, const char *why);
 /* Takes over the reference to `json`. */
 void client_send(struct client *c, json_t *json);
 void client_send_bytes(struct client *c, const char *bytes, size_t n);
@@ -50,4 +50,3 @@ void client_check_patience(struct client *c, span passed);
 void api_answer(struct api *api, struct client *c, const char *line, size_t n);
 /* Its slot is free again. */
 void api_forget(struct api *api, struct client *c);
-json_t *api_refusal(const char *error);

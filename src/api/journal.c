@@ -162,18 +162,19 @@ void journal_close(struct journal *j)
         free(j);
 }
 
-int journal_append(struct journal *j, int64_t wall_us, const char *kind, const char *subject,
-                   const char *text, struct view_event *ret_event)
+int journal_append(struct journal *j, const struct journal_entry *entry, struct view_event *ret_event)
 {
         struct view_event *e = ret_event;
         char line[JOURNAL_LINE_MAX];
 
         memset(e, 0, sizeof(*e));
         e->number = ++j->last;
-        e->wall_us = wall_us;
-        text_copy(e->kind, sizeof(e->kind), kind);
-        text_copy(e->subject, sizeof(e->subject), subject);
-        text_copy(e->text, sizeof(e->text), text);
+        e->wall_us = entry->wall_us;
+        text_copy(e->kind, sizeof(e->kind), entry->kind);
+        text_copy(e->code, sizeof(e->code), entry->code);
+        text_copy(e->subject, sizeof(e->subject), entry->subject);
+        text_copy(e->epoch, sizeof(e->epoch), entry->epoch ? entry->epoch : "");
+        text_copy(e->text, sizeof(e->text), entry->text);
 
         json_t *json = view_event_to_json(e);
         size_t n = json_dumpb(json, line, sizeof(line) - 1, JSON_COMPACT);

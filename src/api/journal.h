@@ -20,10 +20,16 @@ int journal_open(const char *path, struct journal **ret_journal);
 /* Waits for what is being written, two seconds at most. */
 void journal_close(struct journal *j);
 
+/* The members of struct view_event that the caller provides. */
+struct journal_entry {
+        int64_t wall_us;
+        const char *kind, *code, *subject, *text;
+        const char *epoch; /* may be NULL */
+};
+
 /* Fills `ret_event` and keeps it; it is on its way to the disk. 0, or a negative errno: events do not reach
  * the disk at present, and this one may be there in memory alone. Text that does not fit is cut. */
-int journal_append(struct journal *j, int64_t wall_us, const char *kind, const char *subject,
-                   const char *text, struct view_event *ret_event);
+int journal_append(struct journal *j, const struct journal_entry *entry, struct view_event *ret_event);
 
 typedef void journal_read_fn(void *user, const struct view_event *e);
 

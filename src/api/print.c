@@ -1,5 +1,6 @@
 #include "api/print.h"
 
+#include "base/duration.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -70,19 +71,7 @@ int wider(int width, const char *text)
 
 const char *age_format(int64_t us, char text[static AGE_TEXT])
 {
-        long long s = us / 1000000;
-
-        if (us < 1000000)
-                snprintf(text, AGE_TEXT, "%lldms", (long long)us / 1000);
-        else if (s < 60)
-                snprintf(text, AGE_TEXT, "%lld.%llds", s, (long long)us / 100000 % 10);
-        else if (s < 3600)
-                snprintf(text, AGE_TEXT, "%lldm %llds", s / 60, s % 60);
-        else if (s < 86400)
-                snprintf(text, AGE_TEXT, "%lldh %lldm", s / 3600, s / 60 % 60);
-        else
-                snprintf(text, AGE_TEXT, "%lldd %lldh", s / 86400, s / 3600 % 24);
-        return text;
+        return duration_readable(span_us(us), text);
 }
 
 const char *heard_text(int64_t silent_us, char *text, size_t size)
@@ -90,8 +79,8 @@ const char *heard_text(int64_t silent_us, char *text, size_t size)
         char age[AGE_TEXT];
 
         if (silent_us < 0)
-                text_copy(text, size, "never heard");
+                text_copy(text, size, "no heartbeat received");
         else
-                snprintf(text, size, "last heard %s ago", age_format(silent_us, age));
+                snprintf(text, size, "last heartbeat %s ago", age_format(silent_us, age));
         return text;
 }

@@ -3,7 +3,6 @@
 #include "base/text.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
@@ -116,7 +115,7 @@ static const char *take_about(const json_t *value, char *text, size_t size)
 {
         return take_clean(value, text, size) && text[0]
                        ? NULL
-                       : "something watched: WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST or @HOST";
+                       : "a monitored object: WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST or @HOST";
 }
 
 static const char *take_who(const json_t *value, char *text, size_t size)
@@ -147,7 +146,7 @@ static const char *take_after(const json_t *value, uint64_t *after)
         json_int_t n = json_integer_value(value);
 
         if (!json_is_integer(value) || n < 0)
-                return "an event's number";
+                return "an event number";
         *after = (uint64_t)n;
         return NULL;
 }
@@ -173,7 +172,7 @@ static const char *take(enum part part, const json_t *value, struct request *r)
         return NULL;
 }
 
-static int take_parts(json_t *json, struct request *r, char *error)
+static enum api_error take_parts(json_t *json, struct request *r, char *error)
 {
         unsigned seen = 0;
         const char *key, *right;
@@ -188,13 +187,13 @@ static int take_parts(json_t *json, struct request *r, char *error)
                 if (!(bit & (kinds[r->kind].must | kinds[r->kind].may))) {
                         snprintf(error, REQUEST_ERROR_SIZE, "%s takes no member '%.40s'", kinds[r->kind].name,
                                  key);
-                        return -EINVAL;
+                        return API_ERROR_UNKNOWN_MEMBER;
                 }
                 right = take((enum part)bit, value, r);
                 if (right) {
                         snprintf(error, REQUEST_ERROR_SIZE, "the member '%s' of %s must be %s", key,
                                  kinds[r->kind].name, right);
-                        return -EINVAL;
+                        return API_ERROR_INVALID_REQUEST;
                 }
                 seen |= bit;
         }
@@ -203,27 +202,30 @@ static int take_parts(json_t *json, struct request *r, char *error)
                         continue;
                 snprintf(error, REQUEST_ERROR_SIZE, "%s needs the member '%s'", kinds[r->kind].name,
                          part_names[i]);
-                return -EINVAL;
+                return API_ERROR_INVALID_REQUEST;
         }
-        return 0;
+        return API_ERROR_NONE;
 }
 
-int request_parse(const char *line, size_t n, struct request *ret_request, char error[REQUEST_ERROR_SIZE])
+enum api_error request_parse(const char *line, size_t n, struct request *ret_request,
+                             char error[REQUEST_ERROR_SIZE])
 {
         struct request r = {.count = REQUEST_EVENTS_DEFAULT};
         json_error_t why;
         json_t *json = json_loadb(line, n, JSON_REJECT_DUPLICATES, &why);
-        int result = -EINVAL;
+        enum api_error result = API_ERROR_INVALID_REQUEST;
 
         const char *name = json_string_value(json_object_get(json, "command"));
         int kind = name ? find_kind(name) : -1;
         if (!json) {
-                snprintf(error, REQUEST_ERROR_SIZE, "this is not JSON: %s at column %d", why.text,
-                         why.column);
+                snprintf(error, REQUEST_ERROR_SIZE, "the request is not valid JSON: %s at column %d",
+                         why.text, why.column);
         } else if (!name) {
                 snprintf(error, REQUEST_ERROR_SIZE,
                          "a request is an object with a member 'command', such as {\"command\": \"status\"}");
         } else if (kind == -1) {
+                /* Older clients look for "unknown command" and " takes no member " in the message. */
+                result = API_ERROR_UNKNOWN_COMMAND;
                 snprintf(
                         error, REQUEST_ERROR_SIZE,
                         "unknown command '%.40s'; this havend knows: status watch "

@@ -8,6 +8,7 @@
  * would silently not be met. */
 #pragma once
 
+#include "api/error.h"
 #include "base/instant.h"
 #include "config/config.h"
 
@@ -64,7 +65,7 @@ struct request {
 };
 
 #define REQUEST_EVENTS_DEFAULT 20
-#define REQUEST_ERROR_SIZE     320
+#define REQUEST_ERROR_SIZE     352
 
 /* Whether it changes something. */
 bool request_is_order(const struct request *r);
@@ -74,5 +75,6 @@ bool request_is_daily(const struct request *r);
 #define REQUEST_TEXT 240
 void request_describe(const struct request *r, char *text, size_t size);
 
-/* 0, or -EINVAL with the reason in `error`. */
-int request_parse(const char *line, size_t n, struct request *ret_request, char error[REQUEST_ERROR_SIZE]);
+/* Returns API_ERROR_NONE, or a code with the message in `error`. */
+enum api_error request_parse(const char *line, size_t n, struct request *ret_request,
+                             char error[REQUEST_ERROR_SIZE]);

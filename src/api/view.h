@@ -10,18 +10,21 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define VIEW_CODE 32 /* a name from cluster/code.h, or "" */
+
 struct view_link {
         char name[64];     /* "eth0 10.0.0.2" or the address */
         char state[16];    /* up, late, one-way-in (we hear them), one-way-out (they hear us), down */
         int64_t silent_us; /* since last heard; -1 never */
 };
 
-#define VIEW_WATCHDOG 96
+#define VIEW_WATCHDOG 144
 
 struct view_node {
         char name[NAME_SIZE];
         char state[16]; /* online standby offline leaving */
-        char text[128]; /* why, for people: "silent for 3.2s", "standby for 1h 20m more", "no state file" */
+        char code[VIEW_CODE];
+        char text[256];               /* the cause of the state, and what to do */
         char watchdog[VIEW_WATCHDOG]; /* "armed, 10s (Software Watchdog)"; "" none */
         char power[8]; /* "fencing": being powered off; "off": powered off for certain; or "" */
         bool self;
@@ -79,15 +82,25 @@ struct view_copy {
         char text[512];         /* what its database says, on its own node; or "" */
 };
 
+/* Whether a node can run a group. */
+struct view_eligibility {
+        char node[NAME_SIZE];
+        char code[VIEW_CODE];
+};
+
 struct view_group {
         char name[NAME_SIZE];
-        char state[16];       /* started starting stopping stopped failed blocked */
-        char text[256];       /* why it is not started, and the command that cures it; or "" */
+        char state[16]; /* started starting stopping stopped failed blocked */
+        char code[VIEW_CODE];
+        char text[352];       /* why it is not started, and the command that cures it; or "" */
         char node[NAME_SIZE]; /* owner, or "" */
         char epoch[24];       /* "TERM.N" or "" */
         int64_t since_us;     /* when it was started where it is, UTC; 0: it is not, or nobody knows */
         int64_t age_us;       /* since then; -1 */
         char failed_on[256];  /* names of nodes marked failed, or "" */
+        char failure[352];    /* the cause on this node, if it is among them; or "" */
+        int eligibility_count;
+        struct view_eligibility eligibility[NODES_MAX];
         struct view_drill drill;
         struct view_takeovers takeovers; /* not read back from JSON */
         bool everywhere;                 /* it has no owner, but places */
@@ -134,7 +147,7 @@ struct view_speed {
         int64_t least_us;   /* `dead` is never shorter than this, */
         int64_t could_us;   /* goes down to this while nothing is later than it has been, */
         int64_t without_us; /* and would to this without... */
-        char cause[200];    /* "alpha heard beta 61ms late on eth1 10.0.0.2"; "": nothing was late */
+        char cause[200];    /* the longest recent delay; "" if there was none */
         int64_t late_us;
         int64_t wall_us; /* CLOCK_REALTIME: when */
 };
@@ -149,6 +162,8 @@ struct view_unavailable {
 
 #define VIEW_UNAVAILABLE_MAX 16
 
+#define VIEW_SPLIT_WARNING "split brain is possible: a network partition can start a group on both sides"
+
 struct view {
         char version[24];  /* the release that runs; "": of a havend that does not say it */
         char revision[24]; /* its git revision; "": unknown */
@@ -158,17 +173,20 @@ struct view {
         uint32_t term;
         char document[32]; /* "TERM.AUTHOR.N" */
         bool quorum_held;
+        char quorum_code[VIEW_CODE];
+        char arbiter_code[VIEW_CODE];
         char arbiter[16];       /* none ping ... */
         char strength[8];       /* weak strong */
-        char arbiter_text[128]; /* what it answered last */
+        char arbiter_text[256]; /* what it answered last */
         int64_t arbiter_age_us; /* since then; -1: it has said nothing yet */
         int votes, votes_needed;
-        char survives[160];  /* "one more node may fail" ... */
+        char survives[320];  /* "one more node may fail" ... */
         char stops[160];     /* though a majority is left: "if alpha fails, web stops" ...; "" nothing */
-        char promise[160];   /* "a network split can run both" ... */
+        char promise[160];   /* whether split brain is possible */
         char gate[16];       /* in-force incomplete impossible off: of this node */
         char gate_text[200]; /* on how many interfaces, or why not */
-        char timing[160];    /* in force, and what the file says if that differs */
+        char timing[200];    /* in force, and what the file says if that differs */
+        bool timing_pending; /* the file has other values, which are not in effect yet */
         struct view_speed speed;
         bool maintenance;
         char maintenance_who[32];   /* who ordered it */
@@ -199,6 +217,8 @@ struct view_event {
         uint64_t number;         /* counts up per node, across restarts */
         int64_t wall_us;         /* CLOCK_REALTIME */
         char kind[24];           /* node-up node-down leader group-moved group-failed group-started ... */
+        char code[VIEW_CODE];    /* "" in events of earlier releases */
         char subject[NAME_SIZE]; /* node or group, "" */
-        char text[320];          /* what and why */
+        char epoch[24];          /* "TERM.N" for group-started, otherwise "" */
+        char text[448];          /* what and why */
 };

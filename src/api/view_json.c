@@ -81,6 +81,7 @@ static void write_node(json_t *nodes, const struct view_node *n)
 
         set_text(node, "name", n->name);
         set_text(node, "state", n->state);
+        set_text(node, "code", n->code);
         set_text(node, "text", n->text);
         set_text(node, "watchdog", n->watchdog);
         set_text(node, "power", n->power);
@@ -134,6 +135,17 @@ static void write_takeovers(json_t *group, const struct view_takeovers *t)
         set(group, "takeovers", takeovers);
 }
 
+static void write_eligibility(json_t *group, const struct view_group *g)
+{
+        json_t *nodes = add_array(group, "eligibility");
+
+        for (int i = 0; i < g->eligibility_count; i++) {
+                json_t *node = add_object(nodes);
+                set_text(node, "node", g->eligibility[i].node);
+                set_text(node, "code", g->eligibility[i].code);
+        }
+}
+
 static void write_group(json_t *groups, const struct view_group *g)
 {
         json_t *group = add_object(groups);
@@ -144,8 +156,11 @@ static void write_group(json_t *groups, const struct view_group *g)
         set_text(group, "epoch", g->epoch);
         set(group, "since_us", json_integer(g->since_us));
         set(group, "age_us", json_integer(g->age_us));
+        set_text(group, "code", g->code);
         set_text(group, "text", g->text);
         set_text(group, "failed_on", g->failed_on);
+        set_text(group, "failure", g->failure);
+        write_eligibility(group, g);
         if (g->drill.since_us) {
                 json_t *drill = json_object();
                 assert(drill);
@@ -209,7 +224,9 @@ json_t *view_to_json(const struct view *v)
         set(json, "term", json_integer(v->term));
         set_text(json, "document", v->document);
         set(quorum, "held", json_boolean(v->quorum_held));
+        set_text(quorum, "code", v->quorum_code);
         set_text(quorum, "arbiter", v->arbiter);
+        set_text(quorum, "arbiter_code", v->arbiter_code);
         set_text(quorum, "strength", v->strength);
         set_text(quorum, "text", v->arbiter_text);
         set(quorum, "age_us", json_integer(v->arbiter_age_us));
@@ -220,6 +237,7 @@ json_t *view_to_json(const struct view *v)
         set(json, "quorum", quorum);
         set_text(json, "promise", v->promise);
         set_text(json, "timing", v->timing);
+        set(json, "timing_pending", json_boolean(v->timing_pending));
         set(json, "speed", speed_to_json(&v->speed));
         set_text(gate, "state", v->gate);
         set_text(gate, "text", v->gate_text);
@@ -280,7 +298,11 @@ json_t *view_event_to_json(const struct view_event *e)
         set(json, "number", json_integer((json_int_t)e->number));
         set(json, "wall_us", json_integer(e->wall_us));
         set_text(json, "kind", e->kind);
+        if (e->code[0])
+                set_text(json, "code", e->code);
         set_text(json, "subject", e->subject);
+        if (e->epoch[0])
+                set_text(json, "epoch", e->epoch);
         set_text(json, "text", e->text);
         return json;
 }
@@ -336,6 +358,7 @@ static void read_node(const json_t *node, struct view_node *n)
 
         GET_STRING(node, "name", n->name);
         GET_STRING(node, "state", n->state);
+        GET_STRING(node, "code", n->code);
         GET_STRING(node, "text", n->text);
         GET_STRING(node, "watchdog", n->watchdog);
         GET_STRING(node, "power", n->power);
@@ -372,12 +395,27 @@ static void read_copies(const json_t *group, struct view_group *g)
         }
 }
 
+static void read_eligibility(const json_t *group, struct view_group *g)
+{
+        json_t *nodes;
+
+        g->eligibility_count = get_array(group, "eligibility", NODES_MAX, &nodes);
+        for (int i = 0; i < g->eligibility_count; i++) {
+                const json_t *node = json_array_get(nodes, (size_t)i);
+                GET_STRING(node, "node", g->eligibility[i].node);
+                GET_STRING(node, "code", g->eligibility[i].code);
+        }
+}
+
 static void read_group(const json_t *group, struct view_group *g)
 {
         json_t *places, *resources, *checks;
 
         GET_STRING(group, "name", g->name);
         GET_STRING(group, "state", g->state);
+        GET_STRING(group, "code", g->code);
+        GET_STRING(group, "failure", g->failure);
+        read_eligibility(group, g);
         GET_STRING(group, "node", g->node);
         GET_STRING(group, "epoch", g->epoch);
         g->since_us = get_integer(group, "since_us", 0);
@@ -448,7 +486,9 @@ int view_from_json(const json_t *json, struct view *v)
         v->term = (uint32_t)get_integer(json, "term", 0);
         GET_STRING(json, "document", v->document);
         v->quorum_held = get_bool(quorum, "held");
+        GET_STRING(quorum, "code", v->quorum_code);
         GET_STRING(quorum, "arbiter", v->arbiter);
+        GET_STRING(quorum, "arbiter_code", v->arbiter_code);
         GET_STRING(quorum, "strength", v->strength);
         GET_STRING(quorum, "text", v->arbiter_text);
         v->arbiter_age_us = get_integer(quorum, "age_us", -1);
@@ -458,6 +498,9 @@ int view_from_json(const json_t *json, struct view *v)
         GET_STRING(quorum, "stops", v->stops);
         GET_STRING(json, "promise", v->promise);
         GET_STRING(json, "timing", v->timing);
+        /* Releases without this member mark a pending change only by a second clause in the text. */
+        v->timing_pending = json_object_get(json, "timing_pending") ? get_bool(json, "timing_pending")
+                                                                    : strchr(v->timing, ';') != NULL;
         read_speed(json_object_get(json, "speed"), &v->speed);
         GET_STRING(gate, "state", v->gate);
         GET_STRING(gate, "text", v->gate_text);
@@ -511,7 +554,9 @@ int view_event_from_json(const json_t *json, struct view_event *e)
         e->number = (uint64_t)get_integer(json, "number", 0);
         e->wall_us = get_integer(json, "wall_us", 0);
         GET_STRING(json, "kind", e->kind);
+        GET_STRING(json, "code", e->code);
         GET_STRING(json, "subject", e->subject);
+        GET_STRING(json, "epoch", e->epoch);
         GET_STRING(json, "text", e->text);
         return 0;
 }

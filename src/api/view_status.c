@@ -46,19 +46,19 @@ static void print_speed(const struct page *p, const struct view_speed *s)
 {
         char heartbeat[SPAN_TEXT], dead[SPAN_TEXT], other[SPAN_TEXT];
 
-        print_label(p, "speed");
+        print_label(p, "timing");
         fprintf(p->to, "heartbeat %s, dead %s", span_format(span_us(s->heartbeat_us), heartbeat),
                 span_format(span_us(s->dead_us), dead));
         if (!s->chosen) {
-                fputs(", as the configuration says\n", p->to);
+                fputs(" (as configured)\n", p->to);
                 return;
         }
         if (s->dead_us <= s->least_us) {
-                fputs(", as short as it may be here\n", p->to);
+                fputs(" (auto-tuned, at the minimum)\n", p->to);
                 return;
         }
         if (s->could_us < s->dead_us) {
-                fputs(", and shorter if it stays calm\n", p->to);
+                fputs(" (auto-tuned, may be lowered further)\n", p->to);
                 return;
         }
         if (s->cause[0]) {
@@ -67,7 +67,8 @@ static void print_speed(const struct page *p, const struct view_speed *s)
                 print_time(p, s->wall_us);
         }
         if (s->cause[0] && s->without_us < s->dead_us)
-                fprintf(p->to, "; without that %s", span_format(span_us(s->without_us), other));
+                fprintf(p->to, "; without that delay, dead would be %s",
+                        span_format(span_us(s->without_us), other));
         fputc('\n', p->to);
 }
 
@@ -78,13 +79,13 @@ static void print_gate(const struct page *p, const struct view *v)
         bool in_force = strcmp(v->gate, "in-force") == 0;
 
         print_label(p, "gate");
-        print_tinted(p, in_force ? TINT_GOOD : TINT_WARN, in_force ? "in force" : v->gate);
+        print_tinted(p, in_force ? TINT_GOOD : TINT_WARN, in_force ? "eBPF lease filter active" : v->gate);
         if (v->gate_text[0])
                 fputs(in_force ? " on " : ": ", p->to);
         text_print(p->to, v->gate_text);
         if (!in_force)
-                fputs("; if every process of haven stands still here, this node may keep its addresses up to "
-                      "2 s too long",
+                fputs("; without the eBPF lease filter, this node may keep its addresses up to 2 s "
+                      "too long if haven hangs",
                       p->to);
         fputc('\n', p->to);
 }
@@ -99,13 +100,31 @@ static void print_unavailable(const struct page *p, const struct view *v)
                 fputs(i > 0 ? ", " : "", p->to);
                 print_tinted(p, TINT_WARN, v->unavailable[i].name);
         }
-        fputs("; for causes and remedies: haven status --json\n", p->to);
+        fputs("; 'haven status --json' shows causes and remedies\n", p->to);
+}
+
+static void print_arbiter(const struct page *p, const struct view *v, bool weak)
+{
+        char age[AGE_TEXT];
+
+        if (strcmp(v->arbiter, "none") == 0) {
+                fputs("; no arbiter configured", p->to);
+                return;
+        }
+        fputs("; arbiter ", p->to);
+        text_print(p->to, v->arbiter);
+        fprintf(p->to, " (%s)", weak ? "weak" : "strong");
+        if (!v->arbiter_text[0])
+                return;
+        fputs(": ", p->to);
+        text_print(p->to, v->arbiter_text);
+        if (v->arbiter_age_us > 0)
+                fprintf(p->to, "; last response %s ago", age_format(v->arbiter_age_us, age));
 }
 
 static void print_cluster(const struct page *p, const struct view *v)
 {
         bool weak = strcmp(v->strength, "strong") != 0;
-        char age[AGE_TEXT];
 
         print_tinted(p, TINT_HEAD, v->cluster);
         fputs(", as seen by ", p->to);
@@ -121,19 +140,11 @@ static void print_cluster(const struct page *p, const struct view *v)
 
         print_label(p, "quorum");
         print_tinted(p, v->quorum_held ? TINT_GOOD : TINT_BAD, v->quorum_held ? "held" : "lost");
-        fputs("; arbiter ", p->to);
-        text_print(p->to, v->arbiter);
-        fprintf(p->to, " (%s)", weak ? "weak" : "strong");
-        if (v->arbiter_text[0]) {
-                fputs(": ", p->to);
-                text_print(p->to, v->arbiter_text);
-                if (v->arbiter_age_us > 0)
-                        fprintf(p->to, ", %s ago", age_format(v->arbiter_age_us, age));
-        }
+        print_arbiter(p, v, weak);
         fputc('\n', p->to);
 
         if (v->survives[0]) {
-                print_label(p, "survives");
+                print_label(p, "tolerance");
                 print_tinted(p, v->votes > v->votes_needed && !v->stops[0] ? TINT_NONE : TINT_WARN,
                              v->survives);
                 print_tinted(p, TINT_WARN, v->stops[0] ? "; but " : "");
@@ -143,12 +154,12 @@ static void print_cluster(const struct page *p, const struct view *v)
 
         /* never silent about what is not promised, even when the core had no words for it */
         if (v->promise[0] || weak)
-                print_row(p, weak ? "warning" : "promise", weak ? TINT_WARN : TINT_NONE,
-                          v->promise[0] ? v->promise : "a network split can run both");
-        if (strchr(v->timing, ';'))
+                print_row(p, weak ? "warning" : "guarantee", weak ? TINT_WARN : TINT_NONE,
+                          v->promise[0] ? v->promise : VIEW_SPLIT_WARNING);
+        if (v->timing_pending)
                 print_row(p, "timing", TINT_WARN, v->timing);
         /* a havend of an earlier release does not say it */
-        if (v->speed.chosen || (v->speed.dead_us > 0 && !strchr(v->timing, ';')))
+        if (v->speed.chosen || (v->speed.dead_us > 0 && !v->timing_pending))
                 print_speed(p, &v->speed);
         if (v->gate[0]) /* a havend of an earlier release says nothing of it */
                 print_gate(p, v);
@@ -158,7 +169,9 @@ static void print_cluster(const struct page *p, const struct view *v)
                 print_tinted(p, TINT_WARN, "on");
                 fputs(v->maintenance_text[0] ? ": " : "", p->to);
                 text_print(p->to, v->maintenance_text);
-                fputs("; nothing is started, stopped or moved. To end it: haven maintenance off\n", p->to);
+                fputs("; no group is started, stopped or moved until you run 'haven maintenance "
+                      "off'\n",
+                      p->to);
         }
 }
 
@@ -223,9 +236,9 @@ static void print_node(const struct page *p, const struct view_node *n, int widt
         }
         if (n->config_differs) {
                 fputs(before, p->to);
-                print_tinted(
-                        p, TINT_WARN,
-                        "its configuration differs from this node's: give both the same file, and 'haven reload'");
+                print_tinted(p, TINT_WARN,
+                             "its configuration differs from this node's; use the same file on both and "
+                             "run 'haven reload'");
         }
         fputc('\n', p->to);
         if (!n->self && !links_all_up(n))
@@ -295,10 +308,11 @@ static void print_group_checks(const struct page *p, const struct view_group *g,
         }
 }
 
-/* "replica at 50323784, 8192 bytes and 2s behind, not synchronous" */
+/* "replica at 50323784, 8192 bytes and 2 s behind, not synchronous" */
 static void print_copy(const struct page *p, const struct view_group *g, const struct view_copy *c)
 {
         bool leads = strcmp(c->role, "leads") == 0, late = c->behind > 0 || c->behind_seconds > 0;
+        char age[AGE_TEXT];
 
         print_tinted(p, leads || c->counts ? TINT_GOOD : TINT_WARN, role_text(c->role));
         if (c->position)
@@ -307,7 +321,7 @@ static void print_copy(const struct page *p, const struct view_group *g, const s
                 fprintf(p->to, ", %lld ", (long long)(c->behind > 0 ? c->behind : 0));
                 text_print(p->to, g->copies_unit);
                 if (c->behind_seconds > 0)
-                        fprintf(p->to, " and %llds", (long long)c->behind_seconds);
+                        fprintf(p->to, " and %s", age_format(c->behind_seconds * 1000000, age));
                 fputs(" behind", p->to);
         }
         fputs(synchronous_text(c), p->to);
@@ -339,12 +353,38 @@ static void print_drill(const struct page *p, const struct view_drill *d, int in
         if (!d->since_us)
                 return;
         print_blanks(p, indent);
-        fputs("failover tried ", p->to);
+        fputs("last failover drill ", p->to);
         fprintf(p->to, "%s ago, ", age_format(d->age_us, age));
         text_print(p->to, d->from);
         fputs(" to ", p->to);
         text_print(p->to, d->to);
-        fprintf(p->to, ": %s without an answer\n", age_format(d->outage_us, outage));
+        fprintf(p->to, ": outage of %s\n", age_format(d->outage_us, outage));
+}
+
+static void print_failure(const struct page *p, const struct view_group *g, int indent)
+{
+        if (!g->failed_on[0])
+                return;
+        print_blanks(p, indent);
+        fputs("failed on ", p->to);
+        print_tinted(p, TINT_BAD, g->failed_on);
+        fputs("; see 'haven events --all ", p->to);
+        text_print(p->to, g->name);
+        fputs("', fix the cause, then run 'haven clear ", p->to);
+        text_print(p->to, g->name);
+        fputs("'\n", p->to);
+        if (!g->failure[0])
+                return;
+        print_blanks(p, indent);
+        fputs("last error on this node: ", p->to);
+        text_print(p->to, g->failure);
+        fputc('\n', p->to);
+}
+
+/* The assignment is not shown while it says nothing about where the group runs. */
+static bool shows_owner(const struct view_group *g)
+{
+        return g->node[0] && strcmp(g->code, "no-quorum") != 0 && strcmp(g->code, "owner-unreachable") != 0;
 }
 
 static void print_group(const struct page *p, const struct view_group *g, int width)
@@ -358,7 +398,7 @@ static void print_group(const struct page *p, const struct view_group *g, int wi
         print_tinted(p, tint_of(g->state), g->state);
         if (rest)
                 print_blanks(p, 8 - (int)strlen(g->state) + 2);
-        if (g->node[0]) {
+        if (shows_owner(g)) {
                 fputs("on ", p->to);
                 text_print(p->to, g->node);
                 if (g->age_us >= 0)
@@ -369,26 +409,41 @@ static void print_group(const struct page *p, const struct view_group *g, int wi
                 }
         }
         if (g->text[0]) {
-                fputs(g->node[0] ? "; " : "", p->to);
+                fputs(shows_owner(g) ? "; " : "", p->to);
                 text_print(p->to, g->text);
         }
         fputc('\n', p->to);
-        if (g->failed_on[0]) {
-                print_blanks(p, indent);
-                fputs("failed on ", p->to);
-                print_tinted(p, TINT_BAD, g->failed_on);
-                fputs("; why, there: haven events ", p->to);
-                text_print(p->to, g->name);
-                fputs("; when the cause is mended: haven clear ", p->to);
-                text_print(p->to, g->name);
-                fputc('\n', p->to);
-        }
+        print_failure(p, g, indent);
         print_drill(p, &g->drill, indent);
         if (resources_known(g)) {
                 print_resources(p, g, indent);
                 print_group_checks(p, g, indent);
         }
         print_copies(p, g, indent);
+}
+
+/* Explains the values of "reason" that are not self-explanatory. */
+static const char *refusal_hint(const char *reason)
+{
+        static const struct {
+                const char *reason, *hint;
+        } hints[] = {
+                {"stranger", "the sender's address belongs to no node"},
+                {"not haven", "another program sends to this port"},
+                {"future version", "the sender runs a newer release"},
+                {"other cluster", "the sender has a different cluster name"},
+                {"unknown key", "the sender uses a different cluster key"},
+                {"broken seal", "authentication failed: a different cluster key, or a damaged packet"},
+                {"bad document", "the cluster state in the packet is invalid"},
+                {"other membership", "the sender has a different list of nodes"},
+                {"not for us", "the packet is addressed to another node"},
+                {"old incarnation", "a delayed packet, or the sender has lost its state"},
+        };
+
+        for (size_t i = 0; i < COUNT(hints); i++)
+                if (strcmp(hints[i].reason, reason) == 0)
+                        return hints[i].hint;
+        return NULL;
 }
 
 static void print_refusals(const struct page *p, const struct view *v)
@@ -407,6 +462,9 @@ static void print_refusals(const struct page *p, const struct view *v)
                         fputs("  last from ", p->to);
                         text_print(p->to, v->refusal[i].last_from);
                 }
+                const char *hint = refusal_hint(v->refusal[i].reason);
+                if (hint)
+                        fprintf(p->to, "  (%s)", hint);
                 fputc('\n', p->to);
         }
 }
@@ -424,7 +482,7 @@ static void print_locks(const struct page *p, const struct view *v, int width)
                 fputs(l->node[0] ? "held on " : "free", p->to);
                 text_print(p->to, l->node);
                 if (l->waiting[0])
-                        fputs("; waited for on ", p->to);
+                        fputs("; programs are waiting on ", p->to);
                 text_print(p->to, l->waiting);
                 fputc('\n', p->to);
         }
@@ -435,7 +493,7 @@ static void print_watch(const struct page *p, const struct view_watch *w, int wi
         fputs("  ", p->to);
         print_cell(p, TINT_NONE, w->name, width);
         if (w->node[0] == '\0') {
-                print_tinted(p, TINT_WARN, "no node runs it");
+                print_tinted(p, TINT_WARN, "not running on any node");
                 fputc('\n', p->to);
                 return;
         }
@@ -448,7 +506,7 @@ static void print_watch(const struct page *p, const struct view_watch *w, int wi
         }
         if (w->unknown > 0)
                 fprintf(p->to, ", %d unknown", w->unknown);
-        fputs(", seen by ", p->to);
+        fputs(", checked by ", p->to);
         text_print(p->to, w->node);
         if (w->text[0]) {
                 fputc('\n', p->to);
@@ -468,7 +526,7 @@ static void print_watches(const struct page *p, const struct view *v, int width)
                 print_watch(p, &v->watch[i], width);
         if (v->alerts_text[0]) {
                 fputc('\n', p->to);
-                print_tinted(p, TINT_BAD, "not told");
+                print_tinted(p, TINT_BAD, "alerts not delivered");
                 fputs(": ", p->to);
                 text_print(p->to, v->alerts_text);
                 fputc('\n', p->to);

@@ -15,11 +15,14 @@ static const struct {
         {"up", "yes", "yes", NULL},
         {"late", "late", "yes", "the link is slow or loses packets, or the node is overloaded"},
         {"one-way-in", "yes", "no",
-         "it does not hear us: look at its firewall, the cable, or a filter on the way"},
+         "the node does not receive this node's heartbeats; check its firewall, the "
+         "cable and any filter in between"},
         {"one-way-out", "no", "yes",
-         "we do not hear it: look at our firewall, the cable, or a filter on the way"},
+         "this node receives no heartbeats from it; check the local firewall, the cable "
+         "and any filter in between"},
         {"down", "no", "no",
-         "nothing is heard: look at cable, switch, address and firewall, or the node is off"},
+         "no heartbeats in either direction; check that the node is running, then the "
+         "cable, switch, address and firewall"},
 };
 
 static void print_link_row(const struct page *p, const struct view_node *n, const struct view_link *link,
@@ -67,8 +70,8 @@ void view_print_links(const struct view *v, bool colour, FILE *to)
         fputs("\n  ", to);
         print_cell(&p, TINT_HEAD, "node", node_width);
         print_cell(&p, TINT_HEAD, "link", link_width);
-        print_cell(&p, TINT_HEAD, "we hear", 10);
-        print_cell(&p, TINT_HEAD, "hears us", 10);
+        print_cell(&p, TINT_HEAD, "inbound", 10);
+        print_cell(&p, TINT_HEAD, "outbound", 10);
         print_head(&p, "state");
         for (int i = 0; i < v->node_count; i++) {
                 for (int k = 0; k < v->node[i].link_count && !v->node[i].self; k++, rows++)

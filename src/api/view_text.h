@@ -21,6 +21,6 @@ void view_event_print(const struct view_event *e, bool colour, FILE *to);
 /* The same, with who wrote it behind the time, in a column of `width`. */
 void view_event_print_of(const struct view_event *e, const char *node, int width, bool colour, FILE *to);
 
-/* "440ms", "3.2s", "12m 5s", "3h 12m", "4d 3h". Returns `text`. */
+/* duration_readable() for the microseconds of a view. Returns `text`. */
 #define AGE_TEXT 32
 const char *age_format(int64_t us, char text[static AGE_TEXT]);

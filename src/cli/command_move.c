@@ -16,7 +16,7 @@ struct wish {
         char owner[NAME_SIZE];
 };
 
-#define STEP_TEXT (2 * NAME_SIZE + 320)
+#define STEP_TEXT (2 * NAME_SIZE + 384)
 
 struct progress {
         instant start;

@@ -226,8 +226,13 @@ bool release_differs(const json_t *answer, char text[static RELEASE_TEXT])
 }
 
 /* What a havend says to requests of a later release. */
-static bool is_unknown(const char *why)
+static bool is_unknown(const json_t *answer, const char *why)
 {
+        const char *code = json_string_value(json_object_get(answer, "code"));
+
+        if (code)
+                return strcmp(code, "unknown-command") == 0 || strcmp(code, "unknown-member") == 0;
+        /* Releases without error codes are recognized by their messages. */
         return strncmp(why, "unknown command", strlen("unknown command")) == 0 ||
                strstr(why, " takes no member ");
 }
@@ -236,7 +241,7 @@ enum cli_status say_refused(const json_t *answer)
 {
         const char *why = json_string_value(json_object_get(answer, "error"));
         char release[RELEASE_TEXT];
-        bool differs = why && is_unknown(why) && release_differs(answer, release);
+        bool differs = why && is_unknown(answer, why) && release_differs(answer, release);
 
         return cli_fail("%s%s%s%s", why ? why : "havend rejected the request without giving a reason",
                         differs ? " (" : "", differs ? release : "", differs ? ")" : "");

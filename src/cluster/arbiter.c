@@ -106,8 +106,8 @@ void arbiter_answered(struct cluster *c, const struct cluster_event *event)
                 c->arbiter_age = weak_age(c);
         }
         if (event->yes == c->arbiter_refused)
-                note(c, NOTE_QUORUM, "", "arbiter: %s%s%s",
-                     event->yes ? "stands in for the silent" : "refuses", event->text ? ", " : "",
-                     event->text ? event->text : "");
+                note(c, NOTE_QUORUM, event->yes ? CODE_ARBITER_VOTE_GRANTED : CODE_ARBITER_VOTE_DENIED, "",
+                     "the arbiter %s%s%s", event->yes ? "provides the deciding vote" : "refuses its vote",
+                     event->text ? ": " : "", event->text ? event->text : "");
         c->arbiter_refused = !event->yes;
 }

@@ -25,20 +25,22 @@ static bool wanted(struct arbiter_fence *f, const struct cluster_sight *other, i
         *ret_why = "is being powered off";
         if (f->running)
                 return false;
-        *ret_why = "was not heard since havend started here; if it is off, say so by 'haven confirm-off'";
+        *ret_why = "has not been seen since havend started here; if it is off, run 'haven "
+                   "confirm-off' for it";
         if (!other->met)
                 return false;
-        *ret_why = "is not silent for long";
+        *ret_why = "has not yet exceeded the failure timeout";
         if (span_between(other->silent_from, now).us < f->dead.us) {
                 f->due = INSTANT_LONG_AGO;
                 return false;
         }
         if (f->due.us == 0)
                 f->due = instant_add(now, f->led ? SPAN_ZERO : f->head_start);
-        *ret_why = "is silent, it is powered off next";
+        *ret_why = "is unreachable and will be powered off";
         if (!instant_reached(now, f->due))
                 return false;
-        *ret_why = "could not be powered off; look, then say 'haven confirm-off'";
+        *ret_why = "could not be powered off; make sure that it is off, then run 'haven "
+                   "confirm-off' for it";
         return within_limit(f, now);
 }
 
@@ -48,10 +50,10 @@ bool arbiter_fence_ask(struct arbiter_fence *f, const struct arbiter_question *q
 {
         bool off = is_off(f, other->heard), begin = false;
 
-        *ret_text = off ? "is off" : "has left, or has no vote";
+        *ret_text = off ? "is off" : "has left the cluster or cannot vote";
         if (q->ask == ARBITER_WATCH) {
                 f->led = false;
-                *ret_text = "has its own vote";
+                *ret_text = "casts its own vote";
         } else {
                 f->led |= q->ask == ARBITER_RENEW;
                 begin = !off && !other->voteless && wanted(f, other, now, ret_text);

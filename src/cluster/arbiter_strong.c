@@ -92,8 +92,10 @@ static void tell_silence(struct cluster *c, const char *text)
             span_between(instant_max(c->arbiter.answered, c->started), c->now).us < most.us)
                 return;
         c->arbiter.silent_told = true;
-        note(c, NOTE_QUORUM, "", "arbiter: does not answer%s%s -> nothing changes while the nodes agree",
-             text ? ", " : "", text ? text : "");
+        note(c, NOTE_QUORUM, CODE_ARBITER_UNREACHABLE, "",
+             "the arbiter does not respond%s%s; groups keep running as long as the nodes "
+             "alone have a quorum; check that the arbiter is running and reachable",
+             text ? ": " : "", text ? text : "");
 }
 
 static void tell_answer(struct cluster *c, const struct arbiter_answer *a, const char *text)
@@ -101,16 +103,19 @@ static void tell_answer(struct cluster *c, const struct arbiter_answer *a, const
         bool asked_much = a->ask != ARBITER_WATCH && a->ask != ARBITER_PREVOTE;
 
         if (c->arbiter.silent_told)
-                note(c, NOTE_QUORUM, "", "arbiter: answers again");
+                note(c, NOTE_QUORUM, CODE_ARBITER_REACHABLE, "", "the arbiter responds again");
         if (a->lost && !c->arbiter.lost)
-                note(c, NOTE_QUORUM, "", "arbiter: %s -> no vote until a leader readmits it",
-                     a->older ? "its state is older than what it has told (put back from a copy?)"
-                              : "has lost its state");
+                note(c, NOTE_QUORUM, a->older ? CODE_ARBITER_STATE_OUTDATED : CODE_ARBITER_STATE_LOST, "",
+                     "%s; it cannot vote until the leader readmits it",
+                     a->older ? "the arbiter's state is outdated, possibly restored from a backup"
+                              : "the arbiter has lost its state");
         else if (!a->lost && c->arbiter.lost)
-                note(c, NOTE_QUORUM, "", "arbiter: readmitted");
+                note(c, NOTE_QUORUM, CODE_ARBITER_READMITTED, "",
+                     "the arbiter was readmitted and can vote again");
         if (asked_much && (!c->arbiter.vote_told || a->yes == c->arbiter_refused))
-                note(c, NOTE_QUORUM, "", "arbiter: %s in term %u%s%s",
-                     a->yes ? "stands in for the silent" : "refuses", a->term, text ? ", " : "",
+                note(c, NOTE_QUORUM, a->yes ? CODE_ARBITER_VOTE_GRANTED : CODE_ARBITER_VOTE_DENIED, "",
+                     "the arbiter %s in term %u%s%s",
+                     a->yes ? "provides the deciding vote" : "refuses its vote", a->term, text ? ": " : "",
                      text ? text : "");
         if (asked_much)
                 c->arbiter_refused = !a->yes;
@@ -176,7 +181,7 @@ void arbiter_strong_answered(struct cluster *c, const struct cluster_event *even
             version_compare(a->document->version, c->state.document.version) > 0)
                 document_adopt(c, a->document, NODE_NONE);
         if (a->defeated && a->ask == ARBITER_RENEW && a->term == c->state.term)
-                stand_again(c, "the arbiter has another's vote in this term");
+                stand_again(c, "the arbiter voted for another node in this term");
         if (!a->yes || a->lost)
                 return;
         take_vote(c, a, event->asked);

@@ -139,15 +139,15 @@ struct tenure {
         bool released; /* STOPPING: all that is exclusive is gone */
         bool unasked;  /* STOPPING: the stop has still to be asked for */
         bool start_failed, refused;
-        bool ended;           /* of `sealed`, as in struct copy */
-        bool unfit, unable;   /* as in struct message */
-        bool adopted;         /* STARTING: not started by this core, */
-        bool goes_on;         /* and it had started */
-        instant retry;        /* STUCK: when the stop is tried again */
-        const char *stop_why; /* STOPPING; NULL: to clean up */
-        char text[NOTE_TEXT];
-        char lacks[96]; /* unfit: why, */
-        bool files;     /* and that it is for files */
+        bool ended;              /* of `sealed`, as in struct copy */
+        bool unfit, unable;      /* as in struct message */
+        bool adopted;            /* STARTING: not started by this core, */
+        bool goes_on;            /* and it had started */
+        instant retry;           /* STUCK: when the stop is tried again */
+        const char *stop_why;    /* STOPPING; NULL: to clean up */
+        char failure[NOTE_TEXT]; /* the cause of the last failure */
+        char lacks[160];         /* unfit: why, */
+        bool files;              /* and that it is for files */
 };
 
 /* The copy of one group's data that this node has; and what its engine does with the others', if it leads. */
@@ -347,8 +347,10 @@ bool leads_with_lease(const struct cluster *c);
 /* The highest that this node understands (rule 27). */
 uint8_t feature_level(const struct cluster *c);
 
-void note(struct cluster *c, enum note_kind kind, const char *subject, const char *format, ...)
-        __attribute__((format(printf, 4, 5), cold));
+void note(struct cluster *c, enum note_kind kind, enum code code, const char *subject, const char *format,
+          ...) __attribute__((format(printf, 5, 6), cold));
+/* As note(), with the epoch in which the group has started. */
+void note_started(struct cluster *c, uint8_t group, struct epoch epoch);
 void act(struct cluster *c, enum cluster_action_kind kind, uint8_t group, struct epoch epoch, bool probe);
 void act_on_node(struct cluster *c, enum cluster_action_kind kind, uint8_t node);
 void save(struct cluster *c);
@@ -508,7 +510,8 @@ enum order_error copies_accept(struct cluster *c, uint8_t g, uint8_t node);
 
 /* copies_tell.c */
 /* Whom a group that nobody has waits for, and the order that accepts a loss; false: it is not that. */
-bool copies_blocked(const struct cluster *c, uint8_t g, const struct assignment *a, char *text, size_t size);
+bool copies_blocked(const struct cluster *c, uint8_t g, const struct assignment *a,
+                    struct state_reason *ret_reason);
 void copies_explain(const struct cluster *c, uint8_t g, const struct assignment *a, char *text, size_t size);
 
 /* lock.c */
@@ -572,7 +575,7 @@ bool fenced(const struct cluster *c, uint8_t node);
 /* What makes it certain that this holder has let go without saying so; NULL: nothing does. */
 const char *debt_settled(const struct cluster *c, const struct debt *d);
 /* Of a node that is there and cannot say that it let go. */
-#define UNNAMED_ADVICE "the file there does not name it: name it there, and 'haven reload'"
+#define UNNAMED_ADVICE "add the group to that node's configuration and run 'haven reload' there"
 /* What will pay it, and what a person can do. */
 void debt_advice(const struct cluster *c, uint8_t group, const struct debt *d, char *text, size_t size);
 

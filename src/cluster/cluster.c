@@ -1,5 +1,6 @@
 #include "cluster/brain.h"
 
+#include "base/duration.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -41,7 +42,7 @@ const char *note_kind_name(enum note_kind kind)
 
 const char *node_name(const struct cluster *c, uint8_t node)
 {
-        return node < c->settings->node_count ? c->settings->node_name[node] : "nobody";
+        return node < c->settings->node_count ? c->settings->node_name[node] : "no node";
 }
 
 int group_index(const struct cluster *c, uint32_t id)
@@ -110,7 +111,8 @@ uint8_t feature_level(const struct cluster *c)
         return c->settings->feature_level ? c->settings->feature_level : release_feature_level();
 }
 
-void note(struct cluster *c, enum note_kind kind, const char *subject, const char *format, ...)
+void note(struct cluster *c, enum note_kind kind, enum code code, const char *subject, const char *format,
+          ...)
 {
         struct todo *todo = c->todo;
         char whole[2 * NOTE_TEXT];
@@ -120,6 +122,8 @@ void note(struct cluster *c, enum note_kind kind, const char *subject, const cha
                 return; /* a step that has more to tell than a screen holds: the first lines are the causes */
         struct note *n = &todo->note[todo->note_count++];
         n->kind = kind;
+        n->code = code;
+        n->epoch = (struct epoch){0};
         text_copy(n->subject, sizeof(n->subject), subject);
         if (subject[0] == LOCK_MARK) /* they come and go; the edge tells who has them */
                 n->kind = NOTE_TRACE;
@@ -127,6 +131,16 @@ void note(struct cluster *c, enum note_kind kind, const char *subject, const cha
         vsnprintf(whole, sizeof(whole), format, args);
         va_end(args);
         text_copy(n->text, sizeof(n->text), whole); /* cuts between characters */
+}
+
+void note_started(struct cluster *c, uint8_t group, struct epoch epoch)
+{
+        uint8_t index = c->todo->note_count;
+
+        note(c, NOTE_GROUP_STARTED, CODE_GROUP_STARTED, c->settings->group[group].name,
+             "started on %s (epoch %u.%u)", node_name(c, c->settings->self), epoch.term, epoch.n);
+        if (index < c->todo->note_count)
+                c->todo->note[index].epoch = epoch;
 }
 
 void act(struct cluster *c, enum cluster_action_kind kind, uint8_t group, struct epoch epoch, bool probe)
@@ -297,13 +311,13 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
         c->known = start->first_core ? 0 : start->promise.heard;
         c->abreast = start->promise.abreast;
         if (!start->first_core)
-                note(c, NOTE_MEMBER, node_name(c, settings->self),
-                     "its haven-core has ended, and another follows it -> what runs goes on");
+                note(c, NOTE_MEMBER, CODE_CORE_RESTARTED, node_name(c, settings->self),
+                     "haven-core was restarted; running groups are not affected");
         tenure_adopt(c);
         if (!c->valid)
-                note(c, NOTE_MEMBER, node_name(c, settings->self),
-                     "no valid state on disk -> neither votes nor runs anything until a leader readmits it "
-                     "(a new cluster: haven init)");
+                note(c, NOTE_MEMBER, CODE_STATE_INVALID, node_name(c, settings->self),
+                     "no valid state on disk; this node cannot vote or run groups until the leader "
+                     "readmits it (in a new cluster, run 'haven init')");
         c->changed = true;
         settle(c);
 }
@@ -323,9 +337,10 @@ static void notice_pause(struct cluster *c)
                                 instant_min(c->now, instant_add(c->peer[i].silent_from, missed));
         if (gap.us <= c->timing.dead.us)
                 return;
-        note(c, NOTE_PAUSED, node_name(c, c->settings->self),
-             "this node stood still for %s (longer than dead) -> its lease is over: it stops what it held",
-             span_format(span_us(gap.us / 1000 * 1000), text));
+        note(c, NOTE_PAUSED, CODE_NODE_PAUSED, node_name(c, c->settings->self),
+             "haven did not run on this node for %s, which exceeds the failure timeout; its "
+             "lease has expired, so it stops its groups",
+             duration_readable(gap, text));
 }
 
 void cluster_step(struct cluster *c, const struct cluster_event *event, struct todo *ret_todo)
@@ -350,7 +365,8 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
         case CLUSTER_EV_ORDER: order_take(c, &event->order); break;
         case CLUSTER_EV_LEAVE:
                 c->leaving = c->changed = true;
-                note(c, NOTE_MEMBER, node_name(c, c->settings->self), "leaving -> groups move first");
+                note(c, NOTE_MEMBER, CODE_NODE_LEAVING, node_name(c, c->settings->self),
+                     "havend is stopping; moving this node's groups away first");
                 break;
         case CLUSTER_EV_FENCED: fencing_ended(c, event); break;
         case CLUSTER_EV_LOCK: lock_ask(c, event->text, event->yes); break;
@@ -359,8 +375,9 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
                         c->eased = c->now;
                 c->changed |= c->penalty != event->penalty;
                 c->penalty = event->penalty;
-                note(c, NOTE_LINK, node_name(c, c->settings->self), "%s -> this node is less preferred by %u",
-                     event->text ? event->text : "", event->penalty);
+                note(c, NOTE_LINK, CODE_NODE_PENALTY, node_name(c, c->settings->self),
+                     "%s; this node's preference is now lowered by %u", event->text ? event->text : "",
+                     event->penalty);
                 break;
         case CLUSTER_EV_WATCHDOG:
                 c->changed |= c->watchdog.us != event->wait.us;

@@ -16,6 +16,7 @@
 
 #include "base/instant.h"
 #include "cluster/arbiter.h"
+#include "cluster/code.h"
 #include "cluster/document.h"
 #include "cluster/message.h"
 #include "cluster/timing.h"
@@ -259,9 +260,11 @@ enum note_kind {
 };
 const char *note_kind_name(enum note_kind kind);
 
-#define NOTE_TEXT 224
+#define NOTE_TEXT 352
 struct note {
         enum note_kind kind;
+        enum code code;
+        struct epoch epoch;         /* NOTE_GROUP_STARTED only */
         char subject[CLUSTER_NAME]; /* node or group; may be empty */
         char text[NOTE_TEXT];
 };
@@ -352,6 +355,21 @@ const char *link_state_name(enum link_state s);
 const char *group_state_name(enum group_state s);
 const char *order_error_text(enum order_error e);
 
+/* Why a node or a group is in its state. Both members are empty if there is nothing to explain. */
+struct state_reason {
+        enum code code;
+        char text[NOTE_TEXT];
+};
+enum node_state cluster_node_status(const struct cluster *c, uint8_t node, instant now,
+                                    struct state_reason *ret_reason);
+/* Unlike cluster_group(), this does not report a group as starting while the quorum is missing. */
+enum group_state cluster_group_status(const struct cluster *c, uint8_t group, instant now,
+                                      struct state_reason *ret_reason);
+/* Whether the node can run the group, and if not, why. Returns the code and fills `text`. */
+enum code cluster_eligibility(const struct cluster *c, uint8_t group, uint8_t node, char *text, size_t size);
+/* The cause of the group's last failure on this node, or "" if this core has seen none. */
+const char *cluster_failure(const struct cluster *c, uint8_t group);
+
 enum node_state cluster_node(const struct cluster *c, uint8_t node, instant now, char *text, size_t size);
 enum link_state cluster_link(const struct cluster *c, uint8_t node, uint8_t link, instant now,
                              span *ret_silent);
@@ -433,21 +451,27 @@ enum cluster_arbiter cluster_arbiter(const struct cluster *c);
 bool cluster_votes(const struct cluster *c, uint8_t node);
 /* Why a state cannot be written, for people. */
 const char *disk_error_text(uint8_t error);
+/* Completes "it cannot vote until ...". */
+const char *disk_error_remedy(uint8_t error);
 /* What the cluster can bear right now, as far as this node sees. */
 struct survival {
-        uint8_t votes;            /* of nodes and arbiter that could be counted on now, */
-        uint8_t answers;          /* the same with those that cannot write: so long, what runs goes on */
-        uint8_t needed;           /* and as many it takes */
-        bool arbiter_strong;      /* a strong arbiter is in force, */
-        bool arbiter_present;     /* and could be counted on */
-        bool arbiter_lost;        /* it has lost its state, */
-        bool arbiter_older;       /* or got an older one back */
-        instant arbiter_answered; /* a strong one, last; LONG_AGO: not yet */
-        const char *forgetful;    /* a node that cannot write its state; NULL: all can */
-        uint8_t disk_error;       /* why, an errno */
+        uint8_t votes;                 /* of nodes and arbiter that could be counted on now, */
+        uint8_t answers;               /* the same with those that cannot write: so long, what runs goes on */
+        uint8_t needed;                /* and as many it takes */
+        bool arbiter_strong;           /* a strong arbiter is in force, */
+        bool arbiter_present;          /* and could be counted on */
+        bool arbiter_lost;             /* it has lost its state, */
+        bool arbiter_older;            /* or got an older one back */
+        instant arbiter_answered;      /* a strong one, last; LONG_AGO: not yet */
+        const char *forgetful;         /* a node that cannot write its state; NULL: all can */
+        uint8_t disk_error;            /* why, an errno */
+        char absent[3 * CLUSTER_NAME]; /* names of the first voters that are offline */
 };
 struct survival cluster_survival(const struct cluster *c, instant now);
-/* "one more node may fail" and the like. */
+enum code survival_code(const struct survival *s);
+/* CODE_NONE unless a strong arbiter is in use and cannot vote. */
+enum code survival_arbiter_code(const struct survival *s);
+/* Describes how many more failures the quorum tolerates. */
 void survival_text(const struct survival *s, char *text, size_t size);
 /* Where the group should be and why, node by node. */
 void cluster_explain(const struct cluster *c, uint8_t group, instant now, char *text, size_t size);

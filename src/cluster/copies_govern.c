@@ -94,8 +94,9 @@ static void choose(struct cluster *c, uint8_t g, uint8_t node, enum copies_begin
         a->current = bit(node);
         a->begin = begin;
         a->serial++; /* no request of before is taken any more */
-        note(c, NOTE_COPIES, c->settings->group[g].name, "its data is %s %s from now on",
-             begin == COPIES_EMPTY ? "a new, empty one, made on" : "what there is on", node_name(c, node));
+        note(c, NOTE_COPIES, CODE_DATA_SOURCE_CHOSEN, c->settings->group[g].name, "the group now uses %s %s",
+             begin == COPIES_EMPTY ? "new, empty data created on" : "the existing data on",
+             node_name(c, node));
 }
 
 /* The first that could have the group if it had a copy. */
@@ -143,11 +144,12 @@ static void take_request(struct cluster *c, uint8_t g, const struct assignment *
         now->current = said.asked;
         now->serial = said.serial;
         for (; gone; gone &= gone - 1)
-                note(c, NOTE_COPIES, c->settings->group[g].name, "%s's copy is not current any more",
+                note(c, NOTE_COPIES, CODE_REPLICA_OUT_OF_SYNC, c->settings->group[g].name,
+                     "the copy on %s is no longer in sync and cannot be promoted",
                      node_name(c, (uint8_t)__builtin_ctzll(gone)));
         for (; new; new &= new - 1)
-                note(c, NOTE_COPIES, c->settings->group[g].name, "%s's copy is current",
-                     node_name(c, (uint8_t)__builtin_ctzll(new)));
+                note(c, NOTE_COPIES, CODE_REPLICA_IN_SYNC, c->settings->group[g].name,
+                     "the copy on %s is in sync", node_name(c, (uint8_t)__builtin_ctzll(new)));
 }
 
 /* K3: elected by an arbiter that keeps no document, after others may have gone on without us: who is current
@@ -162,8 +164,9 @@ void copies_doubt(struct cluster *c)
                         continue;
                 a->current = 0;
                 a->serial++; /* no request of before is taken any more */
-                note(c, NOTE_COPIES, c->settings->group[g].name,
-                     "others may have gone on while this node was away -> whose data counts is undecided");
+                note(c, NOTE_COPIES, CODE_DATA_IN_DOUBT, c->settings->group[g].name,
+                     "other nodes may have accepted writes while this node was offline; it is "
+                     "unknown which copy has the latest data");
         }
 }
 

@@ -2,28 +2,13 @@
  * accepts it. */
 #include "cluster/brain.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-#include <string.h>
+#include "cluster/append.h"
 
 static const char *const copy_texts[COPY_STATES] = {
-        [COPY_UNKNOWN] = "has not said yet what data it has",
-        [COPY_NONE] = "has no data",
-        [COPY_FOUND] = "has data that is not marked as this group's yet",
-        [COPY_MARKED] = "has a copy",
+        [COPY_UNKNOWN] = "has not reported the state of its data yet", [COPY_NONE] = "has no data",
+        [COPY_FOUND] = "has data that the group has not adopted yet",  [COPY_MARKED] = "has a copy",
         [COPY_STALE] = "has data that was restored or replaced",
 };
-
-static void append(char *text, size_t size, const char *format, ...) __attribute__((format(printf, 3, 4)));
-static void append(char *text, size_t size, const char *format, ...)
-{
-        size_t n = strlen(text);
-        va_list args;
-
-        va_start(args, format);
-        vsnprintf(text + n, size - n, format, args);
-        va_end(args);
-}
 
 static void append_nodes(const struct cluster *c, uint64_t nodes, char *text, size_t size)
 {
@@ -67,17 +52,19 @@ static void append_loss(const struct cluster *c, uint8_t g, const struct assignm
                 most = position > most ? position : most;
         }
         if (has == 0 || most == 0)
-                append(text, size, "what was written last is lost then, nobody knows how much");
+                append(text, size, "an unknown amount of recent writes would be lost");
         else if (most > has)
-                append(text, size, "at least %llu%s%s are lost then", (unsigned long long)(most - has),
+                append(text, size, "at least %llu%s%s would be lost", (unsigned long long)(most - has),
                        unit[0] ? " " : "", unit);
         else
-                append(text, size, "it has all that was heard of, and may lack what was written last");
+                append(text, size,
+                       "it has all writes that are known here, but may lack the most recent ones");
 }
 
 static void append_order(const struct cluster *c, uint8_t g, uint8_t node, char *text, size_t size)
 {
-        append(text, size, "haven move %s %s --accept-loss", c->settings->group[g].name, node_name(c, node));
+        append(text, size, "'haven move %s %s --accept-loss'", c->settings->group[g].name,
+               node_name(c, node));
 }
 
 static uint64_t listed(const struct cluster *c, uint8_t g)
@@ -100,22 +87,22 @@ static void tell_doubt(const struct cluster *c, uint8_t g, char *text, size_t si
                 if (!peer_present(c, (uint8_t)__builtin_ctzll(left)))
                         away |= left & -left;
         if (away) {
-                append(text, size, "waits for ");
+                append(text, size, "waiting for ");
                 append_nodes(c, away, text, size);
-                append(text, size, ", which may have gone on while another node was away");
+                append(text, size, ", which may have accepted writes while another node was offline");
         } else {
                 append(text, size,
-                       "one node may have gone on while another was away: only a person can say "
-                       "whose data counts");
+                       "one node may have accepted writes while another was offline; an operator "
+                       "must choose which data to keep");
         }
         if (node == NODE_NONE)
                 return;
-        append(text, size, "; to go on with what %s has: ", node_name(c, node));
+        append(text, size, "; to continue with the data on %s, run ", node_name(c, node));
         append_order(c, g, node, text, size);
 }
 
 /* Before the first start. */
-static void tell_undecided(const struct cluster *c, uint8_t g, char *text, size_t size)
+static enum code tell_undecided(const struct cluster *c, uint8_t g, char *text, size_t size)
 {
         uint64_t unheard = 0, with = 0;
 
@@ -128,27 +115,40 @@ static void tell_undecided(const struct cluster *c, uint8_t g, char *text, size_
                         with |= 1ULL << node;
         }
         if (unheard) {
-                append(text, size, "its first start waits to hear from ");
+                append(text, size, "before the first start, waiting for ");
                 append_nodes(c, unheard, text, size);
-                append(text, size, " what data there is");
-                return;
+                append(text, size, " to report any existing data");
+                return CODE_WAITING_FOR_DATA_REPORT;
         }
-        append(text, size, "there is data of it on ");
+        append(text, size, "existing data was found on ");
         append_nodes(c, with, text, size);
-        append(text, size, "; choose which is kept: ");
+        append(text, size, "; choose the data to keep: ");
         append_order(c, g, with ? (uint8_t)__builtin_ctzll(with) : 0, text, size);
+        return CODE_DATA_CHOICE_REQUIRED;
 }
 
-bool copies_blocked(const struct cluster *c, uint8_t g, const struct assignment *a, char *text, size_t size)
+bool copies_blocked(const struct cluster *c, uint8_t g, const struct assignment *a,
+                    struct state_reason *ret_reason)
 {
+        char *text = ret_reason->text;
+        size_t size = sizeof(ret_reason->text);
+
         if (!has_copies(c, g))
                 return false;
         if (!copies_in_force(c)) {
-                append(text, size, "waits until every node runs a haven that knows of copies");
+                ret_reason->code = CODE_UPGRADE_REQUIRED;
+                append(text, size,
+                       "waiting until all nodes are upgraded to a release that supports replicated "
+                       "data");
+                return true;
+        }
+        if (a->current == 0 && a->serial) {
+                ret_reason->code = CODE_DATA_IN_DOUBT;
+                tell_doubt(c, g, text, size);
                 return true;
         }
         if (a->current == 0) {
-                (a->serial ? tell_doubt : tell_undecided)(c, g, text, size);
+                ret_reason->code = tell_undecided(c, g, text, size);
                 return true;
         }
         for (uint64_t left = a->current; left; left &= left - 1) {
@@ -156,14 +156,14 @@ bool copies_blocked(const struct cluster *c, uint8_t g, const struct assignment 
                 if (p != PLACE_OFFLINE && p != PLACE_COPY && p != PLACE_NO_VOTE)
                         return false; /* something else keeps it from a current copy */
         }
-        append(text, size, "waits for ");
+        ret_reason->code = CODE_WAITING_FOR_LATEST_DATA;
+        append(text, size, "waiting for ");
         append_nodes(c, a->current, text, size);
-        append(text, size, ", which alone %s the newest writes",
-               a->current & (a->current - 1) ? "have" : "has");
+        append(text, size, ", because no other node has the latest writes");
         uint8_t node = best(c, g);
         if (node == NODE_NONE)
                 return true;
-        append(text, size, "; to go on without: ");
+        append(text, size, "; to continue without those writes, run ");
         append_order(c, g, node, text, size);
         append(text, size, " (");
         append_loss(c, g, a, node, text, size);
@@ -175,7 +175,7 @@ void copies_explain(const struct cluster *c, uint8_t g, const struct assignment 
 {
         if (!has_copies(c, g) || !a)
                 return;
-        append(text, size, "current copies: ");
+        append(text, size, "copies in sync: ");
         if (a->current)
                 append_nodes(c, a->current, text, size);
         else
@@ -187,18 +187,18 @@ void copies_explain(const struct cluster *c, uint8_t g, const struct assignment 
                 /* one that was just made is stale, too, until it is in the set */
                 bool new = copy.state == COPY_STALE && a->current && !(a->current & 1ULL << node);
                 append(text, size, "  %s %s", node_name(c, node),
-                       !peer_present(c, node) ? "is not heard"
-                       : new                  ? "has a copy that does not count yet"
+                       !peer_present(c, node) ? "is offline"
+                       : new                  ? "has a copy that is not in sync yet"
                                               : copy_texts[copy.state]);
                 if (copy.position)
-                        append(text, size, ", at %llu", (unsigned long long)copy.position);
+                        append(text, size, ", at position %llu", (unsigned long long)copy.position);
                 append(text, size, "\n");
         }
         struct copy owner = {0};
         if (a->owner != NODE_NONE)
                 owner = copy_on(c, a->owner, g);
         if (owner.asked && owner.asked != a->current && epoch_equal(owner.epoch, a->epoch)) {
-                append(text, size, "%s asks for: ", node_name(c, a->owner));
+                append(text, size, "%s requests that these copies be in sync: ", node_name(c, a->owner));
                 append_nodes(c, owner.asked, text, size);
                 append(text, size, "\n");
         }

@@ -49,8 +49,8 @@ void step_down(struct cluster *c, const char *why)
         if (c->role == ROLE_LEADER) {
                 /* leading was promising: count it as an answer given now (rule 2) */
                 c->promise.last_answer = c->now;
-                note(c, NOTE_LEADER, node_name(c, c->settings->self), "term %u: %s -> no longer leader",
-                     c->state.term, why);
+                note(c, NOTE_LEADER, CODE_LEADER_STEPPED_DOWN, node_name(c, c->settings->self),
+                     "stepped down as leader of term %u: %s", c->state.term, why);
         }
         campaign_stop(c);
         c->lead_lease_end = INSTANT_LONG_AGO;
@@ -63,7 +63,7 @@ void step_down(struct cluster *c, const char *why)
 void term_raise(struct cluster *c, uint32_t term)
 {
         if (c->role != ROLE_FOLLOWER)
-                step_down(c, "a higher term was heard");
+                step_down(c, "another node has started a newer term");
         assert(term > c->state.term); /* rule 4 */
         c->state.term = term;
         c->state.voted_for = NODE_NONE;
@@ -136,12 +136,14 @@ static void judge_vote(struct cluster *c, uint8_t from, const struct message *m)
         }
         if (leader_forbids(c, from) || c->role == ROLE_LEADER)
                 return;
-        note(c, NOTE_TRACE, node_name(c, from),
-             "term %u: asks for our vote, document current, no leader near -> granted", m->ballot.term);
+        note(c, NOTE_TRACE, CODE_NONE, node_name(c, from),
+             "term %u: vote granted to this candidate; its state is up to date and no "
+             "leader is active",
+             m->ballot.term);
         assert(c->state.voted_for == NODE_NONE); /* rule 1: one vote in a term */
         c->state.voted_for = from;
         if (c->role == ROLE_CANDIDATE)
-                step_down(c, "voted for another");
+                step_down(c, "this node voted for another candidate");
         campaign_schedule(c, c->now);
         save(c); /* the reply leaves when it is on disk */
 }
@@ -174,8 +176,8 @@ static void count_reply(struct cluster *c, uint8_t from, const struct message *m
 void election_heard(struct cluster *c, uint8_t from, const struct message *m)
 {
         if (from == c->leader && (m->resigned || m->left)) {
-                note(c, NOTE_LEADER, node_name(c, from), "term %u: leader resigned -> electing another",
-                     m->term);
+                note(c, NOTE_LEADER, CODE_LEADER_RESIGNED, node_name(c, from),
+                     "resigned as leader of term %u; electing a new leader", m->term);
                 c->leader = NODE_NONE;
                 c->campaign_due = instant_add(c->now, span_times(c->timing.stagger, c->settings->self));
         }
@@ -239,8 +241,8 @@ static void campaign_for_real(struct cluster *c)
         c->take_after = INSTANT_LONG_AGO;
         c->changed = true;
         save(c);
-        note(c, NOTE_TRACE, node_name(c, c->settings->self),
-             "term %u: a quorum would vote for us -> asking for votes", c->state.term);
+        note(c, NOTE_TRACE, CODE_NONE, node_name(c, c->settings->self),
+             "term %u: the pre-vote succeeded; requesting votes", c->state.term);
 }
 
 static bool quorum(struct cluster *c, bool own, bool real)

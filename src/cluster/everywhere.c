@@ -39,9 +39,9 @@ void everywhere_govern(struct cluster *c, uint8_t g)
                         continue;
                 struct hold h = hold_on(c, i, g);
                 if (h.state == HOLD_FAILED)
-                        blame(c, g, i, "broke and could not be mended on");
+                        blame(c, g, i, "failed while running on");
                 else if (h.start_failed && h.state == HOLD_NONE && epoch_compare(h.sealed, a->epoch) >= 0)
-                        blame(c, g, i, "did not start on");
+                        blame(c, g, i, "failed to start on");
                 else
                         renew |= a->admin == GROUP_ENABLED && starts_again(&h, a);
         }
@@ -91,12 +91,12 @@ void everywhere_end(struct cluster *c, uint8_t g)
 
         if (assigned(c, g)->spread == GROUP_EVERYWHERE) {
                 spread(c, g, GROUP_ENDING);
-                note(c, NOTE_GROUP_BLOCKED, name,
-                     "ran everywhere and is to have one node -> stopped; given to one when every node has "
-                     "said that it runs none of it");
+                note(c, NOTE_GROUP_BLOCKED, CODE_LEAVING_EVERYWHERE, name,
+                     "no longer configured to run everywhere; it will start on one node when all "
+                     "nodes have confirmed that they stopped it");
         } else if (!c->edited && everywhere_runner(c, g) == NODE_NONE) {
                 spread(c, g, GROUP_ON_ONE);
-                note(c, NOTE_TRACE, name, "nobody runs it any more -> it has one node from now on");
+                note(c, NOTE_TRACE, CODE_NONE, name, "stopped on all nodes; it now runs on a single node");
         }
 }
 
@@ -139,11 +139,11 @@ void everywhere_settle(struct cluster *c, uint8_t g)
         case HOLD_STARTED:
         case HOLD_FAILED:
                 if (!wanted && may_stop(c, g, a))
-                        tenure_stop(c, g, "it is not to run here");
+                        tenure_stop(c, g, "it should no longer run on this node");
                 return;
         case HOLD_STUCK: tenure_stop_again(c, g); return;
         case HOLD_WARM: /* it was to be the one, by the file of before */
-                tenure_stop(c, g, "it is not to run here alone");
+                tenure_stop(c, g, "it is now configured to run everywhere");
                 return;
         case HOLD_STOPPING: return;
         }

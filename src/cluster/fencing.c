@@ -4,6 +4,7 @@
  * The leader decides who is powered off; the devices are the edge's. What came of it stands in the document,
  * so that every later leader knows. A reset by the watchdog is counted from when every lease the node may
  * have had is over, by each leader anew. */
+#include "base/duration.h"
 #include "cluster/brain.h"
 
 #include <stdio.h>
@@ -77,15 +78,23 @@ void debt_advice(const struct cluster *c, uint8_t group, const struct debt *d, c
                 snprintf(text, size, "%s is being powered off", name);
         else if (watchdog_counts(c, d->node, d->boot))
                 snprintf(text, size,
-                         "its watchdog resets %s within %s; sooner, if it is off for certain: haven "
-                         "confirm-off %s",
-                         name, span_format(c->state.document.member[d->node].watchdog, wait), name);
+                         "the watchdog will reset %s within %s; if you are sure that it is off, run "
+                         "'haven confirm-off %s' to continue sooner",
+                         name, duration_readable(c->state.document.member[d->node].watchdog, wait), name);
+        else if (c->peer[d->node].fencing.failures)
+                snprintf(text, size,
+                         "fencing failed; repair the fence device and run 'haven fence %s', or power "
+                         "the node off and run 'haven confirm-off %s'",
+                         name, name);
         else if (c->settings->fenceable & 1ULL << d->node)
                 snprintf(text, size,
-                         "haven fence %s powers it off; if it is off for certain: haven confirm-off %s", name,
-                         name);
+                         "run 'haven fence %s' to power it off, or 'haven confirm-off %s' if you are "
+                         "sure that it is off",
+                         name, name);
         else
-                snprintf(text, size, "start havend on %s, or, if it is off for certain: haven confirm-off %s",
+                snprintf(text, size,
+                         "start havend on %s, or run 'haven confirm-off %s' if you are sure that it is "
+                         "off",
                          name, name);
 }
 
@@ -262,9 +271,9 @@ static bool within_limit(struct cluster *c, uint8_t node)
         if (f->tries < FENCE_TRIES_MAX)
                 return true;
         if (!f->limit_told)
-                note(c, NOTE_GROUP_BLOCKED, node_name(c, node),
-                     "tried %u times within %u minutes to power it off -> not again by itself; haven fence "
-                     "%s",
+                note(c, NOTE_GROUP_BLOCKED, CODE_FENCE_LIMIT, node_name(c, node),
+                     "fencing was attempted %u times within %u minutes and is no longer retried "
+                     "automatically; run 'haven fence %s' to try again",
                      FENCE_TRIES_MAX, (unsigned)(FENCE_WINDOW.us / 60000000), node_name(c, node));
         f->limit_told = true;
         return false;
@@ -280,9 +289,10 @@ static void begin(struct cluster *c, uint8_t node)
 {
         struct fencing *f = &c->peer[node].fencing;
 
-        note(c, NOTE_FENCE, node_name(c, node), "%s -> being powered off",
-             f->ordered ? "an operator has ordered it"
-                        : "silent, and it may hold data that is to start elsewhere");
+        note(c, NOTE_FENCE, CODE_FENCE_STARTED, node_name(c, node), "powering the node off: %s",
+             f->ordered ? "requested by an operator"
+                        : "it is unreachable and may still be using data that another node must "
+                          "take over");
         f->running = true;
         f->tries += !f->ordered && f->failures != 1; /* the second try is one with the first */
         f->ordered = false;
@@ -300,9 +310,9 @@ static void notice_alive(struct cluster *c, uint8_t node)
             !instant_before(instant_add(f->off_at, c->timing.dead), c->peer[node].heard))
                 return;
         document_edit(c)->member[node].fenced = 0;
-        note(c, NOTE_SPLIT, node_name(c, node),
-             "was said to be powered off, and is heard all the same: its fence device, or who confirmed it, "
-             "is not to be trusted");
+        note(c, NOTE_SPLIT, CODE_FENCED_NODE_ALIVE, node_name(c, node),
+             "sends heartbeats although it was reported to be powered off; check its fence "
+             "device and any use of 'haven confirm-off'");
 }
 
 static void settle_result(struct cluster *c, uint8_t node)
@@ -358,13 +368,16 @@ void fencing_ended(struct cluster *c, const struct cluster_event *event)
                 f->failures = 0;
                 f->off_boot = f->boot;
                 f->off_at = c->now;
-                note(c, NOTE_FENCE, node_name(c, event->node), "its fence device confirms that it is off: %s",
-                     text);
+                note(c, NOTE_FENCE, CODE_FENCE_SUCCEEDED, node_name(c, event->node),
+                     "the fence device confirms that the node is off: %s", text);
                 return;
         }
         f->failures += f->failures < 2;
         f->due = instant_add(c->now, f->failures == 1 ? FENCE_AGAIN : FENCE_RETRY);
-        note(c, NOTE_GROUP_BLOCKED, node_name(c, event->node), "could not be powered off: %s", text);
+        note(c, NOTE_GROUP_BLOCKED, CODE_FENCE_FAILED, node_name(c, event->node),
+             "fencing failed: %s; repair the fence device, or power the node off and run "
+             "'haven confirm-off %s'",
+             text, node_name(c, event->node));
 }
 
 enum order_error fencing_order(struct cluster *c, const struct order *o)
@@ -379,8 +392,9 @@ enum order_error fencing_order(struct cluster *c, const struct order *o)
                         return ORDER_ALIVE;
                 f->off_at = c->now;
                 document_edit(c)->member[o->node].fenced = boot_to_end(c, o->node);
-                note(c, NOTE_FENCE, node_name(c, o->node),
-                     "an operator says that it is off -> what it held may start elsewhere");
+                note(c, NOTE_FENCE, CODE_CONFIRMED_OFF, node_name(c, o->node),
+                     "an operator confirmed that the node is off; its groups may start on other "
+                     "nodes");
                 return ORDER_DONE;
         }
         if (is_self(c, o->node))

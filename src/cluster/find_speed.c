@@ -1,5 +1,6 @@
 /* Where the cluster finds its own speed (pace.h): what this node notes, says and hears, and what the leader makes of
  * it. The change itself is the one that files can ask for (membership.c). */
+#include "base/duration.h"
 #include "cluster/brain.h"
 
 #include <stdio.h>
@@ -163,7 +164,7 @@ static void follow_timing(struct cluster *c)
         if (t->dead.us != t->lease_dead.us || t->dead.us == g->told.us)
                 return;
         if (g->told.us && c->role != ROLE_LEADER) /* who leads has said why */
-                note(c, NOTE_TIMING, "", "heartbeat %s, dead %s from now on (was %s)",
+                note(c, NOTE_TIMING, CODE_TIMING_TUNED, "", "now using heartbeat %s, dead %s (dead was %s)",
                      span_format(t->heartbeat, h), span_format(t->dead, d), span_format(g->told, before));
         g->told = t->dead;
 }
@@ -257,13 +258,13 @@ static void source_text(const struct cluster *c, const struct cluster_pace *p, c
         const struct pace_view *w = &p->worst;
         char by[SPAN_TEXT];
 
-        span_format(span_us(w->late.us / 1000 * 1000), by);
+        duration_readable(w->late, by);
         if (w->source == PACE_SELF)
-                snprintf(text, NOTE_TEXT, "%s woke %s late", node_name(c, p->at), by);
+                snprintf(text, NOTE_TEXT, "%s had a scheduling delay of %s", node_name(c, p->at), by);
         else if (w->source == PACE_ARBITER)
-                snprintf(text, NOTE_TEXT, "the arbiter took %s to answer %s", by, node_name(c, p->at));
+                snprintf(text, NOTE_TEXT, "the arbiter took %s to respond to %s", by, node_name(c, p->at));
         else
-                snprintf(text, NOTE_TEXT, "link %u between %s and %s was %s late", w->source,
+                snprintf(text, NOTE_TEXT, "link %u between %s and %s had a delay of %s", w->source,
                          node_name(c, p->at), node_name(c, w->node), by);
 }
 
@@ -299,8 +300,10 @@ void pacing_govern(struct cluster *c)
         g->dead = dead;
         g->changed = c->now;
         source_text(c, &p, why);
-        note(c, NOTE_TIMING, "", "dead %s -> %s: %s%s", span_format(before, from), span_format(dead, to),
-             dead.us < before.us ? "all is calm; at worst " : "", p.worst.late.us ? why : "nothing was late");
+        note(c, NOTE_TIMING, CODE_TIMING_TUNED, "", "failure timeout (dead) changed from %s to %s: %s%s",
+             span_format(before, from), span_format(dead, to),
+             dead.us < before.us ? "delays have been low; at worst, " : "",
+             p.worst.late.us ? why : "no delay was observed");
 }
 
 struct timing timing_wanted(const struct cluster *c)

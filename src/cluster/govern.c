@@ -108,8 +108,8 @@ static void add_debt(struct cluster *c, struct assignment *a, uint8_t node, uint
                 return;
         }
         a->debt[a->debt_count++] = (struct debt){.node = node, .boot = boot, .epoch = epoch};
-        note(c, NOTE_TRACE, node_name(c, node), "epoch %u.%u not proven released -> owed", epoch.term,
-             epoch.n);
+        note(c, NOTE_TRACE, CODE_NONE, node_name(c, node), "has not confirmed the release of epoch %u.%u",
+             epoch.term, epoch.n);
 }
 
 /* Why it does not go to the node that it prefers; "" if it does. */
@@ -133,9 +133,9 @@ static void give(struct cluster *c, uint8_t g, uint8_t node, enum placement_reas
         a->owner = node;
         a->owner_boot = node == NODE_NONE ? 0 : boot_of(c, node);
         a->epoch = node == NODE_NONE ? a->epoch : next_epoch(c);
-        note(c, NOTE_GROUP_MOVED, c->settings->group[g].name, "-> %s, %s%s (epoch %u.%u)",
-             node == NODE_NONE ? "nobody" : node_name(c, node), placement_reason_text(why),
-             why_not_first(c, g, node, first), a->epoch.term, a->epoch.n);
+        note(c, NOTE_GROUP_MOVED, CODE_GROUP_ASSIGNED, c->settings->group[g].name,
+             "assigned to %s: %s%s (epoch %u.%u)", node == NODE_NONE ? "no node" : node_name(c, node),
+             placement_reason_text(why), why_not_first(c, g, node, first), a->epoch.term, a->epoch.n);
 }
 
 /* Whoever has to let go in a move has done so: also one to whom the group was given back meanwhile, and who
@@ -169,13 +169,13 @@ static void pay_debts(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         for (uint8_t i = 0; i < a->debt_count; i++) {
                 struct debt d = a->debt[i];
-                const char *how =
-                        peer_released(c, d.node, g, d.boot, d.epoch) ? "has let go" : debt_settled(c, &d);
+                const char *how = peer_released(c, d.node, g, d.boot, d.epoch) ? "has stopped the group"
+                                                                               : debt_settled(c, &d);
                 if (!how)
                         continue;
                 struct assignment *edit = edit_group(c, g);
                 edit->debt[i] = edit->debt[--edit->debt_count];
-                note(c, NOTE_TRACE, c->settings->group[g].name, "%s %s: epoch %u.%u -> no longer owed",
+                note(c, NOTE_TRACE, CODE_NONE, c->settings->group[g].name, "%s %s; epoch %u.%u is released",
                      node_name(c, d.node), how, d.epoch.term, d.epoch.n);
                 i--;
         }
@@ -191,9 +191,11 @@ static bool heal(struct cluster *c, uint8_t g, const struct assignment *a)
                 if (fitness(c, g, d.node) != PLACE_FIT)
                         continue; /* it has it, but it cannot serve it: the newer owner keeps it */
                 struct assignment *edit = edit_group(c, g);
-                note(c, NOTE_SPLIT, c->settings->group[g].name,
-                     "a split has healed: %s held it before and holds it still -> keeps it, %s lets go",
-                     node_name(c, d.node), edit->owner == NODE_NONE ? "nobody" : node_name(c, edit->owner));
+                note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, c->settings->group[g].name,
+                     "a network partition has ended with the group running on two nodes; %s had it "
+                     "first and keeps it, and %s stops it",
+                     node_name(c, d.node),
+                     edit->owner == NODE_NONE ? "the other owner" : node_name(c, edit->owner));
                 edit->debt[i] = edit->debt[--edit->debt_count];
                 edit->from = edit->owner == d.node ? NODE_NONE : edit->owner;
                 edit->from_epoch = edit->epoch;
@@ -229,9 +231,10 @@ void blame(struct cluster *c, uint8_t g, uint8_t node, const char *what)
         a->failed |= 1ULL << node;
         forget_wish(c, g, node);
         c->care[g].forgive[node] = forgive.us ? instant_add(c->now, forgive) : INSTANT_NEVER;
-        note(c, NOTE_GROUP_FAILED, c->settings->group[g].name,
-             "%s %s (why: its own events) -> not there until 'haven clear %s'", what, node_name(c, node),
-             c->settings->group[g].name);
+        note(c, NOTE_GROUP_FAILED, CODE_MARKED_FAILED, c->settings->group[g].name,
+             "%s %s; 'haven events --all %s' shows the cause; the group avoids that node "
+             "until you run 'haven clear %s'",
+             what, node_name(c, node), c->settings->group[g].name, c->settings->group[g].name);
 }
 
 void forgive(struct cluster *c, uint8_t g, const struct assignment *a)
@@ -249,8 +252,8 @@ void forgive(struct cluster *c, uint8_t g, const struct assignment *a)
                 edit_group(c, g)->failed &= ~(1ULL << i);
                 if (c->settings->group[g].everywhere)
                         everywhere_renew(c, g);
-                note(c, NOTE_TRACE, c->settings->group[g].name, "its failure on %s is forgiven",
-                     node_name(c, i));
+                note(c, NOTE_TRACE, CODE_NONE, c->settings->group[g].name,
+                     "the failure record for %s has expired", node_name(c, i));
         }
 }
 
@@ -261,8 +264,9 @@ static void refuse_for_a_while(struct cluster *c, uint8_t g, uint8_t node)
         care->refusals = care->refusals < 5 ? care->refusals + 1 : 5;
         care->refused_node = node;
         care->refused_until = instant_add(c->now, span_s(care->refusals));
-        note(c, NOTE_SPLIT, c->settings->group[g].name,
-             "another station answers for its address, %s does not take it -> asked again in %us",
+        note(c, NOTE_SPLIT, CODE_ADDRESS_CONFLICT, c->settings->group[g].name,
+             "duplicate IP address: another host uses the group's address, so %s does not "
+             "start it; remove the address from that host; retrying in %u s",
              node_name(c, node), care->refusals);
 }
 
@@ -275,7 +279,7 @@ static void judge_owner(struct cluster *c, uint8_t g, const struct assignment *a
         if (h.state == HOLD_STARTED && epoch_equal(h.epoch, a->epoch))
                 c->care[g].refusals = 0;
         if (h.state == HOLD_FAILED && epoch_equal(h.epoch, a->epoch) && !blamed)
-                blame(c, g, a->owner, "broke and could not be mended on");
+                blame(c, g, a->owner, "failed while running on");
         if (!hold_is_released(&h, a->epoch) || !epoch_equal(h.sealed, a->epoch))
                 return;
         if (copy_on(c, a->owner, g).ended)
@@ -283,7 +287,7 @@ static void judge_owner(struct cluster *c, uint8_t g, const struct assignment *a
         else if (h.refused && !instant_before(c->now, c->care[g].refused_until))
                 refuse_for_a_while(c, g, a->owner);
         else if (h.start_failed && !blamed)
-                blame(c, g, a->owner, "did not start on");
+                blame(c, g, a->owner, "failed to start on");
 }
 
 /* A move that cannot end at its target goes back to where it still runs (rule 16). */
@@ -297,8 +301,8 @@ static bool turn_back(struct cluster *c, uint8_t g, uint8_t to)
         a->owner_boot = boot_of(c, to);
         a->epoch = a->from_epoch;
         a->from = NODE_NONE;
-        note(c, NOTE_GROUP_MOVED, c->settings->group[g].name, "stays on %s: the other node could not take it",
-             node_name(c, to));
+        note(c, NOTE_GROUP_MOVED, CODE_MOVE_CANCELED, c->settings->group[g].name,
+             "stays on %s, because the target node could not take it", node_name(c, to));
         return true;
 }
 
@@ -308,8 +312,8 @@ static void take_from_silent(struct cluster *c, uint8_t g, uint8_t to, enum plac
 
         add_debt(c, a, a->owner, a->owner_boot, a->epoch);
         forget_wish(c, g, a->owner);
-        note(c, NOTE_GROUP_MOVED, c->settings->group[g].name,
-             "%s is silent and every lease it had is over -> taken", node_name(c, a->owner));
+        note(c, NOTE_GROUP_MOVED, CODE_FAILOVER, c->settings->group[g].name,
+             "%s is unreachable and its lease has expired; starting failover", node_name(c, a->owner));
         if (!turn_back(c, g, to))
                 give(c, g, to, why);
 }
@@ -545,8 +549,9 @@ const struct assignment *govern_known(struct cluster *c, uint8_t g)
                 return a;
         if (make_room(c))
                 return edit_group(c, g);
-        note(c, NOTE_GROUP_BLOCKED, c->settings->group[g].name,
-             "the document is full of groups that are gone but still owe a release -> not placed");
+        note(c, NOTE_GROUP_BLOCKED, CODE_STATE_FULL, c->settings->group[g].name,
+             "cannot be placed: the cluster state is full of removed groups that offline "
+             "nodes may still run; start those nodes, or run 'haven confirm-off NODE'");
         return NULL;
 }
 

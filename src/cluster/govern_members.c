@@ -32,7 +32,8 @@ static void govern_feature_level(struct cluster *c)
         if (level <= c->state.document.feature_level)
                 return;
         document_edit(c)->feature_level = level;
-        note(c, NOTE_MEMBER, "", "every member understands feature level %u -> in force", level);
+        note(c, NOTE_MEMBER, CODE_FEATURE_LEVEL_RAISED, "",
+             "all nodes support feature level %u, which is now in effect", level);
 }
 
 /* What is left of a span that counts down stands in the document, so that the next leader goes on from there:
@@ -79,13 +80,15 @@ void govern_members(struct cluster *c)
                     !instant_reached(c->now, instant_add(c->standby_since[i], m->standby_left)))
                         continue;
                 document_edit(c)->member[i].standby = false;
-                note(c, NOTE_ORDER, node_name(c, i), "its standby is over -> online");
+                note(c, NOTE_ORDER, CODE_STANDBY_ENDED, node_name(c, i),
+                     "the standby period has expired; the node is online again");
         }
         count_down(c);
         const struct document *d = &c->state.document;
         if (d->maintenance && d->maintenance_left.us != 0 &&
             instant_reached(c->now, instant_add(c->maintenance_since, d->maintenance_left))) {
                 document_edit(c)->maintenance = false;
-                note(c, NOTE_ORDER, "", "maintenance is over -> haven acts again");
+                note(c, NOTE_ORDER, CODE_MAINTENANCE_ENDED, "",
+                     "maintenance mode has expired; haven manages groups again");
         }
 }

@@ -3,6 +3,7 @@
  * A message counts only with proof: its echo names our core's incarnation and a message of ours sent less
  * than `dead` ago. So replays, one-way links and packets of before our start are seen for what they are;
  * without proof a message does no more than make us answer, so that the peer can prove itself. */
+#include "base/duration.h"
 #include "cluster/brain.h"
 
 #include <string.h>
@@ -38,11 +39,11 @@ static void meet_incarnation(struct cluster *c, uint8_t from, struct incarnation
         bool rebooted = p->incarnation.boot != incarnation.boot;
 
         if (p->incarnation.boot != 0 || p->incarnation.core != 0)
-                note(c, NOTE_TRACE, node_name(c, from),
-                     "new incarnation %llu.%u (was %llu.%u) -> %s restarted",
+                note(c, NOTE_TRACE, CODE_NONE, node_name(c, from),
+                     "new incarnation %llu.%u (was %llu.%u): %s was restarted",
                      (unsigned long long)incarnation.boot, incarnation.core,
                      (unsigned long long)p->incarnation.boot, p->incarnation.core,
-                     rebooted ? "havend" : "its core");
+                     rebooted ? "havend" : "haven-core");
         p->incarnation = incarnation;
         p->met = c->now;
         p->heard_seq = p->proven_seq = p->lead_seq = 0;
@@ -201,9 +202,9 @@ static void notice_up(struct cluster *c, uint8_t node)
                 announce(c, g);
         p->speak = true; /* to it alone: nothing of what the others hear from us has changed */
         bool was_up = c->known & 1ULL << node && span_between(c->started, c->now).us < c->timing.dead.us;
-        note(c, was_up ? NOTE_TRACE : NOTE_NODE_UP, node_name(c, node),
-             "this node and it hear each other -> online%s",
-             p->is.invalid_voter ? ", without a vote: it has no valid state" : "");
+        note(c, was_up ? NOTE_TRACE : NOTE_NODE_UP, CODE_NODE_ONLINE, node_name(c, node),
+             "online: heartbeats pass in both directions%s",
+             p->is.invalid_voter ? "; it cannot vote, because it has no valid state" : "");
 }
 
 static void notice_down(struct cluster *c, uint8_t node)
@@ -220,16 +221,21 @@ static void notice_down(struct cluster *c, uint8_t node)
         if (!p->is.left && p->flaps < FLAPS_MAX)
                 p->flaps++;
         if (p->is.left)
-                note(c, NOTE_NODE_DOWN, node_name(c, node), "left the cluster in good order -> offline");
+                note(c, NOTE_NODE_DOWN, CODE_NODE_LEFT, node_name(c, node),
+                     "offline: havend was stopped there");
         else if (instant_before(p->heard, p->met) && span_between(p->met, c->now).us < c->timing.dead.us)
-                note(c, NOTE_NODE_DOWN, node_name(c, node),
-                     "its havend has ended and was started again -> offline until it hears us");
+                note(c, NOTE_NODE_DOWN, CODE_NODE_RESTARTED, node_name(c, node),
+                     "offline: havend was restarted there and has not yet received a heartbeat from "
+                     "this node");
         else if (span_between(p->heard_at_all, c->now).us < c->timing.dead.us)
-                note(c, NOTE_NODE_DOWN, node_name(c, node),
-                     "heard, but it does not hear us on any link (one-way link or firewall) -> offline");
+                note(c, NOTE_NODE_DOWN, CODE_NODE_ONE_WAY, node_name(c, node),
+                     "offline: its heartbeats arrive, but it does not receive this node's on any "
+                     "link; check the firewalls");
         else
-                note(c, NOTE_NODE_DOWN, node_name(c, node), "silent on all links for %s -> offline",
-                     span_format(span_us(span_between(p->heard, c->now).us / 1000 * 1000), silent));
+                note(c, NOTE_NODE_DOWN, CODE_NODE_UNREACHABLE, node_name(c, node),
+                     "offline: no heartbeat on any link for %s; check its power, its network and "
+                     "havend",
+                     duration_readable(span_between(p->heard, c->now), silent));
 }
 
 /* A reload of all nodes takes a while: what differs meanwhile is no news. */
@@ -248,11 +254,11 @@ static void watch_config(struct cluster *c, uint8_t node)
                 return;
         p->config_told = differs;
         if (differs)
-                note(c, NOTE_CONFIG, node_name(c, node),
-                     "its configuration file differs from this node's -> nothing changes; make the files "
-                     "equal and reload");
+                note(c, NOTE_CONFIG, CODE_CONFIG_DIFFERS, node_name(c, node),
+                     "its configuration file differs from this node's; copy the same file to all "
+                     "nodes and run 'haven reload'");
         else
-                note(c, NOTE_CONFIG, node_name(c, node),
+                note(c, NOTE_CONFIG, CODE_CONFIG_MATCHES, node_name(c, node),
                      "its configuration file is the same as this node's again");
 }
 
@@ -266,11 +272,12 @@ static void watch_link(struct cluster *c, uint8_t node, uint8_t link)
                 return;
         if (!l->late && silent.us >= c->settings->warn.us) {
                 l->late = true;
-                note(c, NOTE_LINK, node_name(c, node), "link %u: no heartbeat for %s -> late", link,
-                     span_format(span_us(silent.us / 1000 * 1000), text));
+                note(c, NOTE_LINK, CODE_LINK_LATE, node_name(c, node), "link %u is late: no heartbeat for %s",
+                     link, duration_readable(silent, text));
         } else if (l->late && silent.us < c->settings->warn.us) {
                 l->late = false;
-                note(c, NOTE_LINK, node_name(c, node), "link %u: heartbeats arrive again -> up", link);
+                note(c, NOTE_LINK, CODE_LINK_UP, node_name(c, node), "link %u is up: heartbeats arrive again",
+                     link);
         }
 }
 

@@ -34,8 +34,8 @@ static void readmit(struct cluster *c, uint8_t from, const struct message *m)
         c->valid = true;
         c->state.term = m->term;
         c->state.voted_for = from; /* whatever it voted in this term before, it votes no other way now */
-        note(c, NOTE_MEMBER, node_name(c, c->settings->self),
-             "term %u: leader %s holds its lease without us -> readmitted", m->term, node_name(c, from));
+        note(c, NOTE_MEMBER, CODE_NODE_READMITTED, node_name(c, c->settings->self),
+             "readmitted in term %u by leader %s; this node can vote again", m->term, node_name(c, from));
         save(c);
 }
 
@@ -71,16 +71,17 @@ static bool accept_leader(struct cluster *c, uint8_t from)
         if (c->role == ROLE_LEADER) {
                 if (from < c->settings->self)
                         return false;
-                note(c, NOTE_SPLIT, node_name(c, from),
-                     "term %u: it leads too: a network split has healed -> this node follows it",
+                note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, node_name(c, from),
+                     "a network partition has ended with two leaders in term %u; this node steps "
+                     "down in favor of the other leader",
                      c->state.term);
         }
         if (c->leader != NODE_NONE && c->leader > from && !is_self(c, c->leader))
                 return false;
         if (c->role != ROLE_FOLLOWER)
-                step_down(c, "another leads");
+                step_down(c, "another node is the leader");
         if (c->leader != from)
-                note(c, NOTE_TRACE, node_name(c, from), "term %u: leads -> following", c->state.term);
+                note(c, NOTE_TRACE, CODE_NONE, node_name(c, from), "is the leader of term %u", c->state.term);
         c->leader = from;
         return true;
 }
@@ -115,9 +116,9 @@ static bool understood(struct cluster *c, const struct document *d, uint8_t from
         if (d->feature_level <= feature_level(c))
                 return true;
         if (c->level_missed != d->feature_level)
-                note(c, NOTE_MEMBER, node_name(c, from),
-                     "the cluster has reached feature level %u, this node's haven knows %u -> not followed; "
-                     "install the later haven here",
+                note(c, NOTE_MEMBER, CODE_UPGRADE_REQUIRED, node_name(c, from),
+                     "the cluster uses feature level %u, but this node supports only level %u and "
+                     "cannot take part; upgrade haven on this node",
                      d->feature_level, feature_level(c));
         c->level_missed = d->feature_level;
         return false;
@@ -137,16 +138,16 @@ void document_adopt(struct cluster *c, const struct document *d, uint8_t from)
                 return;
         if (self_arranged(c, d) && d->member[c->settings->self].boot > c->self.boot && c->valid) {
                 c->valid = false;
-                note(c, NOTE_MEMBER, node_name(c, c->settings->self),
-                     "the cluster remembers our boot %llu, our state says %llu: it is an older copy -> no "
-                     "vote; stop "
-                     "havend, run 'haven init --force', start it",
+                note(c, NOTE_MEMBER, CODE_STATE_OUTDATED, node_name(c, c->settings->self),
+                     "this node's state is outdated, possibly restored from a backup (the cluster "
+                     "has seen start number %llu, but this is number %llu), so it cannot vote; stop "
+                     "havend, run 'haven init --force', and start havend",
                      (unsigned long long)d->member[c->settings->self].boot, (unsigned long long)c->self.boot);
         }
         if (c->alone.n != 0)
-                note(c, NOTE_SPLIT, node_name(c, from),
-                     "a network split has healed: this node drops its own document %u.%u.%u, which it made "
-                     "alone, for %u.%u.%u",
+                note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, node_name(c, from),
+                     "a network partition has ended; this node discards cluster state %u.%u.%u, "
+                     "which it wrote while isolated, and adopts %u.%u.%u",
                      c->alone.term, c->alone.author, c->alone.n, d->version.term, d->version.author,
                      d->version.n);
         c->alone = (struct version){0};
@@ -208,7 +209,8 @@ void leader_begin(struct cluster *c)
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 c->care[g] = (struct care){.refused_node = NODE_NONE};
         c->maintenance_since = c->now;
-        note(c, NOTE_LEADER, node_name(c, c->settings->self), "term %u: elected -> leader", c->state.term);
+        note(c, NOTE_LEADER, CODE_LEADER_ELECTED, node_name(c, c->settings->self),
+             "elected leader for term %u", c->state.term);
         save(c);
 }
 
@@ -220,9 +222,10 @@ void leader_heard(struct cluster *c, uint8_t from, const struct message *m)
         if (peer_counts(c, from) && version_compare(p->is.newest, c->state.document.version) > 0) {
                 /* both led a part of a split, in one term: the newer document's holder must lead, for ours
                  * cannot be given to it */
-                note(c, NOTE_SPLIT, node_name(c, from),
-                     "has a newer document than its leader: a split has healed");
-                step_down(c, "another has the newer document");
+                note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, node_name(c, from),
+                     "a network partition has ended, and that node has a newer cluster state than "
+                     "the leader");
+                step_down(c, "another node has a newer cluster state");
                 return;
         }
         /* rule 4: of this term, to something sent as leader of this term, from a voter that counts */
@@ -272,22 +275,23 @@ static void renew_lease(struct cluster *c)
                                     instant_min(c->lead_lease_end, instant_add(c->now, c->timing.lease)));
         if (leads_with_lease(c)) {
                 if (!c->quorum_told)
-                        note(c, NOTE_QUORUM, node_name(c, c->settings->self),
-                             "term %u: a quorum answers again", c->state.term);
+                        note(c, NOTE_QUORUM, CODE_QUORUM_RESTORED, node_name(c, c->settings->self),
+                             "quorum established in term %u", c->state.term);
                 c->quorum_told = true;
                 c->lease_missed_since = c->now;
                 return;
         }
         if (c->quorum_told && c->lead_lease_end.us != 0) {
-                note(c, NOTE_QUORUM_LOST, node_name(c, c->settings->self),
-                     "term %u: no quorum answered within the lease -> nothing exclusive may run here",
+                note(c, NOTE_QUORUM_LOST, CODE_QUORUM_LOST, node_name(c, c->settings->self),
+                     "quorum lost in term %u: no majority responded before the lease expired, so "
+                     "groups cannot run here; 'haven status' shows what is unreachable",
                      c->state.term);
                 c->quorum_told = false;
         }
         /* an arbiter that answers, if slowly, is waited for */
         span patience = c->arbiter.silent_told ? c->timing.dead : arbiter_dead(c);
         if (span_between(c->lease_missed_since, c->now).us > patience.us)
-                step_down(c, "no quorum answered within dead"); /* rule 3 */
+                step_down(c, "no majority responded within the failure timeout"); /* rule 3 */
 }
 
 static void count_commit(struct cluster *c)

@@ -37,7 +37,7 @@ void leave_settle(struct cluster *c)
         if (c->role == ROLE_LEADER && somebody_stays(c)) {
                 if (!owns_nothing(c) && leads_with_lease(c))
                         return;
-                step_down(c, "leaving");
+                step_down(c, "havend is stopping");
                 c->resigned = true;
                 c->resigned_at = c->now;
                 return;
@@ -52,5 +52,6 @@ void leave_settle(struct cluster *c)
         }
         c->left = c->changed = true;
         c->todo->exit = true;
-        note(c, NOTE_MEMBER, node_name(c, c->settings->self), "holds nothing -> has left");
+        note(c, NOTE_MEMBER, CODE_SHUTDOWN_COMPLETE, node_name(c, c->settings->self),
+             "stopped all groups and left the cluster");
 }

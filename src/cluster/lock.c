@@ -160,7 +160,7 @@ void lock_settle(struct cluster *c, uint8_t g)
                 c->changed = true;
         }
         if (held && c->leaving)
-                tenure_stop(c, g, "this node leaves the cluster");
+                tenure_stop(c, g, "this node is leaving the cluster");
         if (t->hold == HOLD_NONE && (t->unfit || c->leaving))
                 tenure_forgo(c, g);
 }
@@ -292,18 +292,17 @@ bool cluster_lock_refused(const struct cluster *c, const char *name, char *text,
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (!locks_in_force(c) && !is_self(c, i) && is_voter(c, i) && peer_present(c, i) &&
                     c->peer[i].is.feature_level < FEATURE_LOCKS) {
-                        text_format(
-                                text, size,
-                                "%s runs a haven that does not know of locks: install this one on all nodes",
-                                node_name(c, i));
+                        text_format(text, size,
+                                    "%s runs an older release that does not support locks; upgrade all nodes",
+                                    node_name(c, i));
                         return true;
                 }
         if (same >= 0 && strcmp(c->settings->group[same].name, name) != 0)
-                text_format(text, size, "that name cannot be told from '%s': take another",
+                text_format(text, size, "the name has the same hash as '%s'; choose another name",
                             c->settings->group[same].name);
         else if (same < 0 && !has_room(c))
                 text_format(text, size,
-                            "there is no room for another lock: %u at once, and %u with all groups",
+                            "too many locks: the limit is %u locks, and %u locks and groups together",
                             CLUSTER_LOCKS_MAX, CLUSTER_GROUPS_MAX);
         else
                 return false;

@@ -73,7 +73,7 @@ static const char *objection(const struct cluster *c, uint64_t nodes, uint8_t *r
                 if (!peer_counts(c, i))
                         return "has no valid state";
                 if (c->peer[i].is.config != c->settings->config)
-                        return "has another file, or has not reloaded it";
+                        return "has a different configuration file or has not reloaded it";
         }
         return NULL;
 }
@@ -83,8 +83,8 @@ static void tell(struct cluster *c, const struct document_timing *from, const st
 {
         char h[SPAN_TEXT], d[SPAN_TEXT], before[SPAN_TEXT];
 
-        note(c, NOTE_CONFIG, "", "%s: heartbeat %s, dead %s (was %s)", what, span_format(to->heartbeat, h),
-             span_format(to->dead, d), span_format(from->dead, before));
+        note(c, NOTE_CONFIG, CODE_TIMING_CHANGED, "", "%s: heartbeat %s, dead %s (dead was %s)", what,
+             span_format(to->heartbeat, h), span_format(to->dead, d), span_format(from->dead, before));
 }
 
 /* The next step towards the file's timing, or the cluster's choice; false: none is to be made now. */
@@ -121,7 +121,8 @@ static void tell_objection(struct cluster *c, const char *why, uint8_t node, con
         if (!instant_reached(c->now, instant_add(c->timing_wanted, TELL_AFTER)) ||
             (c->timing_objection == why && c->timing_objector == node))
                 return;
-        note(c, NOTE_CONFIG, node_name(c, node), "it %s -> %s stay as they are", why, what);
+        note(c, NOTE_CONFIG, CODE_CONFIG_CHANGE_DEFERRED, node_name(c, node),
+             "cannot change %s yet, because the node %s", what, why);
         c->timing_objection = why;
         c->timing_objector = node;
 }
@@ -161,7 +162,7 @@ static void govern_timing(struct cluster *c)
         begin_step(c);
         bool last = next.dead.us == file->dead.us && next.lease_dead.us == file->dead.us;
         if (!pacing_chooses(c)) /* else it was said why */
-                tell(c, &now, &next, last ? "timing in force" : "timing changes");
+                tell(c, &now, &next, last ? "new timing is in effect" : "timing is changing");
 }
 
 /* --- who is there --- */
@@ -208,7 +209,8 @@ void membership_join(struct cluster *c, const struct document *d, uint8_t from)
 {
         if (!names_us(c, d))
                 return;
-        note(c, NOTE_MEMBER, node_name(c, from), "has a cluster that names us -> joining it");
+        note(c, NOTE_MEMBER, CODE_CLUSTER_JOINED, node_name(c, from),
+             "belongs to a cluster that lists this node; joining that cluster");
         document_adopt(c, d, from);
 }
 
@@ -240,10 +242,10 @@ static bool relieved(const struct cluster *c, uint64_t nodes)
         return true;
 }
 
-static void tell_voters(struct cluster *c, uint64_t nodes, const char *what)
+static void tell_voters(struct cluster *c, uint64_t nodes, enum code code, const char *what)
 {
         for (; nodes; nodes &= nodes - 1)
-                note(c, NOTE_MEMBER, node_name(c, (uint8_t)__builtin_ctzll(nodes)), "%s", what);
+                note(c, NOTE_MEMBER, code, node_name(c, (uint8_t)__builtin_ctzll(nodes)), "%s", what);
 }
 
 /* Both majorities have the change on disk: from now on those after it count alone. */
@@ -251,8 +253,9 @@ static void end_change(struct cluster *c)
 {
         struct document *d = document_edit(c);
 
-        tell_voters(c, d->voters & ~d->before, "it votes from now on");
-        tell_voters(c, d->before & ~d->voters, "its vote is gone: it is no longer of this cluster");
+        tell_voters(c, d->voters & ~d->before, CODE_VOTER_ADDED, "is now a voting member");
+        tell_voters(c, d->before & ~d->voters, CODE_VOTER_REMOVED,
+                    "was removed from the cluster and no longer votes");
         if (c->alone.n != 0)
                 fencing_distrust_former(c, d->before);
         d->before = 0;
@@ -289,11 +292,11 @@ static bool govern_voters(struct cluster *c)
         coming = ready(c, coming);
         uint64_t after = (voters & ~gone) | coming;
         if (!why && __builtin_popcountll(after) < 2) {
-                why = "would be alone without those that are gone from the file";
+                why = "would be the only member left";
                 node = c->settings->self;
         }
         if (why) {
-                tell_objection(c, why, node, "the nodes that vote");
+                tell_objection(c, why, node, "the voting members");
                 return true;
         }
         if (after == voters || !relieved(c, gone))

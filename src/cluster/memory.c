@@ -9,17 +9,23 @@
 
 #define RELIEVE_EVERY span_s(2) /* the arbiter may refuse, or the others */
 
+const char *disk_error_remedy(uint8_t error)
+{
+        return error == ENOSPC || error == EDQUOT ? "you free space on the file system of its state directory"
+                                                  : "its state directory is writable again";
+}
+
 const char *disk_error_text(uint8_t error)
 {
         switch (error) {
         case ENOSPC: return "the disk is full";
-        case EDQUOT: return "the quota of the disk is used up";
+        case EDQUOT: return "the disk quota is exceeded";
         case EROFS: return "the disk is read-only";
-        case EIO: return "the disk has an error";
-        case ETIMEDOUT: return "the disk does not answer";
+        case EIO: return "the disk reports an I/O error";
+        case ETIMEDOUT: return "the disk does not respond";
         case EACCES:
-        case EPERM: return "it is not allowed to";
-        default: return "see the log there";
+        case EPERM: return "permission denied";
+        default: return "see that node's log";
         }
 }
 
@@ -67,7 +73,7 @@ void memory_failed(struct cluster *c, uint8_t error)
                 c->state.voted_for = c->saved_vote;
         }
         if (c->role == ROLE_CANDIDATE)
-                step_down(c, "its vote cannot be written");
+                step_down(c, "this node cannot save its vote");
 }
 
 instant relieve_due(const struct cluster *c)
@@ -111,11 +117,12 @@ static void tell(struct cluster *c, uint8_t node)
                 return;
         told->failed = error != 0;
         if (error)
-                note(c, NOTE_DISK_DOWN, node_name(c, node),
-                     "cannot write its state: %s -> no vote, and it leads only if nobody else can",
-                     disk_error_text(error));
+                note(c, NOTE_DISK_DOWN, CODE_STATE_UNWRITABLE, node_name(c, node),
+                     "cannot write its state: %s; it cannot vote until %s", disk_error_text(error),
+                     disk_error_remedy(error));
         else
-                note(c, NOTE_DISK_UP, node_name(c, node), "can write its state again -> votes");
+                note(c, NOTE_DISK_UP, CODE_STATE_WRITABLE, node_name(c, node),
+                     "can write its state again and can vote");
 }
 
 void memory_settle(struct cluster *c)

@@ -129,8 +129,10 @@ static enum order_error apply_node(struct cluster *c, const struct order *o)
         m->standby = o->kind == ORDER_STANDBY;
         m->standby_left = m->standby ? o->lasts : SPAN_ZERO;
         c->standby_since[o->node] = c->now;
-        note(c, NOTE_ORDER, node_name(c, o->node), "ordered by an operator: %s",
-             m->standby ? "in standby -> its groups go elsewhere" : "online");
+        note(c, NOTE_ORDER, m->standby ? CODE_STANDBY_STARTED : CODE_STANDBY_ENDED, node_name(c, o->node),
+             "%s",
+             m->standby ? "put in standby by an operator; its groups move to other nodes"
+                        : "brought online by an operator");
         return ORDER_DONE;
 }
 

@@ -3,44 +3,70 @@
 #include <string.h>
 
 static const char *const place_texts[] = {
-        [PLACE_FIT] = "fit",
+        [PLACE_FIT] = "eligible",
         [PLACE_OFFLINE] = "offline",
-        [PLACE_LEAVING] = "leaving",
+        [PLACE_LEAVING] = "shutting down",
         [PLACE_STANDBY] = "in standby",
-        [PLACE_NO_VOTE] = "without valid state",
-        [PLACE_UNKNOWN] = "does not know the group (its configuration differs)",
-        [PLACE_FAILED] = "failed there",
-        [PLACE_COMPANY] = "what it goes with failed there",
-        [PLACE_ELSEWHERE] = "not in its list of nodes",
-        [PLACE_REFUSED] = "another station answers for its address",
-        [PLACE_UNFIT] = "unfit: a check is down there, its disk is full, or the database is written there",
-        [PLACE_UNABLE] =
-                "cannot serve it yet: no carrier, interface or address of its own there, or its copy is old",
-        [PLACE_COPY] = "its copy of the data is not current",
-        [PLACE_LOOKING] = "has not said yet what copy of the data it has",
-        [PLACE_ENDED] = "its engine ended there a moment ago",
-        [PLACE_EARLIER] = "waits until every node runs a haven that knows of copies",
+        [PLACE_NO_VOTE] = "has no valid state or no vote",
+        [PLACE_UNKNOWN] = "the group is not in that node's configuration",
+        [PLACE_FAILED] = "the group failed there",
+        [PLACE_COMPANY] = "a group that it must run with failed there",
+        [PLACE_ELSEWHERE] = "not in the group's list of nodes",
+        [PLACE_REFUSED] = "another host uses the group's IP address",
+        [PLACE_UNFIT] = "degraded by a failing health check, a full database disk or being the "
+                        "primary; see 'haven explain' on that node",
+        [PLACE_UNABLE] = "not ready: a network carrier, an interface, its own address or up-to-date "
+                         "data is missing",
+        [PLACE_COPY] = "its copy of the data is not in sync",
+        [PLACE_LOOKING] = "has not reported the state of its data yet",
+        [PLACE_ENDED] = "the database server has just exited there",
+        [PLACE_EARLIER] = "waiting until all nodes are upgraded to a release that supports replicated "
+                          "data",
 };
 
 static const char *const reason_texts[] = {
         [PLACEMENT_DISABLED] = "stopped by an operator",
-        [PLACEMENT_HALTED] = "what it starts after is stopped by an operator",
+        [PLACEMENT_HALTED] = "a group that it depends on was stopped by an operator",
         [PLACEMENT_EVERYWHERE] = "it runs on all its nodes",
         [PLACEMENT_WANTED] = "moved there by an operator",
         [PLACEMENT_FAILBACK] = "failback to the preferred node",
-        [PLACEMENT_STAYS] = "it is there and the node is fit",
-        [PLACEMENT_PREFERRED] = "the first fit node in order of preference",
-        [PLACEMENT_DISPLACES] = "the first fit node, where groups of lower priority give way",
-        [PLACEMENT_LEAST_BAD] = "no node is fit, this one is at least online",
-        [PLACEMENT_WAITS] = "no node can serve it yet: the first that can gets it",
-        [PLACEMENT_NO_ROOM] = "no fit node has room for it",
+        [PLACEMENT_STAYS] = "it already runs there and the node is eligible",
+        [PLACEMENT_PREFERRED] = "the first eligible node in order of preference",
+        [PLACEMENT_DISPLACES] = "the first eligible node, where it displaces groups of lower priority",
+        [PLACEMENT_LEAST_BAD] = "no node is fully eligible, but this one is online",
+        [PLACEMENT_WAITS] = "no node is ready yet; the first one to become ready gets it",
+        [PLACEMENT_NO_ROOM] = "no eligible node has capacity for it",
         [PLACEMENT_NOWHERE] = "no node can run it",
-        [PLACEMENT_ASKED] = "a program there asks for it",
+        [PLACEMENT_ASKED] = "a program there requested it",
 };
 
 const char *place_text(enum place p)
 {
         return place_texts[p];
+}
+
+enum code place_code(enum place p)
+{
+        static const enum code codes[] = {
+                [PLACE_FIT] = CODE_ELIGIBLE,
+                [PLACE_OFFLINE] = CODE_NODE_OFFLINE,
+                [PLACE_LEAVING] = CODE_NODE_LEAVING,
+                [PLACE_STANDBY] = CODE_NODE_STANDBY,
+                [PLACE_NO_VOTE] = CODE_NODE_NO_VOTE,
+                [PLACE_UNKNOWN] = CODE_GROUP_NOT_CONFIGURED,
+                [PLACE_FAILED] = CODE_MARKED_FAILED,
+                [PLACE_COMPANY] = CODE_COMPANION_FAILED,
+                [PLACE_ELSEWHERE] = CODE_NODE_NOT_LISTED,
+                [PLACE_REFUSED] = CODE_ADDRESS_CONFLICT,
+                [PLACE_UNFIT] = CODE_NODE_DEGRADED,
+                [PLACE_UNABLE] = CODE_NODE_NOT_READY,
+                [PLACE_COPY] = CODE_REPLICA_OUT_OF_SYNC,
+                [PLACE_LOOKING] = CODE_WAITING_FOR_DATA_REPORT,
+                [PLACE_ENDED] = CODE_PRIMARY_EXITED,
+                [PLACE_EARLIER] = CODE_UPGRADE_REQUIRED,
+        };
+
+        return codes[p];
 }
 
 const char *placement_reason_text(enum placement_reason r)

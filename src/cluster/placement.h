@@ -32,6 +32,7 @@ enum place {
         PLACE_EARLIER, /* a node runs a haven that does not know of copies */
 };
 const char *place_text(enum place p);
+enum code place_code(enum place p);
 /* Whether it can only be waited for. */
 static inline bool place_is_unable(enum place p)
 {

@@ -1,7 +1,10 @@
 /* What the cluster can bear right now, for people. */
 #include "cluster/brain.h"
 
+#include "base/text.h"
+
 #include <stdio.h>
+#include <string.h>
 
 static bool counts(const struct cluster *c, uint8_t node, instant now)
 {
@@ -13,9 +16,20 @@ static bool counts(const struct cluster *c, uint8_t node, instant now)
                span_between(p->heard, now).us < c->timing.dead.us;
 }
 
+/* Names that do not fit are left out. */
+static void add_absent(struct survival *s, const char *name)
+{
+        size_t n = strlen(s->absent);
+
+        if (name[0] && n + strlen(", ") + strlen(name) < sizeof(s->absent))
+                text_format(s->absent + n, sizeof(s->absent) - n, "%s%s", n ? ", " : "", name);
+}
+
 static void count_nodes(const struct cluster *c, uint64_t set, instant now, struct survival *s)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
+                if (set & 1ULL << i && !peer_present(c, i))
+                        add_absent(s, node_name(c, i));
                 if (!(set & 1ULL << i) || !counts(c, i, now))
                         continue;
                 uint8_t error = is_self(c, i) ? c->memory.error : c->peer[i].is.disk_error;
@@ -55,27 +69,56 @@ struct survival cluster_survival(const struct cluster *c, instant now)
         return s;
 }
 
+enum code survival_code(const struct survival *s)
+{
+        if (s->votes < s->needed)
+                return s->answers >= s->needed ? CODE_QUORUM_READ_ONLY : CODE_NO_QUORUM;
+        return s->votes == s->needed ? CODE_QUORUM_MINIMAL : CODE_QUORUM_REDUNDANT;
+}
+
+enum code survival_arbiter_code(const struct survival *s)
+{
+        if (!s->arbiter_strong || s->arbiter_present)
+                return CODE_NONE;
+        if (s->arbiter_older)
+                return CODE_ARBITER_STATE_OUTDATED;
+        return s->arbiter_lost ? CODE_ARBITER_STATE_LOST : CODE_ARBITER_UNREACHABLE;
+}
+
+static const char *arbiter_problem(const struct survival *s)
+{
+        switch (survival_arbiter_code(s)) {
+        case CODE_ARBITER_STATE_OUTDATED: return "; the arbiter's state is outdated";
+        case CODE_ARBITER_STATE_LOST: return "; the arbiter has lost its state";
+        case CODE_ARBITER_UNREACHABLE: return "; the arbiter does not respond";
+        default: return "";
+        }
+}
+
+static size_t tolerance_text(const struct survival *s, char *text, size_t size)
+{
+        switch (survival_code(s)) {
+        case CODE_QUORUM_READ_ONLY: return text_format(text, size, "no failover or switchover is possible");
+        case CODE_NO_QUORUM:
+                return text_format(text, size, "no quorum: %u vote%s available, %u required%s%s%s", s->votes,
+                                   s->votes == 1 ? "" : "s", s->needed,
+                                   s->absent[0] ? "; start havend on the offline nodes (" : "", s->absent,
+                                   s->absent[0] ? ") or repair the network" : "");
+        case CODE_QUORUM_MINIMAL: return text_format(text, size, "the next failure stops the service");
+        default: break;
+        }
+        if (s->votes == s->needed + 1)
+                return text_format(text, size, "one more %s may fail",
+                                   s->arbiter_present ? "node, or the arbiter," : "node");
+        return text_format(text, size, "%d more nodes may fail", s->votes - s->needed);
+}
+
 void survival_text(const struct survival *s, char *text, size_t size)
 {
-        const char *arbiter = !s->arbiter_strong || s->arbiter_present ? ""
-                              : s->arbiter_older ? "; the arbiter's state is an older copy of it"
-                              : s->arbiter_lost  ? "; the arbiter has lost its state"
-                                                 : "; the arbiter does not answer";
-        char disk[CLUSTER_NAME + 64] = "";
+        size_t n = tolerance_text(s, text, size);
 
+        n += text_format(text + n, size - n, "%s", arbiter_problem(s));
         if (s->forgetful)
-                snprintf(disk, sizeof(disk), "; %s cannot write its state: %s", s->forgetful,
-                         disk_error_text(s->disk_error));
-        if (s->votes < s->needed && s->answers >= s->needed)
-                snprintf(text, size, "nothing can be moved or taken over%s%s", arbiter, disk);
-        else if (s->votes < s->needed)
-                snprintf(text, size, "nothing may run: %u of the %u votes that it takes%s%s", s->votes,
-                         s->needed, arbiter, disk);
-        else if (s->votes == s->needed)
-                snprintf(text, size, "the next failure stops the service%s%s", arbiter, disk);
-        else if (s->votes == s->needed + 1)
-                snprintf(text, size, "one more %s may fail%s%s",
-                         s->arbiter_present ? "node, or the arbiter," : "node", arbiter, disk);
-        else
-                snprintf(text, size, "%d more nodes may fail%s%s", s->votes - s->needed, arbiter, disk);
+                text_format(text + n, size - n, "; %s cannot write its state: %s", s->forgetful,
+                            disk_error_text(s->disk_error));
 }

@@ -74,7 +74,8 @@ void tenure_stop(struct cluster *c, uint8_t g, const char *why)
         seal(t, t->epoch);
         /* a warm part alone is not exclusive: nothing to be waited for by others */
         t->released = t->hold == HOLD_WARM;
-        note(c, NOTE_TRACE, name_of(c, g), "epoch %u.%u: %s -> stopping", t->epoch.term, t->epoch.n, why);
+        note(c, NOTE_TRACE, CODE_NONE, name_of(c, g), "stopping epoch %u.%u: %s", t->epoch.term, t->epoch.n,
+             why);
         t->stop_why = why;
         set_hold(c, g, HOLD_STOPPING);
         act(c, ACTION_STOP, g, t->epoch, false);
@@ -93,10 +94,11 @@ void lease_expire(struct cluster *c)
                 if (hold != HOLD_WARM && hold != HOLD_STARTING && hold != HOLD_STARTED && hold != HOLD_FAILED)
                         continue;
                 if (!told)
-                        note(c, NOTE_LEASE_LOST, node_name(c, c->settings->self),
-                             "no leader renewed the lease in time -> this node stops everything exclusive");
+                        note(c, NOTE_LEASE_LOST, CODE_LEASE_EXPIRED, node_name(c, c->settings->self),
+                             "no leader renewed this node's lease in time, so it stops its groups; check "
+                             "the quorum with 'haven status'");
                 told = true;
-                tenure_stop(c, g, "no lease");
+                tenure_stop(c, g, "the lease has expired");
         }
 }
 
@@ -160,20 +162,20 @@ static const char *start_obstacle(struct cluster *c, uint8_t g, const struct ass
 
         if (waits_for_release(c, g, a) ||
             waits_for_release(c, g, document_group_const(&c->committed, group->id)))
-                return "the old owner has not let go yet";
+                return "the previous owner has not stopped the group yet";
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (!is_self(c, i) && peer_heard_within(c, i, c->timing.dead) &&
                     hold_of(c, i, g)->state >= HOLD_STARTING)
-                        return "another node says that it still holds it";
+                        return "another node reports that it still runs the group";
         if (has_copies(c, g) &&
             !(document_group_const(&c->committed, group->id)->current & 1ULL << c->settings->self))
-                return "this node's copy of the data is not current"; /* K3 */
+                return "this node's copy of the data is not in sync"; /* K3 */
         /* under a weak arbiter the user may accept that the silent peer's release is presumed */
         bool presumed = arbiter_kind(c) == CLUSTER_ARBITER_WEAK && group->accept_split;
         if (a->debt_count != 0 && group->data && !presumed)
-                return "nothing proves that the old owner let go of its data";
+                return "the previous owner has not confirmed that it stopped the group";
         if (fencing_in_doubt(c, g))
-                return "another node that does not know of it may start it too";
+                return "another node might start the group at the same time";
         return NULL;
 }
 
@@ -187,7 +189,7 @@ static void tell_blocked(struct cluster *c, uint8_t g, const struct assignment *
                 return;
         c->care[g].blocked_told = true;
         debt_advice(c, g, &a->debt[0], advice, sizeof(advice));
-        note(c, NOTE_GROUP_BLOCKED, name_of(c, g), "%s (%s) -> blocked; %.120s", why,
+        note(c, NOTE_GROUP_BLOCKED, CODE_RELEASE_UNCONFIRMED, name_of(c, g), "cannot start: %s (%s); %s", why,
              node_name(c, a->debt[0].node), advice);
 }
 
@@ -203,8 +205,9 @@ static bool lifetime_runs(struct cluster *c, uint8_t g, const struct assignment 
         if (!epoch_equal(care->owed_epoch, a->epoch)) {
                 care->owed_epoch = a->epoch;
                 care->owed_since = c->now;
-                note(c, NOTE_TRACE, name_of(c, g),
-                     "epoch %u.%u: %s may still answer for its address without a lease -> this node waits",
+                note(c, NOTE_TRACE, CODE_NONE, name_of(c, g),
+                     "epoch %u.%u: waiting, because %s may still respond on the address after its "
+                     "lease has expired",
                      a->epoch.term, a->epoch.n, node_name(c, a->debt[0].node));
         }
         return !instant_reached(c->now, instant_add(care->owed_since, c->settings->ungated_wait));
@@ -279,12 +282,14 @@ static void settle_held(struct cluster *c, uint8_t g, const struct assignment *a
         struct claim claim = claim_of(c, &c->state.document, g);
 
         if (c->leaving && c->state.document.maintenance)
-                tenure_stop(c, g, "leaving in maintenance, when nothing is moved");
+                tenure_stop(c, g, "havend is stopping during maintenance mode");
         else if (!may_hold(c, g))
-                tenure_stop(c, g, "the document gives it to another");
+                tenure_stop(c, g, "it is no longer assigned to this node");
         else if (claim.from && version_equal(c->committed.version, c->state.document.version) &&
                  (t->hold == HOLD_FAILED || (taker_is_ready(c, a, g) && !dependents_go_too(c, g))))
-                tenure_stop(c, g, a->owner == NODE_NONE ? "told to stop" : "the new owner is ready");
+                tenure_stop(c, g,
+                            a->owner == NODE_NONE ? "the leader requested the stop"
+                                                  : "the new owner is ready");
 }
 
 void tenure_seal_unheld(struct cluster *c, uint8_t g, const struct assignment *a)
@@ -335,9 +340,9 @@ static void settle_group(struct cluster *c, uint8_t g)
                 return;
         case HOLD_WARM:
                 if (!a || !to_start(c, g, &epoch) || !epoch_equal(epoch, t->epoch))
-                        tenure_stop(c, g, "the move was called off");
+                        tenure_stop(c, g, "the move was canceled");
                 else if (owes_itself(c, a))
-                        tenure_stop(c, g, "this node is said to owe it");
+                        tenure_stop(c, g, "this node must first confirm the release of an earlier epoch");
                 else if (t->unable && t->files) /* rule 16: the old owner can keep the group */
                         tenure_stop(c, g, "the files on this node are not up to date");
                 else if (t->warm_ready)
@@ -368,8 +373,10 @@ void tenure_decline(struct cluster *c, uint8_t g)
 
         if (!have_lease(c) || !to_start(c, g, &epoch))
                 return;
-        note(c, NOTE_GROUP_FAILED, name_of(c, g),
-             "epoch %u.%u: given to this node alone, whose file says that it runs everywhere -> not started",
+        note(c, NOTE_GROUP_FAILED, CODE_EVERYWHERE_MISMATCH, name_of(c, g),
+             "not started (epoch %u.%u): the leader assigned the group to this node alone, "
+             "but this node's configuration runs it everywhere; use the same file on all "
+             "nodes",
              epoch.term, epoch.n);
         seal(t, epoch);
         t->start_failed = c->changed = true;
@@ -417,9 +424,10 @@ static void on_stop_failed(struct cluster *c, uint8_t g, const char *text)
         seal(t, t->epoch);
         t->retry = instant_add(c->now, span_s(STUCK_RETRY_S));
         if (t->hold != HOLD_STUCK)
-                note(c, NOTE_GROUP_BLOCKED, name_of(c, g),
-                     "does not stop here: %s -> blocked, started nowhere else; tried again every %u s", text,
-                     STUCK_RETRY_S);
+                note(c, NOTE_GROUP_BLOCKED, CODE_STOP_FAILED, name_of(c, g),
+                     "stop failed: %s; the group cannot start elsewhere until it has stopped here; "
+                     "stop it manually; haven retries every %u s",
+                     text, STUCK_RETRY_S);
         set_hold(c, g, HOLD_STUCK);
 }
 
@@ -428,8 +436,11 @@ static void on_not_started(struct cluster *c, uint8_t g, const struct cluster_ev
         struct tenure *t = &c->tenure[g];
         bool refused = event->kind == CLUSTER_EV_REFUSED;
 
-        note(c, refused ? NOTE_SPLIT : NOTE_GROUP_FAILED, name_of(c, g), "epoch %u.%u: %s: %s", t->epoch.term,
-             t->epoch.n, refused ? "address refused" : "did not start", text);
+        if (refused)
+                note(c, NOTE_SPLIT, CODE_ADDRESS_CONFLICT, name_of(c, g),
+                     "not started because of a duplicate IP address: %s", text);
+        else
+                note(c, NOTE_GROUP_FAILED, CODE_START_FAILED, name_of(c, g), "start failed: %s", text);
         end(c, g);
         t->refused = refused;
         /* what runs everywhere and had ended while no core looked is started again, not given up */
@@ -448,20 +459,23 @@ static void on_fit(struct cluster *c, uint8_t g, const struct cluster_event *eve
         t->unfit = unfit;
         t->unable = unable;
         c->changed = true;
-        note(c, NOTE_LINK, name_of(c, g), "%s -> this node can%s serve it%s", text, unfit ? "not" : "",
-             unable ? " yet" : "");
+        note(c, NOTE_LINK, unfit ? CODE_GROUP_INELIGIBLE : CODE_GROUP_ELIGIBLE, name_of(c, g),
+             "%s; this node %s", text,
+             unable  ? "cannot run the group yet"
+             : unfit ? "runs the group only if no other node can"
+                     : "can run the group");
 }
 
 /* K5: what the engine has left is over, and for nobody a reason to keep the group from this node. */
 static void on_ended(struct cluster *c, uint8_t g, const char *text)
 {
         if (is_lock(c, g)) {
-                tenure_stop(c, g, "given back");
+                tenure_stop(c, g, "the lock was released");
                 return;
         }
-        note(c, NOTE_GROUP_FAILED, name_of(c, g),
-             "its engine has ended here: %s -> a new epoch, where a copy is current", text);
-        tenure_stop(c, g, "its engine has ended");
+        note(c, NOTE_GROUP_FAILED, CODE_PRIMARY_EXITED, name_of(c, g),
+             "the primary has exited: %s; a node with an up-to-date copy takes over", text);
+        tenure_stop(c, g, "the primary has exited");
         c->tenure[g].ended = true;
 }
 
@@ -496,8 +510,8 @@ void tenure_event(struct cluster *c, const struct cluster_event *event)
         if (!expected(t, event))
                 return; /* overtaken: e.g. STARTED arrives after the stop was ordered; the stop's end follows
                          */
-        if (event->kind != CLUSTER_EV_FIT)
-                text_copy(t->text, sizeof(t->text), text);
+        if (event->kind == CLUSTER_EV_START_FAILED || event->kind == CLUSTER_EV_FAILED)
+                text_copy(t->failure, sizeof(t->failure), text);
         switch (event->kind) {
         case CLUSTER_EV_WARMED:
                 t->warm_ready = true;
@@ -505,15 +519,17 @@ void tenure_event(struct cluster *c, const struct cluster_event *event)
                 break;
         case CLUSTER_EV_STARTED:
                 /* what the core before us ran was never stopped */
-                note(c, t->adopted ? NOTE_TRACE : NOTE_GROUP_STARTED, name_of(c, g), "%s on %s (epoch %u.%u)",
-                     t->adopted ? "goes on" : "started", node_name(c, c->settings->self), t->epoch.term,
-                     t->epoch.n);
+                if (t->adopted)
+                        note(c, NOTE_TRACE, CODE_NONE, name_of(c, g), "still running on %s (epoch %u.%u)",
+                             node_name(c, c->settings->self), t->epoch.term, t->epoch.n);
+                else
+                        note_started(c, g, t->epoch);
                 set_hold(c, g, HOLD_STARTED);
                 break;
         case CLUSTER_EV_START_FAILED:
         case CLUSTER_EV_REFUSED: on_not_started(c, g, event, text); break;
         case CLUSTER_EV_FAILED:
-                note(c, NOTE_GROUP_FAILED, name_of(c, g), "failed on this node: %s", text);
+                note(c, NOTE_GROUP_FAILED, CODE_RUN_FAILED, name_of(c, g), "failed while running: %s", text);
                 set_hold(c, g, HOLD_FAILED);
                 break;
         case CLUSTER_EV_ENDED: on_ended(c, g, text); break;
@@ -523,9 +539,10 @@ void tenure_event(struct cluster *c, const struct cluster_event *event)
                 break;
         case CLUSTER_EV_STOPPED:
                 if (!epoch_none(t->epoch))
-                        note(c, NOTE_GROUP_STOPPED, name_of(c, g), "stopped on %s%s%s (epoch %u.%u is over)",
-                             node_name(c, c->settings->self), t->stop_why ? ": " : "",
-                             t->stop_why ? t->stop_why : "", t->epoch.term, t->epoch.n);
+                        note(c, NOTE_GROUP_STOPPED, CODE_GROUP_STOPPED, name_of(c, g),
+                             "stopped on %s%s%s (epoch %u.%u)", node_name(c, c->settings->self),
+                             t->stop_why ? ": " : "", t->stop_why ? t->stop_why : "", t->epoch.term,
+                             t->epoch.n);
                 end(c, g);
                 break;
         case CLUSTER_EV_STOP_FAILED: on_stop_failed(c, g, text); break;
@@ -586,7 +603,7 @@ void tenure_adopt(struct cluster *c)
                 case HOLD_STOPPING:
                 case HOLD_STUCK:
                         t->hold = HOLD_STARTING;
-                        tenure_stop(c, (uint8_t)g, "it was being let go of when haven-core ended");
+                        tenure_stop(c, (uint8_t)g, "it was stopping when haven-core exited");
                         break;
                 }
         }

@@ -21,9 +21,9 @@ void unnamed_keep(struct cluster *c, const struct cluster_tenure *t)
                 return;
         c->unnamed[c->unnamed_count++] = *t;
         if (runs(t))
-                note(c, NOTE_GROUP_BLOCKED, "",
-                     "a group (%08x) runs here that the configuration no longer names -> no more lease; the "
-                     "supervisor lets go of everything here when it ends",
+                note(c, NOTE_GROUP_BLOCKED, CODE_GROUP_NOT_CONFIGURED, "",
+                     "a group that is no longer in the configuration (ID %08x) still runs here; "
+                     "this node lets its lease expire, and havend then stops all groups on it",
                      t->group);
 }
 

@@ -1,6 +1,10 @@
 /* What is known, for people. */
 #include "cluster/brain.h"
 
+#include "base/duration.h"
+#include "base/text.h"
+#include "cluster/append.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,20 +14,22 @@ static const char *const link_states[] = {"up", "late", "one-way-in", "one-way-o
 static const char *const group_states[] = {"started", "starting", "stopping", "stopped", "failed", "blocked"};
 static const char *const order_errors[] = {
         [ORDER_DONE] = "done",
-        [ORDER_NO_LEADER] =
-                "no leader answered within 5 s: see 'haven status' for the quorum, then try again",
-        [ORDER_UNKNOWN] = "the leader does not know that group or node: see 'haven status'",
-        [ORDER_NOT_POSSIBLE] = "that node cannot take the group now: 'haven explain GROUP' says why",
-        [ORDER_BUSY] = "too many orders at once, try again",
-        [ORDER_ALIVE] = "that node is heard, so it is not off",
-        [ORDER_NO_DEVICE] = "no fence section of the configuration names that node",
-        [ORDER_SELF] = "that node leads, and a leader does not power itself off: stop its havend first",
-        [ORDER_SERVED] =
-                "nothing has to be lost: the group runs with a current copy; move it without --accept-loss",
-        [ORDER_EARLIER] = "a node still runs a haven that does not know of copies: install this one on all",
-        [ORDER_NO_DATA] =
-                "that node has no data of the group, or has not looked yet: 'haven explain GROUP' says more",
-        [ORDER_FREE] = "nobody has that lock",
+        [ORDER_NO_LEADER] = "no leader responded within 5 s; check the quorum with 'haven status', then "
+                            "try again",
+        [ORDER_UNKNOWN] = "the group or node is not in the leader's configuration; see 'haven status'",
+        [ORDER_NOT_POSSIBLE] = "the node cannot take the group now; see 'haven explain GROUP'",
+        [ORDER_BUSY] = "too many commands are in progress; try again",
+        [ORDER_ALIVE] = "the node is still sending heartbeats, so it is not off",
+        [ORDER_NO_DEVICE] = "no fence section in the configuration lists that node",
+        [ORDER_SELF] = "the node is the cluster leader and cannot fence itself; stop havend on it "
+                       "first",
+        [ORDER_SERVED] = "no data loss is necessary, because the group runs on an up-to-date copy; move "
+                         "it without --accept-loss",
+        [ORDER_EARLIER] = "a node runs an older release that does not support replicated data; upgrade "
+                          "all nodes",
+        [ORDER_NO_DATA] = "the node has no data for the group, or has not examined its data yet; see "
+                          "'haven explain GROUP'",
+        [ORDER_FREE] = "no program holds that lock",
 };
 
 const char *node_state_name(enum node_state s)
@@ -46,14 +52,15 @@ const char *order_error_text(enum order_error e)
         return order_errors[e];
 }
 
-static void append(char *text, size_t size, const char *format, ...) __attribute__((format(printf, 3, 4)));
-static void append(char *text, size_t size, const char *format, ...)
+static void set_reason(struct state_reason *r, enum code code, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
+static void set_reason(struct state_reason *r, enum code code, const char *format, ...)
 {
-        size_t n = strlen(text);
         va_list args;
 
+        r->code = code;
         va_start(args, format);
-        vsnprintf(text + n, size - n, format, args);
+        vsnprintf(r->text, sizeof(r->text), format, args);
         va_end(args);
 }
 
@@ -72,61 +79,95 @@ static bool nobody_speaks_to_us(const struct cluster *c, instant now)
                instant_reached(now, instant_add(c->started, c->settings->start_wait));
 }
 
-enum node_state cluster_node(const struct cluster *c, uint8_t node, instant now, char *text, size_t size)
+static void explain_offline(const struct cluster *c, uint8_t node, instant now, struct state_reason *r)
 {
         const struct peer *p = &c->peer[node];
-        const struct member *m = &c->state.document.member[node];
-        bool self = is_self(c, node);
-        char span_text[SPAN_TEXT];
+        char silent[DURATION_TEXT];
 
-        text[0] = '\0';
+        if (c->state.document.member[node].fencing)
+                set_reason(r, CODE_FENCE_STARTED, "being powered off");
+        else if (fenced(c, node))
+                set_reason(r, CODE_NODE_OFF, "confirmed to be powered off");
+        else if (p->is.left)
+                set_reason(r, CODE_NODE_LEFT, "havend was stopped there");
+        else if (p->heard_at_all.us && span_between(p->heard_at_all, now).us < c->timing.dead.us)
+                set_reason(r, CODE_NODE_ONE_WAY,
+                           "its heartbeats arrive, but it does not receive this node's; check the "
+                           "firewalls");
+        else if (p->fencing.failures)
+                set_reason(r, CODE_FENCE_FAILED,
+                           "unreachable, and fencing it failed; 'haven events' shows the cause");
+        else if (p->heard.us)
+                set_reason(r, CODE_NODE_UNREACHABLE,
+                           "no heartbeat for %s; check its power, its network and havend",
+                           duration_readable(span_between(p->heard, now), silent));
+        else
+                set_reason(r, CODE_NODE_NEVER_SEEN,
+                           "no heartbeat received yet; check that havend runs there and is reachable");
+}
+
+static void explain_present(const struct cluster *c, uint8_t node, instant now, struct state_reason *r)
+{
+        const struct peer *p = &c->peer[node];
+        bool self = is_self(c, node);
+
+        if (self ? !c->valid : p->is.invalid_voter)
+                set_reason(r, CODE_STATE_INVALID,
+                           "no valid state, so it cannot vote until the leader readmits it; in a new "
+                           "cluster, run 'haven init' and restart havend");
+        else if (!self && p->is.members != members(c))
+                set_reason(r, CODE_MEMBERS_DIFFER,
+                           "ignored, because its configuration has different nodes or timing; use the "
+                           "same file on all nodes");
+        else if (self && !is_voter(c, node) && nobody_speaks_to_us(c, now))
+                set_reason(r, CODE_VOTER_REMOVED,
+                           "removed from the cluster; stop havend here, or add this node to the "
+                           "configuration of all nodes and reload");
+        else if (self && nobody_speaks_to_us(c, now))
+                set_reason(r, CODE_NODE_ISOLATED,
+                           "no contact with any other node since havend started; check the other nodes, "
+                           "the network, the cluster key, and that their configuration lists this node");
+        else if (!is_voter(c, node))
+                set_reason(r, CODE_VOTE_PENDING,
+                           "has no vote yet; it gets one when the configuration of every voting node "
+                           "lists it");
+        else if (cannot_write(c, node)) {
+                uint8_t error = self ? c->memory.error : p->is.disk_error;
+                set_reason(r, CODE_STATE_UNWRITABLE, "cannot write its state: %s; it cannot vote until %s",
+                           disk_error_text(error), disk_error_remedy(error));
+        }
+}
+
+enum node_state cluster_node_status(const struct cluster *c, uint8_t node, instant now,
+                                    struct state_reason *ret_reason)
+{
+        const struct member *m = &c->state.document.member[node];
+        char left[DURATION_TEXT];
+
+        ret_reason->code = CODE_NONE;
+        ret_reason->text[0] = '\0';
         if (!present(c, node, now)) {
-                if (m->fencing)
-                        snprintf(text, size, "being powered off");
-                else if (fenced(c, node))
-                        snprintf(text, size, "powered off for certain");
-                else if (p->is.left)
-                        snprintf(text, size, "has left in order");
-                else if (p->heard_at_all.us && span_between(p->heard_at_all, now).us < c->timing.dead.us)
-                        snprintf(text, size, "heard, but it does not hear us");
-                else if (p->heard.us)
-                        snprintf(text, size, "silent for %s",
-                                 span_format(span_us(span_between(p->heard, now).us / 100000 * 100000),
-                                             span_text));
-                else
-                        snprintf(text, size, "not heard yet");
+                explain_offline(c, node, now, ret_reason);
                 return NODE_OFFLINE;
         }
-        if (self ? !c->valid : p->is.invalid_voter)
-                snprintf(text, size,
-                         "no valid state: no vote until readmitted; in a new cluster: 'haven init', restart "
-                         "havend");
-        else if (!self && p->is.members != members(c))
-                snprintf(text, size,
-                         "another set of nodes, or other timing, in its configuration: nothing it says "
-                         "counts");
-        else if (self && !is_voter(c, node) && nobody_speaks_to_us(c, now))
-                snprintf(text, size,
-                         "removed: the others have taken it out of their files; stop havend here, or name it "
-                         "in "
-                         "all files and reload");
-        else if (self && nobody_speaks_to_us(c, now))
-                snprintf(text, size,
-                         "has heard no other node since havend started: all links are down, all others are, "
-                         "or "
-                         "it was removed from their files");
-        else if (!is_voter(c, node))
-                snprintf(text, size, "has no vote yet: gets one once all who vote have a file that names it");
-        else if (cannot_write(c, node))
-                snprintf(text, size, "cannot write its state: %s; no vote until it can",
-                         disk_error_text(self ? c->memory.error : p->is.disk_error));
-        if (self ? c->leaving : p->is.leaving)
+        explain_present(c, node, now, ret_reason);
+        if (is_self(c, node) ? c->leaving : c->peer[node].is.leaving)
                 return NODE_LEAVING;
         if (!m->standby)
                 return NODE_ONLINE;
         if (m->standby_left.us)
-                snprintf(text, size, "for %s", span_format(m->standby_left, span_text));
+                set_reason(ret_reason, CODE_STANDBY_TIMED, "for %s",
+                           duration_readable(m->standby_left, left));
         return NODE_STANDBY;
+}
+
+enum node_state cluster_node(const struct cluster *c, uint8_t node, instant now, char *text, size_t size)
+{
+        struct state_reason reason;
+        enum node_state state = cluster_node_status(c, node, now, &reason);
+
+        text_copy(text, size, reason.text);
+        return state;
 }
 
 enum link_state cluster_link(const struct cluster *c, uint8_t node, uint8_t link, instant now,
@@ -153,83 +194,112 @@ static const char *halted_by(const struct cluster *c, uint8_t g)
 }
 
 /* That it was stopped, and how it starts; false if nobody stopped it. */
-static bool tell_stopped(const struct cluster *c, uint8_t g, const struct assignment *a, char *text,
-                         size_t size)
+static bool tell_stopped(const struct cluster *c, uint8_t g, const struct assignment *a,
+                         struct state_reason *r)
 {
         if (a->admin == GROUP_DISABLED)
-                snprintf(text, size, "stopped by an operator; 'haven start %s' starts it",
-                         c->settings->group[g].name);
+                set_reason(r, CODE_STOPPED_BY_OPERATOR, "stopped by an operator; 'haven start %s' starts it",
+                           c->settings->group[g].name);
         else if (halted_by(c, g)[0])
-                snprintf(text, size, "stopped with %s, which it starts after", halted_by(c, g));
+                set_reason(r, CODE_DEPENDENCY_STOPPED,
+                           "stopped because it depends on %s, which an operator has stopped",
+                           halted_by(c, g));
         else
                 return false;
         return true;
 }
 
 /* What is missing, where: of this node in its own words. False: it is not that what it waits for. */
-static bool tell_unable(const struct cluster *c, uint8_t g, char *text, size_t size)
+static bool tell_unable(const struct cluster *c, uint8_t g, struct state_reason *r)
 {
         const struct cluster_group *group = &c->settings->group[g];
-        const char *before = c->tenure[g].files
-                                     ? "waits for files: "
-                                     : "waits for a carrier, an interface or an address of the node's own: ";
+        const char *before =
+                c->tenure[g].files
+                        ? "waiting for files on "
+                        : "waiting for a network carrier, an interface or the node's own address on ";
         uint64_t unable = 0;
 
         for (uint8_t i = 0; i < group->node_count; i++)
                 if (fitness(c, g, group->node[i]) == PLACE_UNABLE)
                         unable |= 1ULL << group->node[i];
+        if (!unable)
+                return false;
+        r->code = c->tenure[g].files ? CODE_WAITING_FOR_FILES : CODE_WAITING_FOR_NETWORK;
         for (uint64_t left = unable; left; left &= left - 1) {
-                append(text, size, "%s%s", before, node_name(c, (uint8_t)__builtin_ctzll(left)));
+                append(r->text, sizeof(r->text), "%s%s", before,
+                       node_name(c, (uint8_t)__builtin_ctzll(left)));
                 before = ", ";
         }
         if (unable & 1ULL << c->settings->self && c->tenure[g].lacks[0])
-                append(text, size, "; here %s", c->tenure[g].lacks);
-        return unable != 0;
+                append(r->text, sizeof(r->text), "; on this node: %s", c->tenure[g].lacks);
+        return true;
 }
 
-static enum group_state ownerless(const struct cluster *c, uint8_t g, const struct assignment *a, char *text,
-                                  size_t size)
+/* Returns true if the node's last attempt to start the group found one of its addresses in use. */
+static bool tell_conflict(const struct cluster *c, uint8_t g, uint8_t node, struct state_reason *r)
 {
-        const char *name = c->settings->group[g].name;
+        if (!peer_present(c, node) || !hold_on(c, node, g).refused)
+                return false;
+        set_reason(r, CODE_ADDRESS_CONFLICT,
+                   "duplicate IP address: another host uses the group's address; remove it from "
+                   "that host ('haven events --all %s' identifies the host); haven keeps retrying",
+                   c->settings->group[g].name);
+        return true;
+}
+
+static enum group_state ownerless(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                  struct state_reason *r)
+{
+        const struct cluster_group *group = &c->settings->group[g];
+        const char *name = group->name;
         struct placement_query q;
         struct placement p[CLUSTER_GROUPS_MAX];
 
-        if (tell_stopped(c, g, a, text, size))
+        if (tell_stopped(c, g, a, r))
                 return a->from == NODE_NONE ? GROUP_STOPPED : GROUP_STOPPING;
         uint8_t runner = a->spread == GROUP_ON_ONE ? NODE_NONE : everywhere_runner(c, g);
         if (runner != NODE_NONE) {
                 if (c->settings->vacant & 1ULL << runner)
-                        snprintf(text, size,
-                                 "it ran everywhere, and a node that is in no file any more may still run "
-                                 "it; if "
-                                 "that is off for good: haven confirm-off NODE");
+                        set_reason(r, CODE_LEAVING_EVERYWHERE,
+                                   "it ran everywhere, and a node that was removed from the cluster may "
+                                   "still run it; if that node is permanently off, run 'haven confirm-off "
+                                   "NODE'");
                 else
-                        snprintf(text, size,
-                                 "it ran everywhere, and %s has not said yet that it runs it no more; start "
-                                 "havend there, or take it out of the files for good",
-                                 node_name(c, runner));
+                        set_reason(r, CODE_LEAVING_EVERYWHERE,
+                                   "it ran everywhere, and %s has not confirmed that it stopped the group; "
+                                   "start havend there, or remove that node from the cluster",
+                                   node_name(c, runner));
                 return GROUP_BLOCKED;
         }
         placement_ask(c, &q);
         placement_compute(&q, p);
-        if (p[g].to == NODE_NONE && copies_blocked(c, g, a, text, size))
+        if (p[g].to == NODE_NONE && copies_blocked(c, g, a, r))
                 return GROUP_BLOCKED;
         if (p[g].to != NODE_NONE) {
-                snprintf(text, size, "goes to %s as soon as there is room", node_name(c, p[g].to));
+                if (!tell_conflict(c, g, p[g].to, r))
+                        set_reason(r, CODE_WAITING_FOR_CAPACITY,
+                                   "will start on %s as soon as that node has capacity",
+                                   node_name(c, p[g].to));
                 return GROUP_STOPPED;
         }
-        if (p[g].why == PLACEMENT_WAITS && tell_unable(c, g, text, size))
+        if (p[g].why == PLACEMENT_WAITS && tell_unable(c, g, r))
                 return GROUP_STOPPED;
         if (p[g].why == PLACEMENT_NO_ROOM) {
-                snprintf(text, size, "no fit node has room for it: 'haven explain %s' says why", name);
+                set_reason(r, CODE_NO_CAPACITY,
+                           "no eligible node has capacity for it; see 'haven explain %s'", name);
                 return GROUP_STOPPED;
         }
         if (a->failed) {
-                snprintf(text, size, "failed on every node that could run it; mend it, then 'haven clear %s'",
-                         name);
+                set_reason(r, CODE_MARKED_FAILED,
+                           "failed on every node that could run it; fix the cause, then run 'haven clear "
+                           "%s'",
+                           name);
                 return GROUP_FAILED;
         }
-        snprintf(text, size, "no node can run it now: 'haven explain %s' says why", name);
+        for (uint8_t i = 0; i < group->node_count; i++)
+                if (tell_conflict(c, g, group->node[i], r))
+                        return GROUP_STOPPED;
+        set_reason(r, CODE_NO_ELIGIBLE_NODE, "no node can run it now; see 'haven explain %s'", name);
         return GROUP_STOPPED;
 }
 
@@ -259,6 +329,7 @@ enum group_state cluster_group_on(const struct cluster *c, uint8_t group, uint8_
         return a && a->failed & 1ULL << node ? GROUP_FAILED : state_of(&h);
 }
 
+/* Appends "STATE on NODE, NODE". The state is left out if the group has started on all of its nodes. */
 static void name_nodes(const struct cluster *c, uint8_t g, enum group_state state, instant now, char *text,
                        size_t size)
 {
@@ -270,92 +341,105 @@ static void name_nodes(const struct cluster *c, uint8_t g, enum group_state stat
                 if (!present(c, node, now) || c->state.document.member[node].standby ||
                     cluster_group_on(c, g, node, now) != state)
                         continue;
-                append(text, size, first ? "%s%s on %s" : "%s%s, %s", text[0] && first ? "; " : "",
-                       first ? group_state_name(state) : "", node_name(c, node));
+                if (first && (text[0] || state != GROUP_STARTED))
+                        append(text, size, "%s%s ", text[0] ? "; " : "", group_state_name(state));
+                append(text, size, "%s%s", first ? "on " : ", ", node_name(c, node));
                 first = false;
         }
 }
 
-/* It had one node, which may hold it yet; false if that is over. */
-static bool tell_owed(const struct cluster *c, uint8_t g, const struct assignment *a, char *text, size_t size)
+static void tell_unconfirmed(const struct cluster *c, uint8_t g, const struct debt *debt,
+                             struct state_reason *r)
 {
         char advice[NOTE_TEXT];
 
+        debt_advice(c, g, debt, advice, sizeof(advice));
+        set_reason(r, CODE_RELEASE_UNCONFIRMED, "%s has not confirmed that it stopped this group; %s",
+                   node_name(c, debt->node), advice);
+}
+
+/* It had one node, which may hold it yet; false if that is over. */
+static bool tell_owed(const struct cluster *c, uint8_t g, const struct assignment *a, struct state_reason *r)
+{
         if (everywhere_may_begin(a))
                 return false;
-        if (a->debt_count == 0) {
-                snprintf(text, size, "runs everywhere once %s has let go of it",
-                         node_name(c, a->from != NODE_NONE ? a->from : a->owner));
-                return true;
-        }
-        debt_advice(c, g, &a->debt[0], advice, sizeof(advice));
-        snprintf(text, size, "nothing proves that %s let go of it; %s", node_name(c, a->debt[0].node),
-                 advice);
+        if (a->debt_count == 0)
+                set_reason(r, CODE_ENTERING_EVERYWHERE, "will run everywhere once %s has stopped it",
+                           node_name(c, a->from != NODE_NONE ? a->from : a->owner));
+        else
+                tell_unconfirmed(c, g, &a->debt[0], r);
         return true;
+}
+
+static void tell_dependency(const struct cluster *c, uint8_t g, struct state_reason *r)
+{
+        if (!waits_for(c, g))
+                return;
+        r->code = CODE_WAITING_FOR_DEPENDENCY;
+        append(r->text, sizeof(r->text), "%swaiting for %s to start first", r->text[0] ? "; " : "",
+               waits_for(c, g)->name);
 }
 
 /* The worst that can be said of any node that should run it. */
 static enum group_state everywhere_state(const struct cluster *c, uint8_t g, const struct assignment *a,
-                                         instant now, char *text, size_t size)
+                                         instant now, struct state_reason *r)
 {
         static const enum group_state worst[] = {GROUP_BLOCKED,  GROUP_FAILED,  GROUP_STOPPING,
                                                  GROUP_STARTING, GROUP_STOPPED, GROUP_STARTED};
-        enum group_state state = GROUP_STARTED;
+        enum group_state state = GROUP_STOPPED;
         bool found = false;
 
-        if (tell_owed(c, g, a, text, size))
+        if (tell_owed(c, g, a, r))
                 return GROUP_BLOCKED;
         for (size_t i = 0; i < sizeof(worst) / sizeof(worst[0]); i++) {
-                size_t before = strlen(text);
-                name_nodes(c, g, worst[i], now, text, size);
-                if (!found && strlen(text) > before) {
+                name_nodes(c, g, worst[i], now, r->text, sizeof(r->text));
+                if (!found && r->text[0]) {
                         found = true;
                         state = worst[i];
                 }
         }
-        if (state == GROUP_STARTED && found) {
-                memmove(text, text + strlen("started "), strlen(text) - strlen("started ") + 1);
-                return GROUP_STARTED;
+        if (state == GROUP_STOPPED && !tell_stopped(c, g, a, r))
+                tell_dependency(c, g, r);
+        if (state == GROUP_BLOCKED)
+                r->code = CODE_STOP_FAILED;
+        if (state == GROUP_FAILED) {
+                r->code = CODE_MARKED_FAILED;
+                append(r->text, sizeof(r->text), "; fix the cause, then run 'haven clear %s'",
+                       c->settings->group[g].name);
         }
-        if (state == GROUP_STOPPED || !found) {
-                char why[NOTE_TEXT] = "";
-                if (tell_stopped(c, g, a, why, sizeof(why)))
-                        snprintf(text, size, "%s", why);
-                else if (waits_for(c, g))
-                        append(text, size, "%swaits for %s", text[0] ? "; " : "", waits_for(c, g)->name);
-                return GROUP_STOPPED;
-        }
-        if (state == GROUP_FAILED)
-                append(text, size, "; mend it, then 'haven clear %s'", c->settings->group[g].name);
         return state;
 }
 
 static enum group_state owned(const struct cluster *c, uint8_t g, const struct assignment *a, instant now,
-                              char *text, size_t size)
+                              struct state_reason *r)
 {
         struct hold h = hold_on(c, a->owner, g);
 
         if (!present(c, a->owner, now)) {
-                snprintf(text, size, "%s is silent; taken when every lease it had is over",
-                         node_name(c, a->owner));
+                set_reason(r, CODE_OWNER_UNREACHABLE,
+                           "%s is unreachable; the group fails over when that node's lease has expired",
+                           node_name(c, a->owner));
                 return GROUP_STARTING;
         }
         if (h.state == HOLD_STUCK ||
             (a->from != NODE_NONE && !is_self(c, a->from) && hold_of(c, a->from, g)->state == HOLD_STUCK)) {
-                snprintf(text, size,
-                         "does not stop on %s; end it there by hand, it is tried again every 10 s",
-                         node_name(c, h.state == HOLD_STUCK ? a->owner : a->from));
+                set_reason(r, CODE_STOP_FAILED,
+                           "could not be stopped on %s; stop it there manually ('haven events --all %s' "
+                           "shows the cause); haven retries every 10 s",
+                           node_name(c, h.state == HOLD_STUCK ? a->owner : a->from),
+                           c->settings->group[g].name);
                 return GROUP_BLOCKED;
         }
         if (fitness(c, g, a->owner) == PLACE_UNABLE)
-                tell_unable(c, g, text, size);
+                tell_unable(c, g, r);
         bool current = epoch_equal(h.epoch, a->epoch);
         if (current && h.state == HOLD_STARTED)
                 return GROUP_STARTED;
         if (a->from != NODE_NONE && !is_self(c, a->from) && present(c, a->from, now) &&
             !c->facts[g][a->from].knows) {
-                snprintf(text, size, "nothing says that %s let go of it; %s", node_name(c, a->from),
-                         UNNAMED_ADVICE);
+                set_reason(r, CODE_GROUP_NOT_CONFIGURED,
+                           "%s has not confirmed that it stopped this group; %s", node_name(c, a->from),
+                           UNNAMED_ADVICE);
                 return GROUP_BLOCKED;
         }
         if (current && h.state == HOLD_FAILED)
@@ -363,32 +447,75 @@ static enum group_state owned(const struct cluster *c, uint8_t g, const struct a
         if (current && h.state == HOLD_STOPPING)
                 return GROUP_STOPPING;
         if (c->settings->group[g].data && a->debt_count && !c->settings->group[g].accept_split) {
-                char advice[NOTE_TEXT];
-                debt_advice(c, g, &a->debt[0], advice, sizeof(advice));
-                snprintf(text, size, "nothing proves that %s let go of its data; %s",
-                         node_name(c, a->debt[0].node), advice);
+                tell_unconfirmed(c, g, &a->debt[0], r);
                 return GROUP_BLOCKED;
         }
-        if (h.state < HOLD_STARTING && waits_for(c, g))
-                snprintf(text, size, "waits for %s, which it starts after", waits_for(c, g)->name);
+        if (h.state < HOLD_STARTING && !tell_conflict(c, g, a->owner, r))
+                tell_dependency(c, g, r);
         return GROUP_STARTING;
+}
+
+static enum group_state group_state(const struct cluster *c, uint8_t group, instant now,
+                                    struct state_reason *r)
+{
+        const struct assignment *a = assigned(c, group);
+
+        r->code = CODE_NONE;
+        r->text[0] = '\0';
+        if (!a && !copies_in_force(c) && copies_blocked(c, group, a, r))
+                return GROUP_BLOCKED; /* the leader may be one that does not know it */
+        if (!a) {
+                set_reason(r, CODE_NOT_PLACED, "no leader has assigned it to a node yet");
+                return GROUP_STOPPED;
+        }
+        if (c->settings->group[group].everywhere)
+                return everywhere_state(c, group, a, now, r);
+        return a->owner == NODE_NONE ? ownerless(c, group, a, r) : owned(c, group, a, now, r);
 }
 
 enum group_state cluster_group(const struct cluster *c, uint8_t group, instant now, char *text, size_t size)
 {
-        const struct assignment *a = assigned(c, group);
+        struct state_reason reason;
+        enum group_state state = group_state(c, group, now, &reason);
 
-        text[0] = '\0';
-        if (!a && !copies_in_force(c) && copies_blocked(c, group, a, text, size))
-                return GROUP_BLOCKED; /* the leader may be one that does not know it */
-        if (!a) {
-                snprintf(text, size, "no leader has placed it yet");
-                return GROUP_STOPPED;
+        text_copy(text, size, reason.text);
+        return state;
+}
+
+static bool lacks_quorum(const struct cluster *c, instant now)
+{
+        if (cluster_has_lease(c, now))
+                return false;
+        struct survival s = cluster_survival(c, now);
+        return survival_code(&s) == CODE_NO_QUORUM;
+}
+
+enum group_state cluster_group_status(const struct cluster *c, uint8_t group, instant now,
+                                      struct state_reason *ret_reason)
+{
+        const struct assignment *a = assigned(c, group);
+        enum group_state state = group_state(c, group, now, ret_reason);
+        bool pending = state == GROUP_STARTING || ret_reason->code == CODE_WAITING_FOR_CAPACITY;
+
+        if (!pending || c->settings->group[group].everywhere || !lacks_quorum(c, now))
+                return state;
+        if (ret_reason->code == CODE_OWNER_UNREACHABLE) {
+                /* The owner may still run the group on the other side of a partition. */
+                set_reason(ret_reason, CODE_NO_QUORUM,
+                           "its owner %s is unreachable, and no failover is possible without a quorum",
+                           node_name(c, a->owner));
+                return GROUP_BLOCKED;
         }
-        if (c->settings->group[group].everywhere)
-                return everywhere_state(c, group, a, now, text, size);
-        return a->owner == NODE_NONE ? ownerless(c, group, a, text, size)
-                                     : owned(c, group, a, now, text, size);
+        /* An owner that this node can reach may have a quorum with nodes that this node cannot reach. */
+        if (a->owner != NODE_NONE && hold_on(c, a->owner, group).state >= HOLD_STARTING)
+                return state;
+        set_reason(ret_reason, CODE_NO_QUORUM, "no quorum; the group starts when the quorum is restored");
+        return GROUP_STOPPED;
+}
+
+const char *cluster_failure(const struct cluster *c, uint8_t group)
+{
+        return c->tenure[group].failure;
 }
 
 struct timing cluster_timing(const struct cluster *c)
@@ -454,102 +581,4 @@ span cluster_watchdog(const struct cluster *c, uint8_t node)
 bool cluster_config_differs(const struct cluster *c, uint8_t node)
 {
         return !is_self(c, node) && c->peer[node].heard.us && c->peer[node].is.config != c->settings->config;
-}
-
-/* --- why --- */
-
-/* Each group in `groups`, by name. */
-static void append_names(const struct cluster *c, uint64_t groups, const char *before, char *text,
-                         size_t size)
-{
-        for (; groups; groups &= groups - 1) {
-                append(text, size, "%s%s", before, c->settings->group[__builtin_ctzll(groups)].name);
-                before = ", ";
-        }
-}
-
-/* What the node is to the group, and whether it has room beside those that belong there. */
-static void explain_node(const struct cluster *c, const struct placement_query *q, const struct placement *p,
-                         uint8_t g, uint8_t node, char *text, size_t size)
-{
-        uint64_t unit = placement_unit(q, g), others = 0;
-        uint32_t capacity = c->settings->capacity[node];
-        enum place own = (enum place)q->place[g][node], all = placement_place(q, unit, node);
-        uint8_t stranger;
-
-        for (uint8_t i = 0; i < c->settings->group_count; i++)
-                others |= p[i].to == node && !(unit & 1ULL << i) ? 1ULL << i : 0;
-        append(text, size, "%s", place_text(all));
-        if (own != all)
-                append(text, size, " (for one that it goes with)");
-        else if (is_self(c, node) && c->tenure[g].lacks[0])
-                append(text, size, " (%s)", c->tenure[g].lacks);
-        if (q->penalty[node])
-                append(text, size, ", less preferred by %u: a check of the node is down", q->penalty[node]);
-        if (!placement_room(q, unit, others, node, &stranger) && stranger < CLUSTER_GROUPS_MAX)
-                append(text, size, ", but %s belongs there, which it keeps apart from",
-                       c->settings->group[stranger].name);
-        else if (capacity && !c->settings->group[g].everywhere)
-                append(text, size, ", %u of %u taken by others, %u needed", placement_load(q, others, node),
-                       capacity, placement_load(q, unit | others, node) - placement_load(q, others, node));
-}
-
-static void explain_company(const struct cluster *c, const struct placement_query *q, uint8_t g, char *text,
-                            size_t size)
-{
-        const struct cluster_group *group = &c->settings->group[g];
-        uint64_t with = (placement_unit(q, g) & ~(1ULL << g)) | group->company;
-
-        if (with)
-                append_names(c, with, "goes with: ", text, size);
-        if (with)
-                append(text, size, "\n");
-        if (group->after)
-                append_names(c, group->after, "starts after: ", text, size);
-        if (group->after && waits_for(c, g))
-                append(text, size, "; %s is not started", waits_for(c, g)->name);
-        if (group->after)
-                append(text, size, "\n");
-}
-
-static void explain_owner(const struct cluster *c, const struct assignment *a, char *text, size_t size)
-{
-        if (a->from != NODE_NONE)
-                append(text, size, "a move is under way: waiting for %s to let go\n", node_name(c, a->from));
-        for (uint8_t i = 0; i < a->debt_count; i++)
-                append(text, size, "not proven released: epoch %u.%u on %s\n", a->debt[i].epoch.term,
-                       a->debt[i].epoch.n, node_name(c, a->debt[i].node));
-}
-
-void cluster_explain(const struct cluster *c, uint8_t group, instant now, char *text, size_t size)
-{
-        const struct cluster_group *wanted = &c->settings->group[group];
-        const struct assignment *a = document_group_const(&c->state.document, wanted->id);
-        struct placement_query q;
-        struct placement p[CLUSTER_GROUPS_MAX];
-        char state[NOTE_TEXT];
-
-        placement_ask(c, &q);
-        placement_compute(&q, p);
-        /* first, for it fills `state` */
-        const char *state_name = group_state_name(cluster_group(c, group, now, state, sizeof(state)));
-        text[0] = '\0';
-        append(text, size, "group %s: %s%s%s\n", wanted->name, state_name, state[0] ? ", " : "", state);
-        for (uint8_t i = 0; i < wanted->node_count; i++) {
-                uint8_t node = wanted->node[i];
-                append(text, size, "  %u. %s: ", i + 1, node_name(c, node));
-                explain_node(c, &q, p, group, node, text, size);
-                append(text, size, "%s\n", a && a->owner == node ? " (owner)" : "");
-        }
-        if (p[group].why == PLACEMENT_EVERYWHERE)
-                append(text, size, "belongs to: all of them, because it runs everywhere\n");
-        else
-                append(text, size, "belongs to: %s, because %s\n", node_name(c, p[group].to),
-                       placement_reason_text(p[group].why));
-        copies_explain(c, group, a, text, size);
-        explain_company(c, &q, group, text, size);
-        if (a)
-                explain_owner(c, a, text, size);
-        if (c->state.document.maintenance)
-                append(text, size, "maintenance is on: nothing moves\n");
 }

@@ -90,5 +90,5 @@ void core_access_tell(struct core *core, const struct request *r, const struct p
         name_user(core, by->login, login, sizeof(login));
         snprintf(text, sizeof(text), "%s%s%s%s: %s", name, behind ? " (" : "", behind ? login : "",
                  behind ? ")" : "", what);
-        core_tell(core, "order", r->group[0] ? r->group : r->node, 0, text);
+        core_tell(core, "order", CODE_COMMAND_RECEIVED, r->group[0] ? r->group : r->node, 0, text);
 }

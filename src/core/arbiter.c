@@ -1,5 +1,6 @@
 /* The arbiter as the core asks it. The weak ones are here: may this node stand in for the silent?
  * (rules.md rules 20 and 25) The strong ones have files of their own. */
+#include "base/duration.h"
 #include "core/core.h"
 
 #include <stdarg.h>
@@ -15,9 +16,20 @@ void core_arbiter_said(struct core *core, const char *format, ...)
         va_end(args);
 }
 
+const char *core_arbiter_result(enum arbiter_ask ask, bool yes, bool lost, bool older)
+{
+        if (older)
+                return "has an outdated state and is waiting for the leader to readmit it";
+        if (lost)
+                return "has lost its state and is waiting for the leader to readmit it";
+        if (ask == ARBITER_WATCH)
+                return "is reachable";
+        return yes ? "granted its vote" : "refused its vote";
+}
+
 static void answer(struct core *core, bool yes, instant asked, const char *text)
 {
-        core_arbiter_said(core, "%s, %.120s", yes ? "yes" : "no", text);
+        core_arbiter_said(core, "vote %s: %.120s", yes ? "granted" : "refused", text);
         core->arbiter_answered = instant_now();
         core_event(core, &(struct cluster_event){
                                  .kind = CLUSTER_EV_ARBITER, .yes = yes, .asked = asked, .text = text});
@@ -53,11 +65,11 @@ static void on_ping(void *user, const struct ping_answer *a)
 
         core->pinging = false;
         if (!a->any) {
-                answer(core, false, instant_now(), "no ping target answers");
+                answer(core, false, instant_now(), "no ping target responds");
                 return;
         }
-        snprintf(text, sizeof(text), "%s answers after %s",
-                 ip_format(&core->config->arbiter.target[a->which], target), span_format(a->rtt, rtt));
+        snprintf(text, sizeof(text), "%s responded in %s",
+                 ip_format(&core->config->arbiter.target[a->which], target), duration_readable(a->rtt, rtt));
         answer(core, true, a->sent_at, text);
 }
 
@@ -89,9 +101,9 @@ void core_ask_arbiter(struct core *core)
                 core_arbiter_etcd_ask(core, &core->todo.question);
         else if (cut_off(core))
                 answer(core, false, instant_now(),
-                       "none of our own interfaces has carrier: we are the one cut off");
+                       "no interface of this node has a carrier, so this node is the isolated one");
         else if (core->config->arbiter.kind == ARBITER_PING)
                 ask_ping(core);
         else
-                answer(core, true, instant_now(), "nobody is heard on any link");
+                answer(core, true, instant_now(), "no other node is reachable on any link");
 }

@@ -15,8 +15,8 @@ static void on_answer(void *user, const struct arbiter_answer *a, instant asked,
         struct core *core = user;
 
         if (a->ask != ARBITER_WATCH)
-                snprintf(core->arbiter_text, sizeof(core->arbiter_text), "%s to a %s of term %u, %.80s",
-                         a->yes ? "yes" : "no", arbiter_ask_name(a->ask), a->term, text);
+                snprintf(core->arbiter_text, sizeof(core->arbiter_text), "%s in term %u: %.80s",
+                         a->yes ? "granted its vote" : "refused its vote", a->term, text);
         core_event(core, &(struct cluster_event){
                                  .kind = CLUSTER_EV_ARBITER, .asked = asked, .arbiter = a, .text = text});
 }
@@ -36,7 +36,7 @@ static void on_state(void *user, bool works, const char *text)
         struct medium *relay = transport_relay(core->transport);
 
         if (works)
-                log_info("disk %s: works", core->config->arbiter.device);
+                log_info("disk %s: accessible", core->config->arbiter.device);
         else
                 log_warning("disk %s: %s", core->config->arbiter.device, text);
         if (relay)

@@ -2,6 +2,7 @@
  * newer question waits for the end of the one under way and replaces any that waits. */
 #include "core/core.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "child/child.h"
@@ -61,7 +62,7 @@ static void on_exit_of(void *user, int status)
         struct etcd_way *w = user;
         char how[CHILD_STATUS_TEXT];
 
-        log_warning("arbiter etcd: haven-etcd ended: %s", child_status_format(status, how));
+        log_warning("arbiter etcd: haven-etcd exited: %s", child_status_format(status, how));
         w->child = NULL;
         forget(w);
 }
@@ -129,7 +130,7 @@ static void log_trouble(struct etcd_way *w, const char *why)
 static void say_trouble(struct etcd_way *w, const char *why)
 {
         log_trouble(w, why);
-        core_arbiter_said(w->core, "no answer, %.100s", why);
+        core_arbiter_said(w->core, "no response: %.100s", why);
         core_event(w->core, &(struct cluster_event){.kind = CLUSTER_EV_ARBITER, .text = why});
 }
 
@@ -169,7 +170,7 @@ void core_arbiter_etcd_ask(struct core *core, const struct arbiter_question *q)
                                       (struct incarnation){.boot = l->boot, .core = l->core}, next->document);
         w->waits = true;
         if (w->busy && span_between(w->sent, next->asked).us > 2 * q->dead.us)
-                say_trouble(w, "haven-etcd does not come back");
+                say_trouble(w, "haven-etcd does not respond");
         if (!w->busy)
                 begin(w);
 }
@@ -193,14 +194,9 @@ static void tell(struct etcd_way *w)
         char took[SPAN_TEXT];
 
         memset(w->told, 0, sizeof(w->told));
-        core_arbiter_said(
-                w->core, "%s to %s of term %u, from %.48s after %s",
-                a->older  ? "the key is older than what it has told, waits for a leader"
-                : a->lost ? "the key is not there, waits for a leader"
-                : a->yes  ? "yes"
-                          : "no",
-                arbiter_ask_name(a->ask), a->term, w->reply.text,
-                span_format(span_us(span_between(w->now.asked, instant_now()).us / 1000 * 1000), took));
+        core_arbiter_said(w->core, "%.48s %s (round trip %s)", w->reply.text,
+                          core_arbiter_result(a->ask, a->yes, a->lost, a->older),
+                          duration_readable(span_between(w->now.asked, instant_now()), took));
         tell_brain(w);
 }
 
@@ -208,8 +204,7 @@ static void tell(struct etcd_way *w)
 static void tell_unwritten(struct etcd_way *w)
 {
         log_trouble(w, w->reply.text);
-        core_arbiter_said(w->core, "yes to %s of term %u, but it takes no writes: %.100s",
-                          arbiter_ask_name(w->answer.ask), w->answer.term, w->reply.text);
+        core_arbiter_said(w->core, "granted its vote, but does not accept writes: %.100s", w->reply.text);
         tell_brain(w);
 }
 
@@ -254,7 +249,7 @@ static void take_reply(struct etcd_way *w)
                 judge(w);
         } else {
                 say_trouble(w,
-                            "the key's value is none of haven's: delete the key, or take another key-prefix");
+                            "the etcd key was not written by haven; delete it or choose another key-prefix");
         }
 }
 
@@ -327,6 +322,6 @@ bool core_arbiter_etcd_votes(struct core *core, char why[static ETCD_TEXT])
         child_forget(w->child, 0);
         close(pair[0]);
         w->reply.text[sizeof(w->reply.text) - 1] = '\0';
-        text_copy(why, ETCD_TEXT, answered ? w->reply.text : "it does not answer");
+        text_copy(why, ETCD_TEXT, answered ? w->reply.text : "etcd does not respond");
         return answered && w->reply.result != ETCD_FAILED;
 }

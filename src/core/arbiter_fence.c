@@ -39,12 +39,13 @@ void core_arbiter_fence_ask(struct core *core, const struct arbiter_question *q)
 
         core->fence_asked = now;
         if (q->ask != ARBITER_WATCH)
-                snprintf(core->arbiter_text, sizeof(core->arbiter_text), "%s, %s %s",
-                         core->fence_answer.yes ? "yes" : "no", name, text);
+                snprintf(core->arbiter_text, sizeof(core->arbiter_text), "vote %s: %s %s",
+                         core->fence_answer.yes ? "granted" : "refused", name, text);
         uv_timer_start(&core->fence_timer, on_timer, 0, 0);
         if (begin) {
-                core_tell(core, "fence", name, 0,
-                          "it is silent, and its vote is needed -> the leader switches it off");
+                core_tell(core, "fence", CODE_FENCE_STARTED, name, 0,
+                          "powering the node off: it is unreachable, and this node cannot have a "
+                          "quorum until it is off");
                 core_fence(core, other(core));
         }
 }

@@ -6,6 +6,7 @@
  */
 #include "core/core.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "heartbeat/inquiry.h"
@@ -71,7 +72,7 @@ static void say_silence(struct witness_way *w, const char *why)
 {
         char text[IP_TEXT];
 
-        core_arbiter_said(w->core, "no answer from %s, %s",
+        core_arbiter_said(w->core, "no response from %s; %s",
                           ip_format(&w->core->config->arbiter.target[0], text), why);
         core_event(w->core, &(struct cluster_event){.kind = CLUSTER_EV_ARBITER, .text = why});
 }
@@ -103,7 +104,8 @@ void core_arbiter_witness_ask(struct core *core, const struct arbiter_question *
         const char *name = core->config->node[core->self].name;
 
         if (w->unanswered_since.us != 0 && span_between(w->unanswered_since, instant_now()).us >= q->dead.us)
-                say_silence(w, "is it up, reachable over UDP, and has it this cluster's name and key?");
+                say_silence(w, "check that haven-witness runs there, is reachable over UDP, and has this "
+                               "cluster's name and key");
         if (w->unanswered_since.us != 0)
                 w->asks_by_second = !w->asks_by_second;
         w->question = witness_question_of(q, name, (struct incarnation){.boot = l->boot, .core = l->core},
@@ -123,7 +125,7 @@ static void refuse(struct witness_way *w, enum packet_refusal why, const struct 
                 return; /* said already */
         w->refused = why;
         ip_from_sockaddr(from, &ip);
-        log_warning("arbiter witness: packet from %s refused: %s", ip_format(&ip, text),
+        log_warning("arbiter witness: rejected a packet from %s: %s", ip_format(&ip, text),
                     packet_refusal_name(why));
 }
 
@@ -146,14 +148,10 @@ static void take(struct witness_way *w, const struct witness_answer *a, const st
         struct arbiter_answer told = witness_answer_for(a, &document);
         instant now = instant_now();
         ip_from_sockaddr(from, &ip);
-        core_arbiter_said(w->core, "%s to %s of term %u, from %s after %s%s",
-                          a->older  ? "its state is older than what it has told, it waits for a leader"
-                          : a->lost ? "it has lost its state and waits for a leader"
-                          : a->yes  ? "yes"
-                                    : "no",
-                          arbiter_ask_name(a->ask), a->term, ip_format(&ip, text),
-                          span_format(span_us(span_between(asked->at, now).us / 1000 * 1000), took),
-                          a->again ? " (it has just been restarted)" : "");
+        core_arbiter_said(w->core, "%s %s (round trip %s)%s", ip_format(&ip, text),
+                          core_arbiter_result(a->ask, a->yes, a->lost, a->older),
+                          duration_readable(span_between(asked->at, now), took),
+                          a->again ? "; it has just been restarted" : "");
         core_event(w->core,
                    &(struct cluster_event){
                            .kind = CLUSTER_EV_ARBITER, .asked = asked->at, .arbiter = &told, .text = text});

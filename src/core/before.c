@@ -78,7 +78,7 @@ void core_before_keep(struct core *core)
                 error = file_replace(path, text, strlen(text), 0600);
         free(text);
         if (error)
-                log_warning("%s in %s: cannot be written: %s", PATH_RUNNING, core->options.run_dir,
+                log_warning("cannot write %s in %s: %s", PATH_RUNNING, core->options.run_dir,
                             strerror(-error));
 }
 
@@ -90,9 +90,9 @@ void core_before_tell(struct core *core)
                 return;
         core->file_refused = false;
         snprintf(text, sizeof(text),
-                 "%s does not name what runs here, or has another 'everywhere' for it -> the core goes on "
-                 "with "
-                 "the configuration before it; 'haven reload' says which group, 'haven stop' ends it",
+                 "%s lacks a group that runs on this node, or changes its 'everywhere' setting, "
+                 "so the previous configuration stays in effect; 'haven reload' names the "
+                 "group, and 'haven stop' stops it",
                  core->config->path);
-        core_tell(core, "config", "", ALERT_BLOCKED, text);
+        core_tell(core, "config", CODE_CONFIG_REJECTED, "", ALERT_BLOCKED, text);
 }

@@ -121,9 +121,10 @@ static void tell_who(struct core *core, const struct request *c)
         char text[160];
 
         snprintf(text, sizeof(text),
-                 c->kind == REQUEST_FENCE ? "%s has ordered to switch it off" : "%s says that it is off",
-                 c->text[0] ? c->text : "somebody");
-        core_tell(core, "order", c->node, 0, text);
+                 c->kind == REQUEST_FENCE ? "%s requested that the node be fenced"
+                                          : "%s declared that the node is off",
+                 c->text[0] ? c->text : "an unknown user");
+        core_tell(core, "order", CODE_COMMAND_RECEIVED, c->node, 0, text);
 }
 
 void core_command(void *user, const struct request *c, struct api_reply *reply)
@@ -136,7 +137,7 @@ void core_command(void *user, const struct request *c, struct api_reply *reply)
         case REQUEST_RESTART: core_restart(core, reply); break;
         case REQUEST_CONFIRM:
                 error = core_confirm(core);
-                api_reply_send(reply, error, error ? "no reload waits for a confirmation" : "confirmed");
+                api_reply_send(reply, error, error ? "no reload is waiting for confirmation" : "confirmed");
                 break;
         case REQUEST_FENCE:
         case REQUEST_CONFIRM_OFF:
@@ -178,7 +179,7 @@ static bool has_place(const struct core *core, const struct config_group *g)
 /* Whoever empties the last node of a group stops it, and may not have meant to. */
 static const char *standby_text(const struct core *core, char *text, size_t size)
 {
-        const char *before = "done; no node is left for ";
+        const char *before = "done; no online node is left to run ";
         size_t used = 0;
 
         text_copy(text, size, order_error_text(ORDER_DONE));
@@ -191,23 +192,66 @@ static const char *standby_text(const struct core *core, char *text, size_t size
         return text;
 }
 
+static const char *refused_move_text(const struct core *core, const struct request *c, char *text,
+                                     size_t size)
+{
+        int group = config_find_group(core->config, c->group), node = config_find_node(core->config, c->node);
+        char why[NOTE_TEXT];
+        enum code code = group < 0 || node < 0 ? CODE_ELIGIBLE
+                                               : cluster_eligibility(core->brain, (uint8_t)group,
+                                                                     (uint8_t)node, why, sizeof(why));
+
+        if (code == CODE_ELIGIBLE)
+                text_format(text, size, "cannot move %s%s%s now; see 'haven explain %s'", c->group,
+                            c->node[0] ? " to " : "", c->node, c->group);
+        else if (code == CODE_MARKED_FAILED)
+                text_format(text, size,
+                            "cannot move %s to %s: %s; fix the cause and run 'haven clear %s' first",
+                            c->group, c->node, why, c->group);
+        else
+                text_format(text, size, "cannot move %s to %s (%s); see 'haven explain %s'", c->group,
+                            c->node, why, c->group);
+        return text;
+}
+
 /* `clear` may move a group that is well: who forgives its failures is told so. */
 static const char *order_text(const struct core *core, const struct request *c, enum order_error error,
                               char *text, size_t size)
 {
         if (c->kind == REQUEST_STANDBY && error == ORDER_DONE)
                 return standby_text(core, text, size);
+        if (c->kind == REQUEST_MOVE && error == ORDER_NOT_POSSIBLE)
+                return refused_move_text(core, c, text, size);
         if (c->kind == REQUEST_UNLOCK && error == ORDER_UNKNOWN)
                 return order_error_text(ORDER_FREE);
         if (c->kind == REQUEST_UNLOCK && error == ORDER_DONE)
-                return "done: its program is told to end";
+                return "done: the program that holds the lock was asked to exit";
         if (error != ORDER_DONE || c->kind != REQUEST_CLEAR)
                 return order_error_text(error);
         int group = config_find_group(core->config, c->group);
         bool everywhere = group >= 0 && core->config->group[group].everywhere;
-        snprintf(text, size, "done: %s may run on all its nodes%s", c->group,
-                 everywhere ? "" : ", and goes to the one that it prefers");
+        snprintf(text, size, "done: %s may run on all its nodes again%s", c->group,
+                 everywhere ? "" : " and moves to its preferred node");
         return text;
+}
+
+static enum api_error error_code(const struct request *c, enum order_error error)
+{
+        switch (error) {
+        case ORDER_DONE: break;
+        case ORDER_NO_LEADER: return API_ERROR_NO_LEADER;
+        case ORDER_UNKNOWN: return c->kind == REQUEST_UNLOCK ? API_ERROR_LOCK_NOT_HELD : API_ERROR_NOT_FOUND;
+        case ORDER_NOT_POSSIBLE: return API_ERROR_NOT_ELIGIBLE;
+        case ORDER_BUSY: return API_ERROR_BUSY;
+        case ORDER_ALIVE: return API_ERROR_NODE_ALIVE;
+        case ORDER_NO_DEVICE: return API_ERROR_NO_FENCE_DEVICE;
+        case ORDER_SELF: return API_ERROR_NODE_IS_LEADER;
+        case ORDER_SERVED: return API_ERROR_NO_LOSS_TO_ACCEPT;
+        case ORDER_EARLIER: return API_ERROR_UPGRADE_REQUIRED;
+        case ORDER_NO_DATA: return API_ERROR_NO_DATA;
+        case ORDER_FREE: return API_ERROR_LOCK_NOT_HELD;
+        }
+        return API_ERROR_NONE;
 }
 
 void core_order_done(struct core *core, const struct order_done *done)
@@ -219,9 +263,13 @@ void core_order_done(struct core *core, const struct order_done *done)
                 core->order[i].id = 0;
                 if (done->error == ORDER_DONE && core->order[i].command.kind == REQUEST_MAINTENANCE)
                         core_maintenance_ordered(core, &core->order[i].command);
-                char text[320];
-                api_reply_send(reply, done->error == ORDER_DONE ? 0 : -EAGAIN,
-                               order_text(core, &core->order[i].command, done->error, text, sizeof(text)));
+                const struct request *c = &core->order[i].command;
+                char buffer[NOTE_TEXT];
+                const char *text = order_text(core, c, done->error, buffer, sizeof(buffer));
+                if (done->error == ORDER_DONE)
+                        api_reply_send(reply, 0, text);
+                else
+                        api_reply_refuse(reply, error_code(c, done->error), text);
                 return;
         }
 }

@@ -28,9 +28,9 @@ static void keep(const struct core *core)
         if (!error)
                 error = n < 0 ? -ENOMEM : file_replace(path, text, (size_t)n, 0600);
         if (error)
-                log_warning(
-                        "%s in %s: cannot be written: %s; if the core dies, the reload counts as confirmed",
-                        PATH_UNCONFIRMED, core->options.run_dir, strerror(-error));
+                log_warning("cannot write %s in %s: %s; if haven-core restarts, the reload counts as "
+                            "confirmed",
+                            PATH_UNCONFIRMED, core->options.run_dir, strerror(-error));
         if (n >= 0)
                 free(text);
 }
@@ -45,8 +45,8 @@ static void forget(const struct core *core)
 
 static void tell_taken_back(struct core *core)
 {
-        core_tell(core, "config", "", 0,
-                  "nobody confirmed the reload in time -> the old configuration is in force again");
+        core_tell(core, "config", CODE_RELOAD_REVERTED, "", 0,
+                  "the reload was not confirmed in time; reverted to the previous configuration");
 }
 
 static void go_back(uv_timer_t *timer)
@@ -59,12 +59,11 @@ static void go_back(uv_timer_t *timer)
         struct config *unconfirmed = core_put_in_place(core, before, NULL, NULL);
         if (!unconfirmed) {
                 forget(core);
-                core_tell(
-                        core, "config", "", ALERT_BLOCKED,
-                        fits ? "nobody confirmed the reload, but groups run that only the new configuration "
-                               "has -> it stays"
-                             : "nobody confirmed the reload, but the old configuration has no room beside "
-                               "the locks of programs -> the new one stays");
+                core_tell(core, "config", CODE_REVERT_FAILED, "", ALERT_BLOCKED,
+                          fits ? "the reload was not confirmed, but cannot be reverted: groups that exist "
+                                 "only in the new configuration are running"
+                               : "the reload was not confirmed, but cannot be reverted: the previous "
+                                 "groups and the current locks together would exceed the limit");
                 config_free(before);
                 return;
         }
@@ -99,7 +98,7 @@ const char *core_confirm_reloaded(struct core *core, struct config *old)
                 wait_until(core, core->before_at);
         else
                 config_free(old);
-        return core->before ? "taken back unless 'haven confirm' comes in time" : "reloaded";
+        return core->before ? "reloaded; run 'haven confirm' in time, or the reload is reverted" : "reloaded";
 }
 
 int core_confirm(struct core *core)
@@ -110,7 +109,7 @@ int core_confirm(struct core *core)
         config_free(core->before);
         core->before = NULL;
         forget(core);
-        core_tell(core, "config", "", 0, "the reload is confirmed");
+        core_tell(core, "config", CODE_RELOAD_CONFIRMED, "", 0, "the reload was confirmed");
         return 0;
 }
 

@@ -93,10 +93,10 @@ void core_copies_recall(struct core *core)
                 data_memory_find(&s, core->data_dir, name);
                 if (!name[0])
                         continue;
-                log_warning(
-                        "group %s: %s %s is called %s in %s, and its copies would not count by that name: it goes on as %s; "
-                        "write that there",
-                        g->name, resource_kind_name(r->kind), name, r->name, core->options.config, name);
+                log_warning("group %s: %s %s was renamed to %s in %s, but its existing data is "
+                            "registered under the old name; continuing as %s; restore that name in the "
+                            "file",
+                            g->name, resource_kind_name(r->kind), name, r->name, core->options.config, name);
                 text_copy(r->name, sizeof(r->name), name);
         }
 }
@@ -138,8 +138,8 @@ bool core_copies_keep_names(const char *names, const struct config *fresh, FILE 
                     strcmp(r->data, data) != 0 || strcmp(r->name, name) == 0)
                         continue;
                 fprintf(to,
-                        "group %s: %s %s is called %s in the file, and its copies would not count by that name: "
-                        "leave it\n",
+                        "group %s: %s %s cannot be renamed to %s, because its existing data is "
+                        "registered under the old name; keep the old name\n",
                         group, kind, name, r->name);
                 keep = false;
         }

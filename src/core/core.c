@@ -29,13 +29,14 @@ static int read_config(struct core *core)
         if (!core->config)
                 return HAVEND_EXIT_CONFIG;
         if (!good)
-                log_warning("%s: an earlier release took it, so this one runs by it all the same; mend what "
-                            "is said above, for 'haven reload' refuses it",
+                log_warning("%s: starting despite the errors above, because an earlier release accepted "
+                            "this file; fix them, or 'haven reload' will reject the file",
                             core->options.config);
         core->self = config_find_host(core->config, core->options.node);
         if (core->self < 0) {
                 fprintf(stderr,
-                        "%s: there is no node '%s' in it: name this machine's node with havend -n NODE\n",
+                        "%s: node '%s' is not defined; give this machine's node name with 'havend -n "
+                        "NODE'\n",
                         core->options.config, core->options.node);
                 return HAVEND_EXIT_CONFIG;
         }
@@ -58,8 +59,8 @@ static int arrange(struct core *core)
         int error = config_arrange(core->config, ids, s.document.member_count);
         if (error) {
                 fprintf(stderr,
-                        "the cluster has had more than %d nodes by now: stop havend on all, 'haven init "
-                        "--force' on all, and start them\n",
+                        "the cluster has had more than %d nodes over its lifetime; stop havend on "
+                        "all nodes, run 'haven init --force' on each, and start havend again\n",
                         NODES_MAX);
                 return error;
         }
@@ -105,16 +106,18 @@ static void on_refused(void *user, int node, int link, enum packet_refusal why, 
         struct core *core = user;
         char text[IP_TEXT];
 
-        log_warning("link %d: packets from %s (%s) are refused: %s", link,
-                    from ? ip_format(from, text) : "it",
-                    node < 0 ? "no node of ours" : core->config->node[node].name, packet_refusal_name(why));
+        log_warning("link %d: rejecting packets from %s (%s): %s", link,
+                    from ? ip_format(from, text) : "the peer",
+                    node < 0 ? "not a cluster node" : core->config->node[node].name,
+                    packet_refusal_name(why));
+        core_mismatch_record(core, node, why);
 }
 
 static void on_link(void *user, int node, int link, int error)
 {
         struct core *core = user;
         char name[LINK_NAME], cause[PRIVILEGE_TEXT];
-        const char *to = node < 0 ? "our own end" : core->config->node[node].name;
+        const char *to = node < 0 ? "local endpoint" : core->config->node[node].name;
 
         config_link_name(core->config, link, core->self, node < 0 ? core->self : node, name);
         if (error == -EACCES && node < 0 && core->config->port < IPPORT_RESERVED &&
@@ -142,7 +145,7 @@ static void on_usr2(uv_signal_t *signal, int number)
 {
         struct core *core = signal->data;
 
-        log_info("core: ends for a restart");
+        log_info("core: exiting for a restart");
         core->exiting = core->succeeded = true;
         uv_stop(core->loop);
 }
@@ -158,7 +161,7 @@ static void on_life(uv_poll_t *poll, int status, int events)
         struct core *core = poll->data;
 
         uv_poll_stop(poll);
-        log_error("core: the supervisor is dead -> leaving the cluster");
+        log_error("core: the supervisor process has exited; leaving the cluster");
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_LEAVE});
 }
 
@@ -408,7 +411,7 @@ int main(int argc, char **argv)
                 return core_rehearse(core);
         int error = inheritance_take(&core->inherited);
         if (error || sodium_init() < 0) {
-                fprintf(stderr, "haven-core is started by havend, not by hand\n");
+                fprintf(stderr, "haven-core is started by havend and cannot be run directly\n");
                 return HAVEND_EXIT_FAILURE;
         }
         log_open("haven-core", core->options.foreground,

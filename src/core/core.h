@@ -41,6 +41,13 @@ struct core_order {
         struct request command;
 };
 
+/* The last time that a node's heartbeats were rejected because of their key or cluster name. */
+struct core_mismatch {
+        enum packet_refusal why;
+        instant at;
+        bool reported;
+};
+
 struct core {
         struct options options;
         struct inheritance inherited;
@@ -128,7 +135,8 @@ struct core {
         struct etcd_way *etcd;       /* likewise */
         bool pinging;
         instant arbiter_answered; /* LONG_AGO: not yet */
-        char arbiter_text[128];
+        char arbiter_text[208];
+        struct core_mismatch mismatch[NODES_MAX];
 
         uint32_t next_order;
         struct core_order order[CORE_ORDERS_MAX];
@@ -299,6 +307,8 @@ void core_stop_failed(struct core *core, int group);
 
 /* arbiter.c */
 void core_ask_arbiter(struct core *core);
+/* Describes a response of a strong arbiter; the caller puts the arbiter's name before it. */
+const char *core_arbiter_result(enum arbiter_ask ask, bool yes, bool lost, bool older);
 /* What the arbiter said last, for people. */
 void core_arbiter_said(struct core *core, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
@@ -346,9 +356,16 @@ void core_pill_keys(struct core *core, const struct keyring *keys);
 /* Each turn: haven-pill runs where the configuration wants it. */
 void core_pill_turn(struct core *core);
 
+/* mismatch.c */
+/* Records that the node's packets are rejected. */
+void core_mismatch_record(struct core *core, int node, enum packet_refusal why);
+/* Replaces the reason of an offline node if its heartbeats arrive with the wrong key or cluster name. */
+void core_mismatch_explain(const struct core *core, int node, instant now, struct state_reason *reason);
+
 /* history.c */
 void core_note(struct core *core, const struct note *note);
-void core_tell(struct core *core, const char *kind, const char *subject, unsigned alert, const char *text);
+void core_tell(struct core *core, const char *kind, enum code code, const char *subject, unsigned alert,
+               const char *text);
 
 /* state.c */
 void core_save(struct core *core);

@@ -27,7 +27,7 @@ static void on_outcome(void *user, int node, const char *text)
 {
         struct core *core = user;
 
-        core_tell(core, "fence", core->config->node[node].name, 0, text);
+        core_tell(core, "fence", CODE_FENCE_OUTCOME, core->config->node[node].name, 0, text);
 }
 
 int core_fence_open(struct core *core)
@@ -47,8 +47,8 @@ void core_fence(struct core *core, int node)
 
         if (error)
                 on_fenced(core, node, false, instant_now(),
-                          error == -EALREADY ? "the call before is still at work"
-                          : error == -ENODEV ? "no fence section names it"
+                          error == -EALREADY ? "the previous fencing attempt is still running"
+                          : error == -ENODEV ? "no fence section lists the node"
                                              : strerror(-error));
 }
 
@@ -100,8 +100,10 @@ void core_watchdog(struct core *core)
         if (state == LEDGER_WATCHDOG_ARMED)
                 wait = span_add(timing_stretched(watchdog_longest(l->watchdog_armed_s)),
                                 core->config->watchdog.reset);
-        core_tell(core, "watchdog", core->config->node[core->self].name,
-                  state == LEDGER_WATCHDOG_ARMED ? 0 : ALERT_BLOCKED, core_watchdog_text(core, text));
+        core_tell(core, "watchdog",
+                  state == LEDGER_WATCHDOG_ARMED ? CODE_WATCHDOG_ARMED : CODE_WATCHDOG_UNRELIABLE,
+                  core->config->node[core->self].name, state == LEDGER_WATCHDOG_ARMED ? 0 : ALERT_BLOCKED,
+                  core_watchdog_text(core, text));
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_WATCHDOG, .wait = wait});
 }
 
@@ -114,10 +116,10 @@ const char *core_watchdog_text(struct core *core, char text[static VIEW_WATCHDOG
         if (!core->config->watchdog.present)
                 return text;
         if (state == LEDGER_WATCHDOG_ARMED)
-                snprintf(text, VIEW_WATCHDOG, "armed, %us (%s)", l->watchdog_armed_s, l->watchdog_identity);
+                snprintf(text, VIEW_WATCHDOG, "armed, %u s (%s)", l->watchdog_armed_s, l->watchdog_identity);
         else if (state == LEDGER_WATCHDOG_LOOSE)
                 snprintf(text, VIEW_WATCHDOG,
-                         "armed, %us, but not if havend is killed: load %.31s with nowayout=1",
+                         "armed, %u s, but killing havend would disarm it; load %.31s with nowayout=1",
                          l->watchdog_armed_s, l->watchdog_identity);
         else if (state < 0)
                 snprintf(text, VIEW_WATCHDOG, "not armed: %.40s: %s", l->watchdog_device, strerror(-state));
@@ -136,8 +138,9 @@ void core_stop_failed(struct core *core, int group)
         const struct ledger_group *entry = ledger_group(core->inherited.ledger, g->id);
         if (!entry || entry->epoch_n == 0)
                 return;
-        core_tell(core, "fence", core->config->node[core->self].name, ALERT_DOWN,
-                  "a group does not stop here, and its configuration says reset -> this node resets itself");
+        core_tell(core, "fence", CODE_SELF_RESET, core->config->node[core->self].name, ALERT_DOWN,
+                  "resetting this node: a group could not be stopped, and its configuration "
+                  "requests a reset");
         atomic_store(&core->inherited.ledger->reset_wanted, LEDGER_RESET_STOP);
         wake_supervisor(core);
 }

@@ -57,7 +57,7 @@ static uint8_t goes_to(const struct core *core, const struct placement *to, int 
         if (to[group].to == NODE_NONE || from == NODE_NONE || !(lost & 1ULL << from) ||
             !stays_blocked(core, &core->settings->group[group], from))
                 return to[group].to;
-        *ret_why = "nothing would prove that its node lets go of the data";
+        *ret_why = "nothing could confirm that the failed node stopped using the data";
         return NODE_NONE;
 }
 
@@ -67,7 +67,7 @@ static json_t *moves_json(const struct core *core, const struct placement *to, u
 
         for (int g = 0; g < (int)core->config->group_count; g++) { /* locks are behind them */
                 const struct cluster_group *group = &core->settings->group[g];
-                const char *why = "no majority is left";
+                const char *why = "the quorum would be lost";
                 uint8_t from = owner_of(core, g),
                         node = quorum ? goes_to(core, to, g, lost, &why) : NODE_NONE;
                 if (!group->everywhere && from != node)
@@ -106,10 +106,14 @@ static json_t *move_case(const struct core *core, uint8_t group, uint8_t node)
         what_if(core->brain, &what, to, &place);
         json_t *json = case_json("move", core->settings->group[group].name, node_of(core, node), true,
                                  moves_json(core, to, 0, true));
-        if (to[group].to != node)
-                json_object_set_new(json, "refused",
-                                    json_string(place == PLACE_FIT ? placement_reason_text(PLACEMENT_NO_ROOM)
-                                                                   : place_text(place)));
+        if (to[group].to == node)
+                return json;
+        json_object_set_new(json, "refused",
+                            json_string(place == PLACE_FIT ? placement_reason_text(PLACEMENT_NO_ROOM)
+                                                           : place_text(place)));
+        json_object_set_new(
+                json, "code",
+                json_string(code_name(place == PLACE_FIT ? CODE_NO_CAPACITY : place_code(place))));
         return json;
 }
 
@@ -122,7 +126,7 @@ int core_foresee(void *user, const struct request *r, char *text, size_t size, j
         if ((r->node[0] && node < 0) || (r->group[0] && group < 0))
                 return -ENOENT;
         if (r->group[0] && !r->node[0]) {
-                snprintf(text, size, "foresee needs the member 'node', too: where to would %s go?", r->group);
+                snprintf(text, size, "foresee needs the member 'node' as the target for group %s", r->group);
                 return -EINVAL;
         }
         *ret_cases = json_array();

@@ -26,8 +26,8 @@ static bool guard_held(struct core *core)
                         error = takeover_gate_guard(core->takeover, &a->ip, a->prefix, state == LEDGER_HELD);
         }
         if (error)
-                snprintf(core->gate_text, sizeof(core->gate_text), "an address cannot be noted: %s",
-                         strerror(-error));
+                snprintf(core->gate_text, sizeof(core->gate_text),
+                         "cannot register an address with the filter: %s", strerror(-error));
         return !error;
 }
 
@@ -52,9 +52,13 @@ void core_gate_open(struct core *core)
         /* one that an earlier core hung there would shut, and nobody would open it again */
         takeover_gate_close(core->takeover, core_gate_instance(core));
         if (wish == GATE_WISH_REQUIRE)
-                log_error("gate: %s; gate = require: no address is taken without it", core->gate_text);
+                log_error("the eBPF lease filter is unavailable: %s; because of 'gate = require', this "
+                          "node takes no address",
+                          core->gate_text);
         else if (wish == GATE_WISH_TRY)
-                log_warning("gate: %s; the kernel's address lifetime takes its place", core->gate_text);
+                log_warning("the eBPF lease filter is unavailable: %s; relying on the kernel's address "
+                            "lifetime instead",
+                            core->gate_text);
 }
 
 void core_gate_view(const struct core *core, struct view *v)

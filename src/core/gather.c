@@ -277,8 +277,9 @@ void core_gather(void *user, int count, struct api_reply *reply)
 
         if (core->gather->asking || count > EVENTS_MAX) {
                 api_reply_send(reply, -EBUSY,
-                               count > EVENTS_MAX ? "of all nodes together, 200 events at most can be had"
-                                                  : "somebody else asks all nodes just now: try again");
+                               count > EVENTS_MAX
+                                       ? "at most 200 events can be requested from all nodes"
+                                       : "another client is collecting the events of all nodes; try again");
                 return;
         }
         struct asking *q = calloc(1, sizeof(*q));

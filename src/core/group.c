@@ -73,9 +73,9 @@ void core_addresses_reload(struct core *core)
         }
         for (size_t g = 0; g < core->config->group_count; g++)
                 if (ledger_state(&entry(core, (int)g)->state) == LEDGER_HELD && !hold_addresses(core, (int)g))
-                        log_error(
-                                "group %s: an address is not in the ledger: the supervisor cannot release it",
-                                core->config->group[g].name);
+                        log_error("group %s: cannot record an address in shared memory, so the supervisor "
+                                  "cannot remove it if haven-core fails",
+                                  core->config->group[g].name);
 }
 
 static void each_address(struct core *core, int group, bool (*change)(struct ledger_address *))
@@ -130,10 +130,11 @@ static void start(struct core *core, const struct cluster_action *a)
         if (!held || !hold_addresses(core, a->group)) {
                 if (held)
                         free_group(core, a->group);
-                core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_START_FAILED,
-                                                         .group = a->group,
-                                                         .epoch = a->epoch,
-                                                         .text = "the supervisor is still releasing it"});
+                core_event(core,
+                           &(struct cluster_event){.kind = CLUSTER_EV_START_FAILED,
+                                                   .group = a->group,
+                                                   .epoch = a->epoch,
+                                                   .text = "the supervisor is still stopping the group"});
                 return;
         }
         engine_start(core->engine, a->group, to_engine(a->epoch), ENGINE_ALL, a->probe);
@@ -207,7 +208,8 @@ static void tell_check(struct core *core, int group, int check, bool up, const c
         unsigned alert = up && was_down ? ALERT_UP : !up && !was_down ? ALERT_DOWN : 0;
 
         *down = up ? *down & (uint8_t)~bit : *down | bit;
-        core_tell(core, up ? "check-up" : "check-down", core->config->group[group].name, alert, text);
+        core_tell(core, up ? "check-up" : "check-down", up ? CODE_CHECK_PASSED : CODE_CHECK_FAILED,
+                  core->config->group[group].name, alert, text);
 }
 
 static void on_check_result(void *user, uint32_t id, const struct check_result *result)
@@ -229,7 +231,7 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
         const struct config_group *g = &core->config->group[group];
         snprintf(text, sizeof(text), "check %s: %s", check->name, result->text);
         switch (result->state) {
-        case VERDICT_UNKNOWN: core_tell(core, "check-unknown", g->name, 0, text); break;
+        case VERDICT_UNKNOWN: core_tell(core, "check-unknown", CODE_CHECK_UNKNOWN, g->name, 0, text); break;
         case VERDICT_UP:
                 core->started[group].served |= (uint8_t)(1U << (check - g->check));
                 tell_check(core, group, (int)(check - g->check), true, text);
@@ -355,7 +357,8 @@ static void tell_broken(struct core *core, const struct engine_report *r)
         bool news = !*missed && !core->started[r->group].down && !cluster_document(core->brain)->maintenance;
 
         *missed |= news;
-        core_tell(core, "group-broken", core->config->group[r->group].name, news ? ALERT_DOWN : 0, r->text);
+        core_tell(core, "group-broken", CODE_RESOURCE_FAILED, core->config->group[r->group].name,
+                  news ? ALERT_DOWN : 0, r->text);
 }
 
 static void tell_restarted(struct core *core, const struct engine_report *r)
@@ -364,8 +367,8 @@ static void tell_restarted(struct core *core, const struct engine_report *r)
         bool *missed = &core->started[r->group].missed;
         char text[NOTE_TEXT];
 
-        core_tell(core, "group-restarted", name, 0, r->text);
-        snprintf(text, sizeof(text), "started again in place, after: %s", r->text);
+        core_tell(core, "group-restarted", CODE_GROUP_RESTARTED, name, 0, r->text);
+        snprintf(text, sizeof(text), "restarted on the same node after: %s", r->text);
         if (*missed)
                 core_watch_raise(core, ALERT_UP, "group-restarted", name, text);
         *missed = false;
@@ -424,7 +427,9 @@ void core_report(void *user, const struct engine_report *r)
         case ENGINE_FIT: core_health_fit(core, r->group, true, r->text); break;
         case ENGINE_LESSER: core_health_lesser(core, r->group, true, r->text); break;
         case ENGINE_EQUAL: core_health_lesser(core, r->group, false, r->text); break;
-        case ENGINE_NOTE: core_tell(core, event_kind_of_resource(r->resource), name, 0, r->text); break;
+        case ENGINE_NOTE:
+                core_tell(core, event_kind_of_resource(r->resource), CODE_RESOURCE_NOTICE, name, 0, r->text);
+                break;
         }
 }
 
@@ -441,9 +446,9 @@ void core_clear_leftovers(struct core *core)
                                 continue;
                         int error = removal_do(&removal, &r->ip, r->prefix, 0);
                         if (error)
-                                log_warning("address %s: an earlier havend left it here, and it cannot be "
-                                            "removed: %s",
-                                            r->name, strerror(-error));
+                                log_warning(
+                                        "cannot remove address %s, which an earlier havend left behind: %s",
+                                        r->name, strerror(-error));
                 }
         removal_end(&removal);
 }

@@ -79,7 +79,7 @@ void core_health_room(struct core *core, int group, bool full)
                 return;
         put(&core->full, id, full);
         core_health_tell(core, group,
-                         full ? "the disk of its database is full" : "its database has room again");
+                         full ? "the database disk is full" : "the database disk has free space again");
 }
 
 enum health_reading core_health_reading(const struct core *core, int group)
@@ -144,7 +144,8 @@ bool core_health_result(struct core *core, uint32_t id, const struct check_resul
                 return false;
         snprintf(text, sizeof(text), "check %s: %s", check->name, result->text);
         if (result->changed && result->state != VERDICT_UNKNOWN)
-                core_tell(core, result->state == VERDICT_DOWN ? "check-down" : "check-up", n->name,
+                core_tell(core, result->state == VERDICT_DOWN ? "check-down" : "check-up",
+                          result->state == VERDICT_DOWN ? CODE_CHECK_FAILED : CODE_CHECK_PASSED, n->name,
                           result->state == VERDICT_DOWN ? ALERT_DOWN : ALERT_UP, text);
         judge(core, text);
         return true;
@@ -202,7 +203,7 @@ void core_health_open(struct core *core, const struct config *old)
                                   strerror(-error));
         }
         core_reading_look(core);
-        judge(core, "the node's checks changed");
+        judge(core, "the node's health checks have changed");
         if (core->unwell) /* the brain takes a group that has just come for fit */
-                tell_all(core, "a check of this node is down");
+                tell_all(core, "a health check of this node is failing");
 }

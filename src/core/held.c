@@ -1,5 +1,6 @@
 #include "core/held.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "core/core.h"
 
@@ -31,11 +32,11 @@ static void tell(struct core *core, span took, span work, span quarter)
         char text[NOTE_TEXT], t[SPAN_TEXT], w[SPAN_TEXT], q[SPAN_TEXT];
 
         snprintf(text, sizeof(text),
-                 "nothing left this node for %s, %s of that at work%s%s; a quarter of its lease is %s",
-                 span_format(span_ms(took.us / 1000), t), span_format(span_ms(work.us / 1000), w),
-                 core->held->what ? " on " : "", core->held->what ? core->held->what : "",
-                 span_format(span_ms(quarter.us / 1000), q));
-        core_tell(core, "held", core->config->node[core->self].name, 0, text);
+                 "heartbeats were delayed for %s, including %s of CPU time%s%s; the warning "
+                 "threshold is %s (a quarter of the lease)",
+                 duration_readable(took, t), duration_readable(work, w), core->held->what ? " for " : "",
+                 core->held->what ? core->held->what : "", duration_readable(quarter, q));
+        core_tell(core, "held", CODE_HEARTBEATS_DELAYED, core->config->node[core->self].name, 0, text);
 }
 
 /* Once in each turn of the loop, when all is done and before it waits. */

@@ -39,14 +39,16 @@ static unsigned alert_of(const struct core *core, const struct note *note)
         return 0;
 }
 
-void core_tell(struct core *core, const char *kind, const char *subject, unsigned alert, const char *text)
+static void publish(struct core *core, struct journal_entry entry, unsigned alert)
 {
+        const char *kind = entry.kind, *subject = entry.subject, *text = entry.text;
         struct view_event e;
 
         log_info("%s%s%s: %s", kind, subject[0] ? " " : "", subject, text);
-        bool lost = journal_append(core->journal, wall_now_us(), kind, subject, text, &e) < 0;
+        entry.wall_us = wall_now_us();
+        bool lost = journal_append(core->journal, &entry, &e) < 0;
         if (lost && !core->journal_lost)
-                log_warning("events: the journal in %s cannot be written; they are in this log alone",
+                log_warning("cannot write the event journal in %s; events are recorded only in this log",
                             core->options.state_dir);
         core->journal_lost = lost;
         if (core->api)
@@ -55,6 +57,15 @@ void core_tell(struct core *core, const char *kind, const char *subject, unsigne
                 api_event(core->looks, &e);
         if (alert)
                 core_watch_raise(core, alert, kind, subject, text);
+}
+
+void core_tell(struct core *core, const char *kind, enum code code, const char *subject, unsigned alert,
+               const char *text)
+{
+        publish(core,
+                (struct journal_entry){
+                        .kind = kind, .code = code_name(code), .subject = subject, .text = text},
+                alert);
 }
 
 /* Time ran out: by whose fault? */
@@ -66,7 +77,7 @@ static bool is_about_time(enum note_kind kind)
 
 void core_note(struct core *core, const struct note *note)
 {
-        char text[NOTE_TEXT + 96], pressure[96] = "";
+        char text[NOTE_TEXT + 96], pressure[96] = "", epoch[24] = "";
 
         if (note->kind == NOTE_TRACE) {
                 log_debug("%s: %s", note->subject, note->text);
@@ -75,5 +86,13 @@ void core_note(struct core *core, const struct note *note)
         if (is_about_time(note->kind))
                 pressure_text(pressure, sizeof(pressure));
         snprintf(text, sizeof(text), "%s%s", note->text, pressure);
-        core_tell(core, note_kind_name(note->kind), note->subject, alert_of(core, note), text);
+        if (!epoch_none(note->epoch))
+                snprintf(epoch, sizeof(epoch), "%u.%u", note->epoch.term, note->epoch.n);
+        publish(core,
+                (struct journal_entry){.kind = note_kind_name(note->kind),
+                                       .code = code_name(note->code),
+                                       .subject = note->subject,
+                                       .text = text,
+                                       .epoch = epoch},
+                alert_of(core, note));
 }

@@ -52,7 +52,7 @@ static void written(struct keeper *k)
         free(k->bytes);
         k->bytes = NULL;
         if (k->error != k->error_told && k->error != 0)
-                log_error("%s: cannot be written: %s; what it holds is in memory alone", k->path,
+                log_error("cannot write %s: %s; its contents are kept in memory only", k->path,
                           strerror(-k->error));
         k->error_told = k->error;
 }

@@ -15,6 +15,7 @@
  * Each program on this node has an epoch of its own: a store could not tell two with one token apart. */
 #include "core/core.h"
 
+#include "base/duration.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -109,7 +110,7 @@ static void say(struct client *c, json_t *json)
         text[n] = '\n'; /* in place of the end: sent by length */
         uv_buf_t buffer = uv_buf_init(text, (unsigned)n + 1);
         if (uv_try_write((uv_stream_t *)&c->pipe, &buffer, 1) != (int)n + 1)
-                log_debug("lock %s: %s does not read what it is told", c->name, c->who);
+                log_debug("lock %s: %s does not read its responses", c->name, c->who);
         free(text);
 }
 
@@ -146,20 +147,20 @@ static void tell_taken(struct locks *l, struct lock_here *h)
                 return;
         l->told[oldest].id = h->id;
         l->told[oldest].at = now;
-        snprintf(text, sizeof(text), "taken here by %s", h->client->who);
-        core_tell(l->core, "lock", h->name + 1, 0, text);
+        snprintf(text, sizeof(text), "acquired on this node by %s", h->client->who);
+        core_tell(l->core, "lock", CODE_LOCK_ACQUIRED, h->name + 1, 0, text);
 }
 
 static void tell_over(struct locks *l, const struct lock_here *h)
 {
         char text[160], span_text[SPAN_TEXT];
-        span length = span_us(span_between(h->began, instant_now()).us / 1000 * 1000);
+        span length = span_between(h->began, instant_now());
 
         if (!h->told && !h->away)
                 return;
-        snprintf(text, sizeof(text), "%s after %s", h->away ? "taken from its program" : "given back",
-                 span_format(length, span_text));
-        core_tell(l->core, "lock", h->name + 1, 0, text);
+        snprintf(text, sizeof(text), "%s after %s", h->away ? "revoked" : "released",
+                 duration_readable(length, span_text));
+        core_tell(l->core, "lock", h->away ? CODE_LOCK_REVOKED : CODE_LOCK_RELEASED, h->name + 1, 0, text);
 }
 
 /* --- the brain --- */
@@ -213,9 +214,9 @@ static void part(struct client *c)
 }
 
 /* What it has is given back. */
-static void refuse(struct client *c, const char *why)
+static void refuse(struct client *c, enum api_error code, const char *why)
 {
-        say(c, json_pack("{s:b, s:s}", "ok", 0, "error", why));
+        say(c, api_refusal(code, why));
         part(c);
 }
 
@@ -275,7 +276,9 @@ static void on_confined(void *user, int error)
         c->move = NULL;
         snprintf(why, sizeof(why), "havend cannot put the command into a cgroup: %s",
                  error == -EOPNOTSUPP ? "it has no writable cgroup on this node" : strerror(-error));
-        say(c, json_pack("{s:b, s:b, s:s*}", "ok", !error, "confine", !error, "error", error ? why : NULL));
+        json_t *response = error ? api_refusal(API_ERROR_FAILED, why) : json_pack("{s:b}", "ok", 1);
+        json_object_set_new(response, "confine", json_boolean(!error));
+        say(c, response);
         part(c);
 }
 
@@ -320,22 +323,24 @@ static void take_request(struct client *c, const char *line, size_t n)
                 confine(c, name);
         else if (json_unpack(json, "{s:s, s?:s, s?:I !}", "lock", &name, "token", &token, "grace", &grace) !=
                  0)
-                refuse(c,
-                       "a request is {\"lock\": \"NAME\"}, with \"token\" if it is held, and \"grace\" in milliseconds");
+                refuse(c, API_ERROR_INVALID_REQUEST,
+                       "invalid request; expected {\"lock\": \"NAME\"}, optionally with \"token\" "
+                       "and \"grace\" (milliseconds)");
         else if (c->name[0])
-                refuse(c, "one lock for each connection");
+                refuse(c, API_ERROR_INVALID_REQUEST, "each connection can request only one lock");
         else if (!text_is_name(name) || strlen(name) > sizeof(c->name) - 2)
-                refuse(c, "a lock has a name of up to 30 letters, digits, '.', '_' and '-'");
+                refuse(c, API_ERROR_INVALID_REQUEST,
+                       "a lock name must have 1 to 30 letters, digits, '.', '_' and '-'");
         else if (grace < 0 || grace > span_to_ms(GRACE_MOST))
-                refuse(c, "the grace is one of up to an hour");
+                refuse(c, API_ERROR_INVALID_REQUEST, "the grace period must be between 0 and 1 hour");
         else {
                 snprintf(c->name, sizeof(c->name), "%c%s", LOCK_MARK, name);
                 name_program(c);
                 c->grace = span_ms(grace);
                 if (*token && !claims(c, token))
-                        refuse(c, "it is no longer yours");
+                        refuse(c, API_ERROR_LOCK_LOST, "the lock is no longer held with this token");
                 else if (!*token && cluster_lock_refused(c->locks->core->brain, c->name, why, sizeof(why)))
-                        refuse(c, why);
+                        refuse(c, API_ERROR_LOCK_REFUSED, why);
                 else
                         ask(c->locks, c->name);
         }
@@ -357,7 +362,8 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
                 return;
         if (n < 0) {
                 if (n == UV_ENOBUFS)
-                        refuse(c, "a request is one line of up to 255 bytes");
+                        refuse(c, API_ERROR_INVALID_REQUEST,
+                               "a request must be one line of at most 255 bytes");
                 else
                         part(c);
                 return;
@@ -397,13 +403,15 @@ static void on_connection(uv_stream_t *server, int status)
         l->client_count++;
         if (uv_fileno((uv_handle_t *)&c->pipe, &fd) != 0 || peer_of(fd, &who) != 0 ||
             !core_may_lock(l->core, &who)) {
-                refuse(c, "only root, and the 'operators' and 'lockers' of haven.conf, may take locks");
+                refuse(c, API_ERROR_PERMISSION_DENIED,
+                       "permission denied: only root and the 'operators' and 'lockers' in haven.conf "
+                       "may take locks");
                 return;
         }
         c->pid = who.pid;
         c->uid = who.uid;
         if (l->client_count > CLIENTS_MAX)
-                refuse(c, "too many programs want locks here: try again");
+                refuse(c, API_ERROR_BUSY, "too many programs are requesting locks on this node; try again");
         else
                 uv_read_start((uv_stream_t *)&c->pipe, on_room, on_read);
 }
@@ -426,7 +434,7 @@ static void take_from_program(struct locks *l, struct lock_here *h)
         core_page_write(l->core);
         h->client = NULL;
         if (c)
-                refuse(c, "it was taken away");
+                refuse(c, API_ERROR_LOCK_LOST, "the lock was revoked");
 }
 
 /* One step; true: nothing of it is left. */
@@ -630,7 +638,7 @@ static void open_socket(struct locks *l)
         if (!error)
                 error = listen_on(l->server, path);
         if (error && error != l->error)
-                log_warning("socket %s in %s: %s -> nobody takes locks here", PATH_LOCKS,
+                log_warning("cannot open socket %s in %s: %s; locks are unavailable on this node", PATH_LOCKS,
                             l->core->options.run_dir, strerror(-error));
         l->error = error;
 }

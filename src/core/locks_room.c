@@ -35,7 +35,7 @@ static void tell_locks(const struct core *core, FILE *to)
                 if (cluster_lock(core->brain, (uint8_t)i, &lock) && lock.owner != NODE_NONE)
                         fprintf(to, " (%s)", core->config->node[lock.owner].name);
         }
-        fputs("; 'haven unlock NAME' ends one\n", to);
+        fputs("; 'haven unlock NAME' releases a lock\n", to);
 }
 
 static bool fits_beside(const struct core *core, const struct config *fresh, size_t locks, FILE *to)
@@ -46,10 +46,9 @@ static bool fits_beside(const struct core *core, const struct config *fresh, siz
         if (all <= GROUPS_MAX)
                 return true;
         if (to) {
-                snprintf(
-                        text, sizeof(text),
-                        "too many groups, by %zu: %d are possible at once, and locks of programs count as groups",
-                        all - GROUPS_MAX, GROUPS_MAX);
+                snprintf(text, sizeof(text),
+                         "too many groups (by %zu): the limit is %d, and locks count as groups",
+                         all - GROUPS_MAX, GROUPS_MAX);
                 tell_group(fresh, last_in_file(fresh), text, to);
                 tell_locks(core, to);
         }
@@ -63,10 +62,10 @@ static bool differs_from(const char *lock, uint32_t id, const struct config *fre
         for (size_t g = 0; g < fresh->group_count; g++) {
                 if (fresh->group[g].id != id)
                         continue;
-                snprintf(
-                        text, sizeof(text),
-                        "group %s cannot be told from the lock '%s', which a program uses: take another name",
-                        fresh->group[g].name, lock);
+                snprintf(text, sizeof(text),
+                         "the name of group %s has the same hash as the lock '%s', which is in use; "
+                         "choose another name",
+                         fresh->group[g].name, lock);
                 if (to)
                         tell_group(fresh, &fresh->group[g], text, to);
                 return false;

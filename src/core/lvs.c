@@ -181,7 +181,8 @@ void core_drain(struct core *core, const struct request *c, struct api_reply *re
 
         if (ip_parse_endpoint(c->server, &ip, &port) < 0) {
                 snprintf(text, sizeof(text),
-                         "'%s' is no server: write its address, as in 10.0.0.11 or 10.0.0.11:80", c->server);
+                         "'%s' is not a valid server address; examples: 10.0.0.11 or 10.0.0.11:80",
+                         c->server);
                 api_reply_send(reply, -EINVAL, text);
                 return;
         }
@@ -189,18 +190,19 @@ void core_drain(struct core *core, const struct request *c, struct api_reply *re
                 for (size_t i = 0; (d = engine_director(core->engine, (int)g, i)); i++)
                         places += director_drain(d, &ip, port, drain);
         if (places == 0) {
-                snprintf(text, sizeof(text), "no director here has a server %s: 'haven lvs' lists them",
+                snprintf(text, sizeof(text),
+                         "no director on this node has the server %s; 'haven lvs' lists the servers",
                          c->server);
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
         snprintf(text, sizeof(text), "server %s %s in %zu virtual service%s", c->server,
-                 drain ? "drained" : "takes connections again", places, places == 1 ? "" : "s");
-        core_tell(core, "director", "", 0, text);
+                 drain ? "drained" : "accepts connections again", places, places == 1 ? "" : "s");
+        core_tell(core, "director", drain ? CODE_SERVER_DRAINED : CODE_SERVER_UNDRAINED, "", 0, text);
         if (drain)
                 strncat(text,
-                        "; 'haven lvs' shows the connections left. This node only: drain it on the others "
-                        "too",
+                        "; 'haven lvs' shows the remaining connections. This affects only this node: "
+                        "drain the server on the other nodes too",
                         sizeof(text) - strlen(text) - 1);
         api_reply_send(reply, 0, text);
 }

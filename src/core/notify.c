@@ -132,7 +132,7 @@ static void tell(struct core *core, int group, struct notified *n, enum part par
         n->since = instant_now();
         int error = call(core, group, n);
         if (error)
-                log_error("group %s: notify %s: %s", core->config->group[group].name,
+                log_error("group %s: cannot run notify program %s: %s", core->config->group[group].name,
                           core->config->group[group].notify[0], strerror(-error));
 }
 
@@ -142,7 +142,8 @@ static void look(struct core *core, int group)
         struct notified *n = entry(core, g->id);
 
         if (n && n->child && span_between(n->since, instant_now()).us > RUN_MAX_MS * 1000LL) {
-                log_error("group %s: notify %s has run for a minute: it is ended", g->name, g->notify[0]);
+                log_error("group %s: notify program %s has run for a minute; terminating it", g->name,
+                          g->notify[0]);
                 child_signal(n->child, SIGKILL);
                 n->since = instant_now();
         }
@@ -190,7 +191,8 @@ static void on_ended(void *user, int status)
 
         n->child = NULL;
         if (status && name_of(core, n->group))
-                log_error("group %s: notify: %s", name_of(core, n->group), child_status_format(status, text));
+                log_error("group %s: notify program failed: %s", name_of(core, n->group),
+                          child_status_format(status, text));
         core_notify_turn(core);
         if (core->notifier->left && !any_runs(core))
                 end(core);

@@ -48,7 +48,8 @@ static void reset_if_taken(struct core *core, const char *mark)
                 return;
         if (read(fd, noted, sizeof(noted)) == PILL_BOOT && pill_boot(boot) == 0 &&
             memcmp(noted, boot, PILL_BOOT) == 0) {
-                log_error("pill: this boot of the machine has taken one: it must be reset");
+                log_error("pill: this machine has received a poison pill since it booted and must be "
+                          "reset");
                 atomic_store(&core->inherited.ledger->reset_wanted, LEDGER_RESET_PILL);
         }
         close(fd);
@@ -74,7 +75,7 @@ static void on_exit_of(void *user, int status)
 {
         char how[CHILD_STATUS_TEXT];
 
-        log_warning("pill: haven-pill ended: %s -> started again", child_status_format(status, how));
+        log_warning("pill: haven-pill exited: %s; restarting it", child_status_format(status, how));
         forget(user);
 }
 
@@ -135,8 +136,9 @@ static void hear(struct core *core)
 
         if (recv(core->pill_socket, &from, sizeof(from), MSG_DONTWAIT) != (ssize_t)sizeof(from))
                 return;
-        core_tell(core, "fence", core->config->node[core->self].name, ALERT_DOWN,
-                  "another node has ordered this machine off, by the disk -> it resets itself");
+        core_tell(core, "fence", CODE_POISON_PILL, core->config->node[core->self].name, ALERT_DOWN,
+                  "resetting this node: another node has written a poison pill for it to the "
+                  "shared disk");
         if (core->inherited.ledger->watch_fd != -1)
                 eventfd_write(core->inherited.ledger->watch_fd, 1);
 }

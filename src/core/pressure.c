@@ -33,7 +33,7 @@ void pressure_text(char *text, size_t size)
                 if (percent < WORTH_SAYING || n >= size)
                         continue;
                 n += (size_t)snprintf(text + n, size - n, "%s%s %.0f%%",
-                                      n ? ", " : " (held up here: ", resources[i], percent);
+                                      n ? ", " : " (resource pressure on this node: ", resources[i], percent);
         }
         if (n > 0 && n < size)
                 snprintf(text + n, size - n, " of the last 10 s)");

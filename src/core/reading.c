@@ -23,20 +23,20 @@ static void look(struct core *core, int group)
         char text[NAME_SIZE + 64];
 
         if (read < 0) {
-                core_health_read(core, group, READS_WELL, "it reads no database any more");
+                core_health_read(core, group, READS_WELL, "the group no longer reads from a database");
         } else if (!v || !v->heard) {
                 /* a core that was started anew keeps what runs until its database has been asked */
                 if (!cluster_holds(core->brain, g->id))
                         core_health_read(core, group, READS_NOT,
-                                         "nobody knows yet whether its copy can be read");
+                                         "it is not yet known whether the local replica is readable");
         } else if (v->is.role == DATA_ROLE_LEADER) {
-                snprintf(text, sizeof(text), "%s is written here", g->reads);
+                snprintf(text, sizeof(text), "this node is the primary of %s", g->reads);
                 core_health_read(core, group, READS_OWNER, text);
         } else if (is_near(g, &v->is, was == READS_NOT)) {
-                snprintf(text, sizeof(text), "the copy of %s can be read here", g->reads);
+                snprintf(text, sizeof(text), "the local replica of %s is readable", g->reads);
                 core_health_read(core, group, READS_WELL, text);
         } else {
-                snprintf(text, sizeof(text), "the copy of %s is too far behind here", g->reads);
+                snprintf(text, sizeof(text), "the local replica of %s lags too far behind", g->reads);
                 core_health_read(core, group, READS_NOT, text);
         }
 }

@@ -55,11 +55,13 @@ static bool keeps_what_runs(struct core *core, const struct config *fresh, FILE 
                         continue;
                 if (same >= 0)
                         fprintf(to,
-                                "group %s runs here and changes its 'everywhere': 'haven stop %s' first\n",
+                                "cannot change 'everywhere' while group %s runs on this node; run 'haven "
+                                "stop %s' first\n",
                                 g->name, g->name);
                 else
                         fprintf(to,
-                                "group %s runs here and is no longer in the file: 'haven stop %s' first\n",
+                                "cannot remove group %s while it runs on this node; run 'haven stop %s' "
+                                "first\n",
                                 g->name, g->name);
                 keeps = false;
         }
@@ -79,7 +81,8 @@ static bool has_directories(const struct core *core, const struct fresh *fresh, 
                     config_has_mirror(&core->config->group[same], path))
                         continue;
                 fprintf(to,
-                        "group %s runs here, and %s, its new mirror, is no directory yet: make it on all nodes first\n",
+                        "group %s runs on this node, but its new mirror %s is not a directory; "
+                        "create it on all nodes first\n",
                         g->name, path);
                 has = false;
         }
@@ -113,23 +116,22 @@ struct config *core_put_in_place(struct core *core, struct config *fresh, const 
         core_held_by(core, "a reload");
         core_settings_make(fresh, core->self, settings);
         if (cluster_reconfigure(core->brain, settings) < 0)
-                return refuse(
-                        settings,
-                        "a group runs here that no file names any more, and is let go of first: once more in a "
-                        "few seconds",
-                        to);
+                return refuse(settings,
+                              "a group that is no longer configured is still stopping on this node; try "
+                              "again in a few seconds",
+                              to);
         free(core->settings);
         core->settings = settings;
         core->config = fresh;
         if (confirm)
                 core_confirm_note(core, old, *confirm);
         if (core_checks_open(core) < 0)
-                log_error("reload: the checker cannot be started");
+                log_error("reload: cannot start haven-checker");
         int error = engine_reload(core->engine, fresh);
         if (error) {
                 /* half of it follows the new file: the next core reads that from the start and adopts what
                  * runs */
-                log_error("reload: the resources could not all be changed: %s -> starting anew",
+                log_error("reload: could not update all resources: %s; restarting haven-core",
                           strerror(-error));
                 abort();
         }
@@ -159,7 +161,7 @@ void core_again(struct core *core, const char *why)
         if (core->ends)
                 return;
         core->ends = true;
-        log_info("core: %s -> the next core goes on", why);
+        log_info("core: %s; restarting haven-core", why);
         uv_timer_start(&core->confirm, on_again, 20, 0);
 }
 
@@ -178,19 +180,20 @@ static bool arbiter_has_room(struct core *core, const struct config *fresh, FILE
         size_t needed = numbers_needed(core, fresh);
 
         if (fresh->arbiter.kind == ARBITER_FENCE) {
-                fprintf(to, "arbiter fence is for just these two nodes: to change them, stop havend on all "
-                            "nodes, give all the new file, start it\n");
+                fprintf(to, "nodes cannot be changed by a reload with 'arbiter fence'; stop havend on "
+                            "all nodes, install the new file, and start havend again\n");
                 return false;
         }
         if (fresh->arbiter.kind != ARBITER_DISK || (core->disk && disk_slots(core->disk) >= needed))
                 return true;
         if (!core->disk || disk_slots(core->disk) == 0)
-                fprintf(to,
-                        "the arbiter's disk could not be opened yet: whether it has room for them is not known\n");
+                fprintf(to, "the arbiter disk has not been opened yet, so it is unknown whether it has "
+                            "slots for the new nodes\n");
         else
                 fprintf(to,
-                        "the arbiter's disk has room for %u nodes and %zu numbers are needed (who went keeps "
-                        "its own): stop havend on all nodes, then haven disk init --nodes %zu --force, start it\n",
+                        "the arbiter disk has %u node slots, but %zu are needed (removed nodes keep "
+                        "theirs); stop havend on all nodes, run 'haven disk init --nodes %zu "
+                        "--force', and start havend again\n",
                         disk_slots(core->disk), needed, needed);
         return false;
 }
@@ -201,12 +204,14 @@ static bool nodes_may_change(struct core *core, const struct config *fresh, span
         bool may = true;
 
         if (config_find_node(fresh, core->options.node) < 0) {
-                fprintf(to, "this node is not in it: stop havend here instead\n");
+                fprintf(to, "this node is not in the new configuration; to remove it, stop havend here "
+                            "instead\n");
                 may = false;
         }
         may &= arbiter_has_room(core, fresh, to);
         if (confirm.us || core->before) {
-                fprintf(to, "nodes come and go for good: reload without --confirm\n");
+                fprintf(to, "adding or removing nodes cannot be reverted automatically; reload without "
+                            "--confirm\n");
                 may = false;
         }
         for (size_t i = 0; i < core->config->node_count; i++) {
@@ -215,7 +220,7 @@ static bool nodes_may_change(struct core *core, const struct config *fresh, span
                 if (n->name[0] == '\0' || config_find_node(fresh, n->name) >= 0 || (int)i == core->self ||
                     cluster_node(core->brain, (uint8_t)i, instant_now(), text, sizeof(text)) == NODE_OFFLINE)
                         continue;
-                fprintf(to, "node %s is not in it and is online: stop havend there first\n", n->name);
+                fprintf(to, "cannot remove node %s while it is online; stop havend there first\n", n->name);
                 may = false;
         }
         return may;
@@ -226,9 +231,9 @@ static const char *change_nodes(struct core *core, const struct config *fresh, s
 {
         if (!nodes_may_change(core, fresh, confirm, to))
                 return NULL;
-        core_tell(core, "config", "", 0, "reloaded: nodes were added or removed");
-        core_again(core, "the file's nodes have changed");
-        return "reloaded; the votes change once all who vote have this file";
+        core_tell(core, "config", CODE_CONFIG_RELOADED, "", 0, "reloaded: nodes were added or removed");
+        core_again(core, "the list of nodes has changed");
+        return "reloaded; the membership changes when all voting nodes have reloaded this file";
 }
 
 /* Whether that node and this one go on hearing each other while only one of them has the file. */
@@ -254,25 +259,25 @@ static const char *change_links(struct core *core, const struct config *fresh, s
         bool may = true;
 
         if (confirm.us || core->before) {
-                fprintf(to, "links change for good: reload without --confirm\n");
+                fprintf(to, "link changes cannot be reverted automatically; reload without --confirm\n");
                 may = false;
         }
         for (int i = 0; i < (int)core->config->node_count; i++) {
                 if (is_heard_meanwhile(core, fresh, i))
                         continue;
                 fprintf(to,
-                        "node %s: no link to it that works now stays as it is, and until it has this file, "
-                        "too, nobody would hear the other: change one address at a time; with only one, "
-                        "first add a second behind it on all nodes ('reload' in haven(8))\n",
+                        "node %s: this change affects every working link to the node and would "
+                        "disconnect it; change one address at a time, and if there is only one, "
+                        "first add a second after it on all nodes (see 'reload' in haven(8))\n",
                         core->config->node[i].name);
                 may = false;
         }
         if (!may)
                 return NULL;
-        core_tell(core, "config", "", 0,
-                  "reloaded: the addresses by which nodes hear each other have changed");
-        core_again(core, "the file's links have changed");
-        return "reloaded; now the other nodes";
+        core_tell(core, "config", CODE_CONFIG_RELOADED, "", 0,
+                  "reloaded: the heartbeat addresses have changed");
+        core_again(core, "the heartbeat links have changed");
+        return "reloaded; now reload the other nodes";
 }
 
 int core_number_alike(const struct core *core, struct config *fresh)
@@ -297,13 +302,13 @@ static bool change_keys(struct core *core, const struct keyring *keys, FILE *to)
         core_copies_keys(core, keys);
         core_arbiter_witness_keys(core, keys);
         if (keys->count > 1)
-                snprintf(text, sizeof(text), "key %u seals now, key %u is accepted too", keys->key[0].number,
-                         keys->key[1].number);
+                snprintf(text, sizeof(text), "now encrypting with key %u; key %u is also accepted",
+                         keys->key[0].number, keys->key[1].number);
         else
-                snprintf(text, sizeof(text), "key %u seals now, and no other is accepted",
+                snprintf(text, sizeof(text), "now encrypting with key %u; no other key is accepted",
                          keys->key[0].number);
         fprintf(to, "%s\n", text);
-        core_tell(core, "config", "", 0, text);
+        core_tell(core, "config", CODE_KEYS_CHANGED, "", 0, text);
         return true;
 }
 
@@ -325,9 +330,9 @@ static bool all_are_heard(const struct core *core, const struct keyring *keys, F
                         continue;
                 if (to)
                         fprintf(to,
-                                "node %s seals with a key that is not in %s: it would be heard no more. "
-                                "First add the new key there as a second line on all nodes, and reload; see "
-                                "'reload' in haven(8)\n",
+                                "node %s uses a key that is not in %s and would be disconnected; first "
+                                "add the new key as a second line on all nodes and reload (see 'reload' "
+                                "in haven(8))\n",
                                 core->config->node[i].name, core->config->key_path);
                 all = false;
         }
@@ -347,7 +352,8 @@ static const char *replace(struct core *core, struct fresh *fresh, span confirm,
         if (config_nodes_difference(core->config, fresh->config, r->to)) {
                 if (same_links)
                         return change_nodes(core, fresh->config, confirm, r->to);
-                fprintf(r->to, "nodes come or go, and others change their links: one after the other\n");
+                fprintf(r->to,
+                        "nodes and links cannot change in the same reload; make one change at a time\n");
                 return NULL;
         }
         if (core_number_alike(core, fresh->config) < 0)
@@ -363,7 +369,7 @@ static const char *replace(struct core *core, struct fresh *fresh, span confirm,
         if (!differs)
                 return others ? "no other difference" : wrong ? NULL : "no difference";
         fresh->config = NULL;
-        core_tell(core, "config", "", 0, "reloaded");
+        core_tell(core, "config", CODE_CONFIG_RELOADED, "", 0, "reloaded");
         return core_confirm_reloaded(core, old);
 }
 
@@ -377,7 +383,7 @@ static void cut(char *text)
                 return;
         for (const char *c = end + 1; *c; c++)
                 more += *c == '\n';
-        snprintf(end + 1, 64, "and %zu lines more\n", more);
+        snprintf(end + 1, 64, "and %zu more lines\n", more);
 }
 
 static void tell_log(int error, char *text)
@@ -437,7 +443,7 @@ static void on_read(void *user, struct fresh *fresh)
         if (fresh->config)
                 end = replace(reload->core, fresh, w->confirm, &r);
         else
-                fputs("until this is mended havend may not start when this machine boots\n", r.to);
+                fputs("until this is fixed, havend may fail to start when this machine boots\n", r.to);
         fclose(r.to);
         cut(text);
         if (asprintf(&whole, "%s%s", text, end ? end : "nothing was changed") == -1)
@@ -470,7 +476,7 @@ void core_reload(struct core *core, span confirm, struct api_reply *reply)
 {
         struct waiting *w = calloc(1, sizeof(*w)), **last;
         int error = core->reload ? 0 : begin(core);
-        char text[] = "the file cannot be read beside the heartbeats: out of memory or threads";
+        char text[] = "cannot start a thread to read the configuration: out of memory or threads";
 
         if (!w)
                 abort();
@@ -494,7 +500,7 @@ void core_reload_close(struct core *core)
         fresh_reader_free(core->reload->reader);
         while (core->reload->first) {
                 struct waiting *w = core->reload->first;
-                char text[] = "havend ends or is replaced: once more in a moment";
+                char text[] = "havend is stopping or restarting; try again in a moment";
                 core->reload->first = w->next;
                 answer(w, -EAGAIN, text);
         }

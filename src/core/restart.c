@@ -45,10 +45,11 @@ static void conclude(struct rehearsal *r)
                 api_reply_send(r->reply, 0, "restarting");
         else if (r->late)
                 api_reply_send(r->reply, -ETIMEDOUT,
-                               "the havend to be started did not answer within 5 s; nothing was changed");
+                               "the test run of the installed havend did not finish within 5 s; nothing was "
+                               "changed");
         else {
                 snprintf(text, sizeof(text), "%s; nothing was changed",
-                         n ? r->text : "the havend to be started ends without a word");
+                         n ? r->text : "the test run of the installed havend failed without a message");
                 api_reply_send(r->reply, -EINVAL, text);
         }
         if (r->status == 0)
@@ -138,7 +139,8 @@ void core_restart(struct core *core, struct api_reply *reply)
         struct rehearsal *r = core->inherited.program[0] ? calloc(1, sizeof(*r)) : NULL;
 
         if (!r) {
-                api_reply_send(reply, -ENOENT, "havend does not know its own path: stop and start it");
+                api_reply_send(reply, -ENOENT,
+                               "havend cannot find its own executable; stop it and start it again");
                 return;
         }
         *r = (struct rehearsal){.core = core, .reply = reply, .open = 3};
@@ -167,7 +169,7 @@ void core_restart(struct core *core, struct api_reply *reply)
         if (error) {
                 r->ended = true;
                 r->status = 1;
-                r->n = (size_t)snprintf(r->text, sizeof(r->text), "%s: cannot be run: %s",
+                r->n = (size_t)snprintf(r->text, sizeof(r->text), "cannot run %s: %s",
                                         core->inherited.program, strerror(-error));
                 conclude(r);
                 return;
@@ -190,8 +192,10 @@ static bool has_plans(const struct config_group *g)
                 plan_free(&plan);
                 if (!error)
                         continue;
-                fprintf(stderr, "director %s of group %s runs here and could not go on: %s\n", r->name,
-                        g->name, why);
+                fprintf(stderr,
+                        "director %s of group %s runs on this node and could not continue after a "
+                        "restart: %s\n",
+                        r->name, g->name, why);
                 return false;
         }
         return true;
@@ -207,8 +211,10 @@ static bool goes_on_with(const struct core *core, char *group)
         int i = config_find_group(core->config, group);
         bool same = i >= 0 && core->config->group[i].everywhere == (star != NULL);
         if (!same)
-                fprintf(stderr, "group %s runs here and %s %s: 'haven stop %s' first, or put it back\n",
-                        group, i < 0 ? "is no longer in" : "has another 'everywhere' in",
+                fprintf(stderr,
+                        "group %s runs on this node but %s %s; run 'haven stop %s' first, or undo "
+                        "the change\n",
+                        group, i < 0 ? "is no longer in" : "has a different 'everywhere' setting in",
                         core->options.config, group);
         return same && has_plans(&core->config->group[i]);
 }
@@ -234,7 +240,10 @@ static bool has_a_vote(struct core *core)
         if (!getenv(INHERIT_ALONE) || core->config->arbiter.kind != ARBITER_ETCD ||
             core_arbiter_etcd_votes(core, why))
                 return true;
-        fprintf(stderr, "while the other nodes are away whoever follows needs a vote of etcd: %s\n", why);
+        fprintf(stderr,
+                "the other nodes are offline, so the restarted havend would need etcd's vote, "
+                "which is unavailable: %s\n",
+                why);
         return false;
 }
 

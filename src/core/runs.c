@@ -58,8 +58,8 @@ int core_runs_open(struct core *core)
         r->before = -1;
         r->fd = open_file(core);
         if (r->fd == -1)
-                log_warning("%s in %s: cannot be opened: %s -> 'haven run' runs nothing here", RUNS_FILE,
-                            core->options.run_dir, strerror(errno));
+                log_warning("cannot open %s in %s: %s; 'haven run' will not start programs on this node",
+                            RUNS_FILE, core->options.run_dir, strerror(errno));
         uv_timer_init(core->loop, &r->timer);
         r->timer.data = r;
         core->runs = r;
@@ -144,7 +144,8 @@ void core_runs_stop(struct core *core, int group)
                 return;
         }
         r->stopping[r->count++] = g->id;
-        core_tell(core, "group-waits", g->name, 0,
-                  "stops once what 'haven run' runs with it has ended: it has been told");
+        core_tell(core, "group-waits", CODE_WAITING_FOR_PROGRAMS, g->name, 0,
+                  "waiting for the programs of 'haven run' to exit before stopping; they have "
+                  "been notified");
         uv_timer_start(&r->timer, on_look, LOOK_EACH_MS, LOOK_EACH_MS);
 }

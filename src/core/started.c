@@ -23,8 +23,8 @@ static void keep(const struct core *core)
                 if (core->started[g].at.us > 0)
                         fprintf(file, LINE, core->config->group[g].id, core->started[g].at.us);
         if (!file || fclose(file) != 0)
-                log_warning("%s in %s cannot be written: a server that loads while havend is restarted may "
-                            "be restarted, too",
+                log_warning("cannot write %s in %s; a service that is still starting when havend "
+                            "restarts may be restarted too",
                             PATH_STARTED, core->options.run_dir);
 }
 

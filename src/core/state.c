@@ -16,7 +16,7 @@
 static void tell_failure(struct core *core, int error)
 {
         if (core->save_error != error)
-                log_error("state: cannot write to %s: %s; tried again every second", core->options.state_dir,
+                log_error("state: cannot write to %s: %s; retrying every second", core->options.state_dir,
                           strerror(-error));
         core->save_error = error;
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_UNSAVED,
@@ -81,8 +81,8 @@ void core_save(struct core *core)
 static void forget_assignments(const struct core *core, struct document *d)
 {
         if (d->version.n)
-                log_warning("state: the nodes or their timing are others than when it was written -> groups "
-                            "are placed anew");
+                log_warning("state: the nodes or the timing have changed since the state was saved; "
+                            "groups will be placed again");
         d->members = core->config->members_digest;
         d->group_count = d->member_count = 0;
         memset(d->member, 0, sizeof(d->member));
@@ -93,9 +93,8 @@ bool core_understands(const struct state *state)
         if (state->document.feature_level <= release_feature_level())
                 return true;
         fprintf(stderr,
-                "the cluster has reached feature level %u, haven %s knows %u: it cannot be gone back to; "
-                "install the "
-                "later release\n",
+                "the cluster uses feature level %u, but haven %s supports only level %u; a "
+                "downgrade is not possible, so install the newer release\n",
                 state->document.feature_level, HAVEN_VERSION, release_feature_level());
         return false;
 }
@@ -115,7 +114,7 @@ void core_load(struct core *core, struct cluster_start *ret_start)
                 return;
         }
         if (!config_is_host(s.node, core->config->node[core->self].name)) {
-                log_warning("state: %s belongs to node %s, not to us -> not used", core->options.state_dir,
+                log_warning("state: ignoring %s, because it belongs to node %s", core->options.state_dir,
                             s.node);
                 return;
         }

@@ -142,7 +142,7 @@ static void withdraw(struct core *core)
 static void leave(struct core *core)
 {
         core->exiting = true;
-        log_info("%s has left the cluster and holds nothing", core->config->node[core->self].name);
+        log_info("%s has stopped its groups and left the cluster", core->config->node[core->self].name);
         if (!core_notify_leave(core, withdraw))
                 withdraw(core);
 }
@@ -173,7 +173,7 @@ static void do_todo(struct core *core)
         if (todo->question.ask != ARBITER_NOTHING)
                 core_ask_arbiter(core);
         if (todo->rearrange)
-                core_again(core, "the cluster's nodes have changed");
+                core_again(core, "the cluster membership has changed");
         if (todo->exit)
                 leave(core);
 }

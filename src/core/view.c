@@ -1,6 +1,7 @@
 /* What haven knows, as plain data for src/api. */
 #include "core/core.h"
 
+#include "base/duration.h"
 #include "base/revision.h"
 #include "base/text.h"
 #include "core/held.h"
@@ -48,7 +49,7 @@ static void view_power(struct core *core, int node, struct view_node *v)
                 core_watchdog_text(core, v->watchdog);
         else if (watchdog.us)
                 snprintf(v->watchdog, sizeof(v->watchdog), "armed, resets it within %s",
-                         span_format(span_s((watchdog.us + 999999) / 1000000), time));
+                         duration_readable(span_s((watchdog.us + 999999) / 1000000), time));
 }
 
 /* Until it is there nobody hears this node on that link. */
@@ -60,22 +61,39 @@ static void own_address_text(const struct core *core, char *text, size_t size)
         for (int l = 0; l < (int)core->config->link_count; l++) {
                 const struct ip *own = config_link_ip(core->config, l, core->self);
                 if (own && !takeover_interface_of(core->takeover, own, device, &carrier))
-                        snprintf(text, size, "no interface has %s, its own address", ip_format(own, address));
+                        snprintf(text, size, "no interface has this node's heartbeat address %s",
+                                 ip_format(own, address));
         }
+}
+
+/* Problems of this node that the cluster state machine does not know. */
+static void explain_self(struct core *core, struct state_reason *r)
+{
+        core_health_text(core, r->text, sizeof(r->text));
+        if (r->text[0]) {
+                r->code = CODE_CHECK_FAILED;
+                return;
+        }
+        own_address_text(core, r->text, sizeof(r->text));
+        if (r->text[0])
+                r->code = CODE_ADDRESS_MISSING;
 }
 
 static void view_node(struct core *core, int node, instant now, struct view_node *v)
 {
         struct incarnation inc = cluster_incarnation(core->brain, (uint8_t)node);
+        struct state_reason reason;
+        enum node_state state = cluster_node_status(core->brain, (uint8_t)node, now, &reason);
 
         text_copy(v->name, sizeof(v->name), core->config->node[node].name);
-        text_copy(v->state, sizeof(v->state),
-                  node_state_name(cluster_node(core->brain, (uint8_t)node, now, v->text, sizeof(v->text))));
+        text_copy(v->state, sizeof(v->state), node_state_name(state));
         v->self = node == core->self;
-        if (v->self && !v->text[0])
-                core_health_text(core, v->text, sizeof(v->text));
-        if (v->self && !v->text[0])
-                own_address_text(core, v->text, sizeof(v->text));
+        if (v->self && reason.code == CODE_NONE)
+                explain_self(core, &reason);
+        if (state == NODE_OFFLINE)
+                core_mismatch_explain(core, node, now, &reason);
+        text_copy(v->code, sizeof(v->code), code_name(reason.code));
+        text_copy(v->text, sizeof(v->text), reason.text);
         view_power(core, node, v);
         v->config_differs = cluster_config_differs(core->brain, (uint8_t)node);
         v->boot = inc.boot;
@@ -103,8 +121,8 @@ static void view_resources(struct core *core, int group, bool here, struct view_
                 if (!here && !e.stray && !g->resource[i].promotable && g->resource[i].kind != RESOURCE_MIRROR)
                         continue;
                 text_copy(r->state, sizeof(r->state), e.state);
-                snprintf(r->text, sizeof(r->text), "%s%s", !here && e.stray ? "here, too: " : "",
-                         e.text ? e.text : "");
+                snprintf(r->text, sizeof(r->text), "%s%s",
+                         !here && e.stray ? "also running on this node: " : "", e.text ? e.text : "");
         }
 }
 
@@ -164,18 +182,36 @@ static void view_places(struct core *core, int group, const struct assignment *a
         }
 }
 
+static void view_eligibility(const struct core *core, int group, struct view_group *v)
+{
+        const struct config_group *g = &core->config->group[group];
+        char text[NOTE_TEXT];
+
+        v->eligibility_count = (int)g->node_count;
+        for (int i = 0; i < v->eligibility_count; i++) {
+                struct view_eligibility *e = &v->eligibility[i];
+                text_copy(e->node, sizeof(e->node), core->config->node[g->node[i]].name);
+                text_copy(e->code, sizeof(e->code),
+                          code_name(cluster_eligibility(core->brain, (uint8_t)group, g->node[i], text,
+                                                        sizeof(text))));
+        }
+}
+
 static void view_group(struct core *core, int group, instant now, struct view_group *v)
 {
         const struct config_group *g = &core->config->group[group];
         const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+        struct state_reason reason;
+        enum group_state state = cluster_group_status(core->brain, (uint8_t)group, now, &reason);
 
         text_copy(v->name, sizeof(v->name), g->name);
-        text_copy(
-                v->state, sizeof(v->state),
-                group_state_name(cluster_group(core->brain, (uint8_t)group, now, v->text, sizeof(v->text))));
+        text_copy(v->state, sizeof(v->state), group_state_name(state));
+        text_copy(v->code, sizeof(v->code), code_name(reason.code));
+        text_copy(v->text, sizeof(v->text), reason.text);
         v->age_us = -1;
         if (a && a->owner != NODE_NONE) {
-                view_since(core, group, a->owner, a->epoch, &v->since_us, &v->age_us);
+                if (reason.code != CODE_NO_QUORUM)
+                        view_since(core, group, a->owner, a->epoch, &v->since_us, &v->age_us);
                 text_copy(v->node, sizeof(v->node), core->config->node[a->owner].name);
                 snprintf(v->epoch, sizeof(v->epoch), "%u.%u", a->epoch.term, a->epoch.n);
         }
@@ -186,6 +222,9 @@ static void view_group(struct core *core, int group, instant now, struct view_gr
                 view_places(core, group, a, now, v);
         if (a)
                 name_nodes(core, a->failed, v->failed_on, sizeof(v->failed_on));
+        if (a && a->failed & 1ULL << core->self)
+                text_copy(v->failure, sizeof(v->failure), cluster_failure(core->brain, (uint8_t)group));
+        view_eligibility(core, group, v);
         view_resources(core, group, cluster_holds(core->brain, g->id), v);
         view_checks(core, group, v);
         core_copies_view(core, group, v);
@@ -230,6 +269,8 @@ static void view_quorum(struct core *core, instant now, struct view *v)
         struct survival s = cluster_survival(core->brain, now);
 
         v->quorum_held = cluster_has_lease(core->brain, now);
+        text_copy(v->quorum_code, sizeof(v->quorum_code), code_name(survival_code(&s)));
+        text_copy(v->arbiter_code, sizeof(v->arbiter_code), code_name(survival_arbiter_code(&s)));
         v->votes = s.votes;
         v->votes_needed = s.needed;
         survival_text(&s, v->survives, sizeof(v->survives));
@@ -237,21 +278,22 @@ static void view_quorum(struct core *core, instant now, struct view *v)
         text_copy(v->arbiter, sizeof(v->arbiter), arbiter_kind_name(core->config->arbiter.kind));
         text_copy(v->strength, sizeof(v->strength), odd || strong ? "strong" : "weak");
         text_copy(v->arbiter_text, sizeof(v->arbiter_text),
-                  core->arbiter_text[0] ? core->arbiter_text : "not asked");
+                  core->arbiter_text[0] ? core->arbiter_text
+                  : odd                 ? "not needed with an odd number of nodes"
+                                        : "not needed yet");
         if (strong)
                 core->arbiter_answered = s.arbiter_answered;
         v->arbiter_age_us = core->arbiter_answered.us ? span_between(core->arbiter_answered, now).us : -1;
         if (core->disk)
                 core_arbiter_disk_view(core, v->arbiter_text, sizeof(v->arbiter_text));
         if (odd)
-                text_copy(v->promise, sizeof(v->promise),
-                          "a majority of the nodes decides: never two owners");
+                text_copy(v->promise, sizeof(v->promise), "no split brain: a majority of the nodes decides");
         else if (strong)
                 snprintf(v->promise, sizeof(v->promise),
-                         "a majority of nodes and %s decides: never two owners",
+                         "no split brain: a majority of the nodes and the %s arbiter decides",
                          arbiter_kind_name(core->config->arbiter.kind));
         else
-                text_copy(v->promise, sizeof(v->promise), "a network split can run both");
+                text_copy(v->promise, sizeof(v->promise), VIEW_SPLIT_WARNING);
 }
 
 static void view_cause(struct core *core, const struct cluster_pace *p, char *text, size_t size)
@@ -261,18 +303,18 @@ static void view_cause(struct core *core, const struct cluster_pace *p, char *te
         char late[SPAN_TEXT];
         struct view_link link;
 
-        span_format(span_us(w->late.us / 1000 * 1000), late);
+        duration_readable(w->late, late);
         if (w->source == PACE_SELF) {
-                snprintf(text, size, "%s woke %s late", at, late);
+                snprintf(text, size, "%s had a scheduling delay of %s", at, late);
         } else if (w->source == PACE_ARBITER) {
-                snprintf(text, size, "the arbiter took %s to answer %s", late, at);
+                snprintf(text, size, "the arbiter took %s to respond to %s", late, at);
         } else if (w->source < core->config->link_count && w->node < core->config->node_count) {
                 if (p->at == core->self)
                         name_link(core, w->node, w->source, &link);
                 else
                         config_link_name(core->config, w->source, p->at, w->node, link.name);
-                snprintf(text, size, "%s heard %s %s late on %s", at, core->config->node[w->node].name, late,
-                         link.name);
+                snprintf(text, size, "a heartbeat from %s to %s was %s late on %s",
+                         core->config->node[w->node].name, at, late, link.name);
         }
 }
 
@@ -307,10 +349,11 @@ static void view_timing(struct core *core, struct view *v)
         int n = snprintf(v->timing, sizeof(v->timing), "heartbeat %s, dead %s", span_format(t.heartbeat, h),
                          span_format(t.dead, d));
 
+        v->timing_pending = differs;
         if (differs)
                 snprintf(v->timing + n, sizeof(v->timing) - (size_t)n,
-                         "; the file says %s, %s: it applies once all nodes are online and have reloaded the "
-                         "file",
+                         "; the configured values (%s, %s) take effect when all nodes are online and "
+                         "have reloaded the file",
                          span_format(heartbeat, file_h), span_format(dead, file_d));
 }
 
@@ -382,7 +425,8 @@ void core_view_turn(struct core *core)
                 digest(&hash, cluster_node(core->brain, (uint8_t)i, now, text, sizeof(text)));
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct assignment *a = document_group_const(d, core->config->group[i].id);
-                digest(&hash, cluster_group(core->brain, (uint8_t)i, now, text, sizeof(text)));
+                struct state_reason reason;
+                digest(&hash, cluster_group_status(core->brain, (uint8_t)i, now, &reason));
                 digest(&hash, a ? a->owner : NODE_NONE);
                 digest(&hash, a ? a->epoch.n : 0);
                 digest(&hash, core_copies_digest(core, (int)i));

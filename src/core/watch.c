@@ -3,6 +3,7 @@
 #include "core/watch.h"
 
 #include "base/bytes.h"
+#include "base/duration.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -142,7 +143,7 @@ static void put_record(struct watching *w, size_t i)
         if (n == 0)
                 board_erase(w->board, w->key[i], wall_s());
         else if (board_put(w->board, w->key[i], BOARD_TARGET, bytes, n, wall_s()) == -ENOSPC)
-                log_warning("watch: so much fails that the nodes cannot tell each other of all of it");
+                log_warning("watch: too many failures; not all of them can be shared with the other nodes");
 }
 
 /* What the runner of a watch says of it as a whole: node text, up u16, down u16, unknown u16. */
@@ -299,7 +300,7 @@ void core_watch_heard(void *user, int node, const uint8_t *bytes, size_t n)
                 return;
         uint32_t before = board_seq(w->board);
         if (board_take(w->board, node, bytes, n, on_board, w) < 0)
-                log_debug("watch: %s sends what cannot be read", core->config->node[node].name);
+                log_debug("watch: received invalid alert state from %s", core->config->node[node].name);
         if (board_seq(w->board) != before)
                 changed(w);
 }
@@ -314,16 +315,16 @@ static void on_notice(void *user, const struct watch_notice *n)
         char name[WATCHED_NAME], text[WATCHED_TEXT + 96], lasted[SPAN_TEXT];
         struct watch_time time = watching_time();
 
-        span_format(span_us(span_between(t->since, time.now).us / 1000000 * 1000000), lasted);
+        duration_readable(span_between(t->since, time.now), lasted);
         switch ((enum alert_on)n->on) {
         case ALERT_FAILING: text_format(text, sizeof(text), "for %s: %s", lasted, t->text); break;
         case ALERT_FLAPPING:
-                text_format(text, sizeof(text), "comes and goes, nothing more is told until it stays: %s",
-                            t->text);
+                text_format(text, sizeof(text),
+                            "flapping; further alerts are suppressed until it is stable: %s", t->text);
                 break;
         case ALERT_ACKNOWLEDGED:
                 m = watches_marked(w->watches, t, MARK_ACKNOWLEDGED, time.now);
-                text_format(text, sizeof(text), "by %s%s%s", m ? m->who : "somebody",
+                text_format(text, sizeof(text), "by %s%s%s", m ? m->who : "an unknown user",
                             m && m->text[0] ? ": " : "", m ? m->text : "");
                 break;
         case ALERT_DOWN:
@@ -415,11 +416,11 @@ void core_watch_result(struct core *core, uint32_t id, const struct check_result
                 return;
         text_format(text, sizeof(text), "%s@%s: %s", c->service[t->service].name, c->host[t->host], t->text);
         if (t->state == WATCHED_DOWN)
-                core_tell(core, "watch-down", c->name, 0, text);
+                core_tell(core, "watch-down", CODE_WATCH_FAILED, c->name, 0, text);
         else if (t->state == WATCHED_BLIND)
-                core_tell(core, "watch-unknown", c->name, 0, text);
+                core_tell(core, "watch-unknown", CODE_WATCH_UNKNOWN, c->name, 0, text);
         else if (before == WATCHED_DOWN || before == WATCHED_BLIND)
-                core_tell(core, "watch-up", c->name, 0, text);
+                core_tell(core, "watch-up", CODE_WATCH_RECOVERED, c->name, 0, text);
         soon(w);
 }
 
@@ -501,7 +502,7 @@ void core_watch_turn(struct core *core)
                         continue;
                 struct watch_time time = watching_time();
                 log_info("watch %s: %s", core->config->watch[i].name,
-                         here ? "runs here" : "no longer runs here");
+                         here ? "now runs on this node" : "no longer runs on this node");
                 watches_run(w->watches, i, here, &time);
                 run_checks(w, i, here);
                 soon(w);
@@ -530,7 +531,7 @@ static void on_trouble(void *user, const char *alert, const char *text)
 {
         struct watching *w = user;
 
-        core_tell(w->core, "alert", alert, 0, text);
+        core_tell(w->core, "alert", CODE_ALERT_DELIVERY, alert, 0, text);
 }
 
 static void on_desk_change(void *user)
@@ -555,9 +556,9 @@ static void load(struct watching *w, const char *path)
         span ago = age_of(path);
 
         if (n >= 0 && board_decode(w->board, bytes, (size_t)n) < 0)
-                log_error("%s: is damaged: what was known of failures and waited to be told is lost", path);
+                log_error("%s is damaged; known failures and undelivered alerts are lost", path);
         else if (n < 0 && n != -ENOENT)
-                log_error("%s: cannot be read: %s", path, strerror((int)-n));
+                log_error("cannot read %s: %s", path, strerror((int)-n));
         free(bytes);
         for (uint64_t from = 0; (r = board_next(w->board, BOARD_TARGET, from)); from = r->key + 1)
                 learn_target(w, r);

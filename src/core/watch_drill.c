@@ -7,6 +7,7 @@
 #include "core/watch.h"
 
 #include "base/bytes.h"
+#include "base/duration.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -120,21 +121,24 @@ static bool refuses(const struct core *core, int group, char *text, size_t size)
                        GROUP_STARTED;
         int64_t since = a ? core_since(core, group, core->self, a->epoch) : 0;
         if (core->drill)
-                snprintf(text, size, "another drill is under way on this node: try again when it has ended");
+                snprintf(text, size,
+                         "another drill is in progress on this node; try again when it has finished");
         else if (g->everywhere)
-                snprintf(text, size, "%s runs on all its nodes: it has no failover", name);
+                snprintf(text, size, "%s runs on all its nodes, so it has no failover to test", name);
         else if (d->maintenance)
                 snprintf(text, size,
-                         "maintenance is on, and nothing would take %s over: haven maintenance off", name);
+                         "maintenance mode is on, so %s would not fail over; run 'haven maintenance "
+                         "off' first",
+                         name);
         else if (!a || a->owner == NODE_NONE || !started)
-                snprintf(text, size, "%s is not started: 'haven explain %s' says why", name, name);
+                snprintf(text, size, "%s is not started; see 'haven explain %s'", name, name);
         else if (a->owner != core->self)
-                snprintf(text, size, "%s runs on %s: type 'haven drill %s' there", name,
+                snprintf(text, size, "%s runs on %s; run 'haven drill %s' there", name,
                          core->config->node[a->owner].name, name);
         else if (since && watching_time().wall_us - since < SETTLED)
-                snprintf(text, size, "%s came here less than 10 s ago: try again when it has settled", name);
+                snprintf(text, size, "%s started on this node less than 10 s ago; try again later", name);
         else if (!another_may_take(core, g, a))
-                snprintf(text, size, "no other node may take %s now: 'haven explain %s' says why", name,
+                snprintf(text, size, "no other node can take over %s now; see 'haven explain %s'", name,
                          name);
         else
                 return false;
@@ -177,12 +181,13 @@ static void begin(struct core *core, const struct request *c, int group, struct 
                 return;
         }
         *d = (struct drill){.group = core->config->group[group].id, .began = instant_now(), .reply = reply};
-        text_copy(d->who, sizeof(d->who), c->who[0] ? c->who : "somebody");
+        text_copy(d->who, sizeof(d->who), c->who[0] ? c->who : "an unknown user");
         d->epoch = document_group_const(cluster_document(core->brain), core->config->group[group].id)->epoch;
         core->drill = d;
-        snprintf(text, sizeof(text), "%s has ordered a drill: it is made to fail here", d->who);
-        core_tell(core, "drill", core->config->group[group].name, 0, text);
-        core_health_tell(core, group, "a drill");
+        snprintf(text, sizeof(text), "%s started a failover drill; simulating a failure on this node",
+                 d->who);
+        core_tell(core, "drill", CODE_DRILL_STARTED, core->config->group[group].name, 0, text);
+        core_health_tell(core, group, "failover drill");
 }
 
 static void finish(struct core *core, const struct request *c, struct api_reply *reply)
@@ -192,7 +197,7 @@ static void finish(struct core *core, const struct request *c, struct api_reply 
         struct proof p = {.wall_us = watching_time().wall_us, .outage_us = c->lasts.us};
 
         if (!d || d->reply || d->group != text_id(c->group)) {
-                api_reply_send(reply, -ENOENT, "no drill of this group is under way here");
+                api_reply_send(reply, -ENOENT, "no drill of this group is in progress on this node");
                 return;
         }
         text_copy(p.group, sizeof(p.group), c->group);
@@ -200,12 +205,12 @@ static void finish(struct core *core, const struct request *c, struct api_reply 
         text_copy(p.to, sizeof(p.to), d->taker);
         if (c->lasts.us) {
                 write_proof(core, &p);
-                snprintf(text, sizeof(text), "%s took it over: clients had no answer for %s", d->taker,
-                         span_format(c->lasts, outage));
-                core_tell(core, "drill", c->group, 0, text);
+                snprintf(text, sizeof(text), "failed over to %s; the outage lasted %s", d->taker,
+                         duration_readable(c->lasts, outage));
+                core_tell(core, "drill", CODE_DRILL_FINISHED, c->group, 0, text);
         }
-        end(core, "the drill is over");
-        api_reply_send(reply, 0, "the drill is over");
+        end(core, "the drill has finished");
+        api_reply_send(reply, 0, "the drill has finished");
 }
 
 void core_drill(struct core *core, const struct request *c, struct api_reply *reply)
@@ -239,7 +244,7 @@ static void fail(struct core *core, struct drill *d, int group, uint8_t taker)
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_FAILED,
                                                  .group = (uint8_t)group,
                                                  .epoch = d->epoch,
-                                                 .text = "a drill"});
+                                                 .text = "failover drill"});
         api_reply_send(reply, 0, d->taker);
 }
 
@@ -258,12 +263,13 @@ void core_drill_turn(struct core *core)
                 fail(core, d, group, a->owner);
         } else if (d->reply && instant_reached(now, instant_add(d->began, TAKER_WITHIN))) {
                 struct api_reply *reply = d->reply;
-                end(core, "the drill was called off");
+                end(core, "the drill was canceled");
                 snprintf(text, sizeof(text),
-                         "no other node takes %s over: 'haven explain %s' says why; nothing was done", name,
-                         name);
+                         "no other node is ready to take over %s, so the drill was canceled; see "
+                         "'haven explain %s'",
+                         name, name);
                 api_reply_send(reply, -EBUSY, text);
         } else if (instant_reached(now, instant_add(d->began, DRILL_MAX))) {
-                end(core, "nobody has ended the drill");
+                end(core, "the drill has timed out");
         }
 }

@@ -4,6 +4,7 @@
 
 #include "api/view_text.h"
 #include "base/bytes.h"
+#include "base/duration.h"
 #include "base/text.h"
 
 #include <stdio.h>
@@ -45,9 +46,9 @@ void core_maintenance_ordered(struct core *core, const struct request *c)
         if (w)
                 keeper_changed(w->keeper);
         snprintf(text, sizeof(text), "maintenance is %s%s%s, by %s%s%s", c->on ? "on" : "off",
-                 c->lasts.us ? " for " : "", c->lasts.us ? span_format(c->lasts, lasts) : "",
-                 c->who[0] ? c->who : "somebody", c->text[0] ? ": " : "", c->text);
-        core_tell(core, "order", "", 0, text);
+                 c->lasts.us ? " for " : "", c->lasts.us ? duration_readable(c->lasts, lasts) : "",
+                 c->who[0] ? c->who : "an unknown user", c->text[0] ? ": " : "", c->text);
+        core_tell(core, "order", c->on ? CODE_MAINTENANCE_STARTED : CODE_MAINTENANCE_ENDED, "", 0, text);
 }
 
 static void add(char *text, size_t size, const char *before, const char *part, const char *after)
@@ -86,5 +87,5 @@ void core_maintenance_view(const struct core *core, struct view *v)
                 age_format(d->maintenance_left.us, left);
         add(v->maintenance_text, sizeof(v->maintenance_text), "", v->maintenance_why, "");
         add(v->maintenance_text, sizeof(v->maintenance_text), "by ", v->maintenance_who, "");
-        add(v->maintenance_text, sizeof(v->maintenance_text), "", left, " more");
+        add(v->maintenance_text, sizeof(v->maintenance_text), "", left, " remaining");
 }

@@ -83,9 +83,20 @@ int64_t core_since(const struct core *core, int group, int node, struct epoch ep
 
 struct search {
         const struct place *place;
-        char epoch[32];
+        char epoch[24];
         int64_t wall_us; /* 0: not found */
 };
+
+static bool has_epoch(const struct view_event *e, const char *epoch)
+{
+        char text[40];
+
+        if (e->code[0])
+                return strcmp(e->epoch, epoch) == 0;
+        /* Releases without event codes recorded the epoch only in the text. */
+        snprintf(text, sizeof(text), "(epoch %s)", epoch);
+        return strstr(e->text, text) != NULL;
+}
 
 static void on_event(void *user, const struct view_event *e)
 {
@@ -93,7 +104,7 @@ static void on_event(void *user, const struct view_event *e)
 
         /* the first of them: a core that goes on with a group tells it again */
         if (s->wall_us == 0 && strcmp(e->subject, s->place->group) == 0 &&
-            strcmp(e->kind, note_kind_name(NOTE_GROUP_STARTED)) == 0 && strstr(e->text, s->epoch))
+            strcmp(e->kind, note_kind_name(NOTE_GROUP_STARTED)) == 0 && has_epoch(e, s->epoch))
                 s->wall_us = e->wall_us;
 }
 
@@ -103,7 +114,7 @@ static int64_t look_back(const struct core *core, const struct place *p)
 {
         struct search s = {.place = p};
 
-        snprintf(s.epoch, sizeof(s.epoch), "(epoch %u.%u)", p->epoch.term, p->epoch.n);
+        snprintf(s.epoch, sizeof(s.epoch), "%u.%u", p->epoch.term, p->epoch.n);
         journal_read(core->journal, 0, JOURNAL_READ_MAX, on_event, &s);
         return s.wall_us;
 }

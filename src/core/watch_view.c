@@ -2,6 +2,7 @@
 #include "core/watch.h"
 
 #include "api/view_json.h"
+#include "base/duration.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -14,14 +15,6 @@ static const char *const state_names[] = {[WATCHED_UNKNOWN] = "unknown",
                                           [WATCHED_BLIND] = "unknown"};
 static const char *const mark_names[] = {
         [MARK_ACKNOWLEDGED] = "acknowledged", [MARK_SILENCED] = "silenced", [MARK_DISABLED] = "disabled"};
-
-/* Seconds alone: what is finer says nothing about minutes. */
-static const char *age_format(instant since, instant now, char text[static SPAN_TEXT])
-{
-        span age = span_between(since, now);
-
-        return span_format(age.us >= 1000000 ? span_us(age.us / 1000000 * 1000000) : age, text);
-}
 
 /* What is down comes before what is unknown, and the oldest first. */
 static bool is_worse(const struct watched *t, const struct watched *than)
@@ -57,10 +50,11 @@ static void view_watch(const struct watching *w, int watch, struct view_watch *v
                 return;
         const struct watch_mark *m = watches_marked(w->watches, oldest, MARK_ACKNOWLEDGED, time.now);
         if (more > 0)
-                text_format(rest, sizeof(rest), "; %d more: haven checks", more);
+                text_format(rest, sizeof(rest), "; %d more, see 'haven checks'", more);
         size_t n = text_format(v->text, sizeof(v->text) - strlen(rest), "%s@%s %s for %s%s%s: %s",
                                c->service[oldest->service].name, c->host[oldest->host],
-                               state_names[oldest->state], age_format(oldest->since, time.now, age),
+                               state_names[oldest->state],
+                               duration_readable(span_between(oldest->since, time.now), age),
                                m ? ", acknowledged by " : "", m ? m->who : "", oldest->text);
         text_copy(v->text + n, sizeof(v->text) - n, rest);
 }
@@ -81,9 +75,8 @@ void core_watch_view(const struct core *core, struct view *v)
         int64_t old = desk.oldest_wall_us ? watching_time().wall_us - desk.oldest_wall_us : 0;
         if (old < 10000000 && desk.trouble[0] == '\0' && desk.dropped == 0)
                 return; /* on its way */
-        text_format(v->alerts_text, sizeof(v->alerts_text), "%zu waiting, the oldest for %s%s%s%s",
-                    desk.waiting, span_format(span_us(old / 1000000 * 1000000), age),
-                    desk.trouble[0] ? "; " : "", desk.trouble,
+        text_format(v->alerts_text, sizeof(v->alerts_text), "%zu pending (oldest %s)%s%s%s", desk.waiting,
+                    duration_readable(span_us(old), age), desk.trouble[0] ? "; " : "", desk.trouble,
                     desk.dropped ? "; some were dropped, see the log" : "");
 }
 
@@ -206,13 +199,14 @@ static void enable(struct watching *w, const char *about, const char *who, struc
                         continue;
                 watching_unmark(w, m.kind, m.about);
                 text_format(text, sizeof(text), "no longer %s, by %s", mark_names[m.kind], who);
-                core_tell(w->core, "order", about, 0, text);
+                core_tell(w->core, "order", CODE_ALERTS_RESUMED, about, 0, text);
                 taken++;
         }
         text_format(text, sizeof(text),
-                    "nobody has acknowledged, silenced or disabled '%s' itself: 'haven checks' lists what is",
+                    "'%s' itself is not acknowledged, silenced or disabled; 'haven checks' shows "
+                    "what is",
                     about);
-        api_reply_send(reply, taken ? 0 : -ENOENT, taken ? "alerts about it are sent again" : text);
+        api_reply_send(reply, taken ? 0 : -ENOENT, taken ? "alerts are enabled again" : text);
 }
 
 void core_watch_order(struct core *core, const struct request *c, struct api_reply *reply)
@@ -236,13 +230,12 @@ void core_watch_order(struct core *core, const struct request *c, struct api_rep
         }
         if (!watches_knows(w->watches, c->about)) {
                 text_format(text, sizeof(text),
-                            "haven watches nothing called '%s': 'haven checks' lists everything it watches",
-                            c->about);
+                            "there is no monitored object '%s'; 'haven checks' lists them all", c->about);
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
         if (c->kind == REQUEST_ACK && !watches_mark_matters(w->watches, &m)) {
-                text_format(text, sizeof(text), "nothing of %s fails: nothing to acknowledge", c->about);
+                text_format(text, sizeof(text), "%s has no failure to acknowledge", c->about);
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
@@ -250,6 +243,6 @@ void core_watch_order(struct core *core, const struct request *c, struct api_rep
         text_format(text, sizeof(text), "%s by %s%s%s", mark_names[m.kind], m.who, m.text[0] ? ": " : "",
                     m.text);
         if (!error)
-                core_tell(core, "order", c->about, 0, text);
+                core_tell(core, "order", CODE_ALERTS_SUPPRESSED, c->about, 0, text);
         api_reply_send(reply, error, error ? strerror(-error) : mark_names[m.kind]);
 }

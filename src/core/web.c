@@ -46,7 +46,7 @@ static void on_exit_of(void *user, int status)
         forget(w);
         if (at_once)
                 w->due = instant_add(instant_now(), RETRY_LATER);
-        log_warning("web: haven-web ended: %s -> started again%s", child_status_format(status, how),
+        log_warning("web: haven-web exited: %s; restarting it%s", child_status_format(status, how),
                     at_once ? " in a minute" : "");
 }
 

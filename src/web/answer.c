@@ -15,12 +15,9 @@
 #define PATIENCE span_s(1)
 #define STATUS   "{\"command\": \"status\"}"
 
-static enum MHD_Result say_whether(struct MHD_Connection *c, bool yes, const char *what)
+static enum MHD_Result say_whether(struct MHD_Connection *c, bool yes, const char *if_yes, const char *if_no)
 {
-        char text[160];
-
-        snprintf(text, sizeof(text), "%s%s", yes ? "" : "not ", what);
-        return reply_line(c, yes ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE, text);
+        return reply_line(c, yes ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE, yes ? if_yes : if_no);
 }
 
 static enum MHD_Result send_metrics(struct MHD_Connection *c, const json_t *view, const json_t *directors)
@@ -120,7 +117,7 @@ static enum MHD_Result answer_replica(struct web *w, struct visit *v, const char
         return say_whether(v->connection,
                            role && strcmp(role, "follows") == 0 &&
                                    json_is_true(json_object_get(copy, "counts")),
-                           "a replica that has everything");
+                           "synchronous replica", "not a synchronous replica");
 }
 
 static enum MHD_Result no_such_path(const struct visit *v)
@@ -143,7 +140,7 @@ static enum MHD_Result answer_group(struct web *w, struct visit *v, const char *
                 return no_such_path(v);
         if (haven_role(w->haven, name, &role) == -ENOENT)
                 return reply_line(v->connection, MHD_HTTP_NOT_FOUND, "there is no such group");
-        return say_whether(v->connection, role.state == HAVEN_ACTIVE, "active");
+        return say_whether(v->connection, role.state == HAVEN_ACTIVE, "active", "not active");
 }
 
 static enum MHD_Result answer_node(struct web *w, struct visit *v)
@@ -158,7 +155,7 @@ static enum MHD_Result answer_node(struct web *w, struct visit *v)
         return say_whether(v->connection,
                            state && strcmp(state, "online") == 0 &&
                                    json_is_true(json_object_get(json_object_get(view, "quorum"), "held")),
-                           "online, with a quorum");
+                           "online, with a quorum", "node is offline, in standby or without a quorum");
 }
 
 /* What havend is asked for each of these paths, and what of its answer is told. */
@@ -257,7 +254,8 @@ static enum MHD_Result answer_live(struct web *w, struct visit *v)
         struct MHD_Response *r = live_listen(w->live, v->connection);
 
         return r ? reply_response(v->connection, MHD_HTTP_OK, "text/event-stream", r)
-                 : reply_line(v->connection, MHD_HTTP_SERVICE_UNAVAILABLE, "too many listen at once");
+                 : reply_line(v->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
+                              "too many event streams are open; try again later");
 }
 
 static const struct detail *find_detail(const char *url)
@@ -300,7 +298,8 @@ static enum MHD_Result answer_trusted(struct web *w, struct visit *v, const char
                 return tls && w->logins
                                ? reply_line(v->connection, MHD_HTTP_UNAUTHORIZED, "log in first")
                                : reply_line(v->connection, MHD_HTTP_FORBIDDEN,
-                                            "for 'trusted' addresses of the web section in haven.conf");
+                                            "forbidden: the client address is not listed under 'trusted' in "
+                                            "the web section of haven.conf");
         if (file)
                 return reply_file(v->connection, file->type, file->text, (size_t)(file->end - file->text));
         return detail ? answer_detail(w, v, detail) : answer(w, v);
@@ -312,10 +311,11 @@ enum MHD_Result web_answer(struct web *w, struct visit *v, const char *url, cons
 
         if (!post && strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0 &&
             strcmp(method, "OPTIONS") != 0)
-                return reply_line(v->connection, MHD_HTTP_METHOD_NOT_ALLOWED, "nothing is changed from here");
+                return reply_line(v->connection, MHD_HTTP_METHOD_NOT_ALLOWED,
+                                  "method not allowed: this path is read-only");
         if (!host_is_ours(w, MHD_lookup_connection_value(v->connection, MHD_HEADER_KIND, "Host")))
                 return reply_line(v->connection, MHD_HTTP_MISDIRECTED_REQUEST,
-                                  "not by that name: 'hosts' of the web section in haven.conf may have it");
+                                  "unknown host name; add it to 'hosts' in the web section of haven.conf");
         if (post)
                 return control_answer(w, v, url);
         if (strcmp(url, "/me") == 0)

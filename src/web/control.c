@@ -51,15 +51,16 @@ static enum MHD_Result log_in(struct web *w, struct visit *v, const json_t *body
         const json_t *answer;
 
         if (!name || !password)
-                return reply_line(v->connection, MHD_HTTP_BAD_REQUEST, "a name and a password are wanted");
+                return reply_line(v->connection, MHD_HTTP_BAD_REQUEST,
+                                  "a user name and a password are required");
         int fd = v->question ? -1 : people_try(name, password);
         if (!v->question && fd < 0)
                 return reply_line(v->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
-                                  "others log in at this moment: try again");
+                                  "too many logins are in progress; try again");
         if (!ask_beside(w->ask, v, fd, LOGIN_PATIENCE, &answer))
                 return MHD_YES;
         if (!json_is_true(json_object_get(answer, "ok")) || people_mark(name) == 0)
-                return reply_line(v->connection, MHD_HTTP_FORBIDDEN, "the name or the password is wrong");
+                return reply_line(v->connection, MHD_HTTP_FORBIDDEN, "wrong user name or password");
         return reply_cookie(v, session_begin(name));
 }
 
@@ -92,16 +93,17 @@ static enum MHD_Result carry_out(struct web *w, struct visit *v, const char *url
 enum MHD_Result control_answer(struct web *w, struct visit *v, const char *url)
 {
         if (strcmp(url, "/login") != 0 && strcmp(url, "/logout") != 0 && strcmp(url, "/order") != 0)
-                return reply_line(v->connection, MHD_HTTP_METHOD_NOT_ALLOWED, "nothing is changed from here");
+                return reply_line(v->connection, MHD_HTTP_METHOD_NOT_ALLOWED,
+                                  "method not allowed: this path is read-only");
         if (!is_over_tls(v->connection) || !is_own_page(v))
                 return reply_line(v->connection, MHD_HTTP_FORBIDDEN,
-                                  "orders come from our own page, over TLS");
+                                  "commands are accepted only from the dashboard, over HTTPS");
         if (v->body_size == sizeof(v->body))
-                return reply_line(v->connection, MHD_HTTP_CONTENT_TOO_LARGE, "that is too much");
+                return reply_line(v->connection, MHD_HTTP_CONTENT_TOO_LARGE, "the request body is too large");
         json_t *body = json_loadb(v->body, v->body_size, JSON_REJECT_DUPLICATES, NULL);
         enum MHD_Result result = json_is_object(body) ? carry_out(w, v, url, body)
                                                       : reply_line(v->connection, MHD_HTTP_BAD_REQUEST,
-                                                                   "that is no JSON object");
+                                                                   "the request body is not a JSON object");
         json_decref(body);
         return result;
 }

@@ -92,7 +92,7 @@ int main(int argc, char **argv)
 
         log_open("haven-web", true, LOG_LEVEL_INFO);
         if (!read_arguments(&s, argc, argv)) {
-                fprintf(stderr, "haven-web is started by havend, not by hand\n");
+                fprintf(stderr, "haven-web is started by havend and cannot be run directly\n");
                 return 2;
         }
         signal(SIGPIPE, SIG_IGN);
@@ -100,7 +100,7 @@ int main(int argc, char **argv)
                 return 1;
         int error = prepare(&s);
         if (error) {
-                log_error("web: cannot begin: %s", strerror(-error));
+                log_error("web: cannot start: %s", strerror(-error));
                 return 1;
         }
         serve(&s, CORE_FD);

@@ -63,7 +63,7 @@ static void print_cluster(const json_t *view, FILE *to)
 {
         const json_t *quorum = json_object_get(view, "quorum");
 
-        begin(to, "info", "gauge", "The release, the cluster and this node.");
+        begin(to, "info", "gauge", "The haven version, the cluster name and the node name, as labels.");
         fputs("haven_info", to);
         label(to, "{", "version", text(view, "version"));
         label(to, ",", "cluster", text(view, "cluster"));
@@ -71,15 +71,16 @@ static void print_cluster(const json_t *view, FILE *to)
         fputs("} 1\n", to);
         single(to, "quorum", "Whether this node is part of a quorum.",
                json_is_true(json_object_get(quorum, "held")));
-        single(to, "votes", "Votes that could be counted on now.", (double)number(quorum, "votes"));
-        single(to, "votes_needed", "Votes that a quorum takes.", (double)number(quorum, "needed"));
-        single(to, "heartbeat_seconds", "How often the nodes speak.",
+        single(to, "votes", "Number of votes that are currently available.", (double)number(quorum, "votes"));
+        single(to, "votes_needed", "Number of votes required for a quorum.",
+               (double)number(quorum, "needed"));
+        single(to, "heartbeat_seconds", "Heartbeat interval in effect.",
                (double)number(json_object_get(view, "speed"), "heartbeat_us") / 1e6);
-        single(to, "dead_seconds", "After what silence a node is dead.",
+        single(to, "dead_seconds", "Failure timeout in effect.",
                (double)number(json_object_get(view, "speed"), "dead_us") / 1e6);
-        single(to, "maintenance", "Whether maintenance is on.",
+        single(to, "maintenance", "Whether maintenance mode is on.",
                json_is_true(json_object_get(json_object_get(view, "maintenance"), "on")));
-        single(to, "alerts_waiting", "Things that are to be told and have not been.",
+        single(to, "alerts_waiting", "Number of alerts that have not been delivered yet.",
                (double)number(json_object_get(view, "alerts"), "waiting"));
 }
 
@@ -129,9 +130,9 @@ static void link_silent(const json_t *node, const json_t *link, FILE *to)
 
 static void print_links(const json_t *view, FILE *to)
 {
-        begin(to, "link_up", "gauge", "Whether this node and the peer hear each other on the link.");
+        begin(to, "link_up", "gauge", "Whether heartbeats pass in both directions on the link.");
         for_inner(json_object_get(view, "nodes"), "links", link_up, to);
-        begin(to, "link_silent_seconds", "gauge", "Since the peer was last heard on the link.");
+        begin(to, "link_silent_seconds", "gauge", "Time since the last heartbeat from the peer on the link.");
         for_inner(json_object_get(view, "nodes"), "links", link_silent, to);
 }
 
@@ -167,20 +168,23 @@ static void print_groups(const json_t *view, FILE *to)
         {
                 line(to, "group_active", "group", text(group, "name"), NULL, NULL, is_active(view, group));
         }
-        begin(to, "group_everywhere", "gauge", "Whether the group is to run on all its nodes at once.");
+        begin(to, "group_everywhere", "gauge",
+              "Whether the group is configured to run on all its nodes at once.");
         json_array_foreach(groups, i, group)
         {
                 line(to, "group_everywhere", "group", text(group, "name"), NULL, NULL,
                      json_object_get(group, "everywhere") != NULL);
         }
-        begin(to, "group_started_timestamp_seconds", "gauge", "When the group was started where it is.");
+        begin(to, "group_started_timestamp_seconds", "gauge",
+              "Unix time at which the group started on its current node.");
         json_array_foreach(groups, i, group)
         {
                 if (number(group, "since_us") > 0)
                         line(to, "group_started_timestamp_seconds", "group", text(group, "name"), NULL, NULL,
                              (double)number(group, "since_us") / 1e6);
         }
-        begin(to, "check_up", "gauge", "Whether the group's check is up; no line while that is not known.");
+        begin(to, "check_up", "gauge",
+              "Whether the group's health check succeeds; absent while the result is unknown.");
         for_inner(groups, "checks", check_up, to);
 }
 
@@ -201,7 +205,8 @@ static void print_takeovers(const json_t *view, FILE *to)
         size_t i;
 
         begin(to, "takeover_seconds", "summary",
-              "How long the group had no node when it came to this one: from a lost node, or as planned.");
+              "Downtime of the group when it moved to this node, by failover (lost) or "
+              "switchover (planned).");
         json_array_foreach(json_object_get(view, "groups"), i, group)
         {
                 if (json_object_get(group, "everywhere"))
@@ -220,7 +225,7 @@ static void print_failed(const json_t *view, FILE *to)
         size_t i, k;
 
         begin(to, "group_failed", "gauge",
-              "Whether the group has failed on the node, and that is not cleared.");
+              "Whether the group has failed on the node and the failure has not been cleared.");
         json_array_foreach(json_object_get(view, "groups"), i, group)
         {
                 json_array_foreach(json_object_get(view, "nodes"), k, node)
@@ -250,9 +255,9 @@ static void copy_behind(const json_t *group, const json_t *copy, FILE *to)
 
 static void print_copies(const json_t *view, FILE *to)
 {
-        begin(to, "copy_counts", "gauge", "Whether the node's copy has all that was acknowledged.");
+        begin(to, "copy_counts", "gauge", "Whether the node's copy of the data has all acknowledged writes.");
         for_inner(json_object_get(view, "groups"), "copies", copy_counts, to);
-        begin(to, "copy_behind_seconds", "gauge", "How far the node's copy is behind, where that is known.");
+        begin(to, "copy_behind_seconds", "gauge", "Replication lag of the node's copy; absent if unknown.");
         for_inner(json_object_get(view, "groups"), "copies", copy_behind, to);
 }
 
@@ -262,14 +267,14 @@ static void print_rest(const json_t *view, FILE *to)
         const json_t *one;
         size_t i;
 
-        begin(to, "watch_services", "gauge", "Services of hosts that the watch looks at, by state.");
+        begin(to, "watch_services", "gauge", "Number of services that the watch monitors, by state.");
         json_array_foreach(json_object_get(view, "watches"), i, one)
         {
                 for (size_t s = 0; s < 3; s++)
                         line(to, "watch_services", "watch", text(one, "name"), "state", states[s],
                              (double)number(one, states[s]));
         }
-        begin(to, "packets_refused_total", "counter", "Heartbeat packets that were not accepted, by reason.");
+        begin(to, "packets_refused_total", "counter", "Number of rejected heartbeat packets, by reason.");
         json_array_foreach(json_object_get(view, "refused"), i, one)
         {
                 line(to, "packets_refused_total", "reason", text(one, "reason"), NULL, NULL,
@@ -313,11 +318,12 @@ static void print_directors(const json_t *directors, FILE *to)
                 double (*value)(const json_t *service);
         } rows[] = {{"virtual_up", "gauge", "Whether the virtual service has enough working servers.",
                      virtual_up},
-                    {"virtual_servers_working", "gauge", "Its servers that work.", virtual_working},
-                    {"virtual_active_connections", "gauge", "Connections that are open through this node.",
-                     virtual_active},
-                    {"virtual_connections_total", "counter", "Connections that came through this node.",
-                     virtual_total}};
+                    {"virtual_servers_working", "gauge",
+                     "Number of healthy real servers of the virtual service.", virtual_working},
+                    {"virtual_active_connections", "gauge",
+                     "Number of open connections to the virtual service through this node.", virtual_active},
+                    {"virtual_connections_total", "counter",
+                     "Total number of connections to the virtual service through this node.", virtual_total}};
         const json_t *director, *service;
         size_t i, k;
 
@@ -338,7 +344,7 @@ void metrics_print(const json_t *view, const json_t *directors, FILE *to)
 {
         print_cluster(view, to);
         print_states(json_object_get(view, "nodes"), "node_state", "peer", node_states,
-                     "The state of each node, as this one sees it.", to);
+                     "State of each node, as seen by this node.", to);
         print_links(view, to);
         print_states(json_object_get(view, "groups"), "group_state", "group", group_states,
                      "The state of each group in the cluster.", to);

@@ -50,7 +50,7 @@ enum MHD_Result reply_json(struct MHD_Connection *c, const json_t *json)
         char *body = json ? json_dumps(json, JSON_INDENT(2)) : NULL;
 
         return body ? reply_text(c, MHD_HTTP_OK, "application/json", body, strlen(body))
-                    : reply_line(c, MHD_HTTP_SERVICE_UNAVAILABLE, "havend does not answer");
+                    : reply_line(c, MHD_HTTP_SERVICE_UNAVAILABLE, "havend does not respond");
 }
 
 enum MHD_Result reply_file(struct MHD_Connection *c, const char *type, const char *text, size_t n)

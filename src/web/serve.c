@@ -115,8 +115,9 @@ static void open_at(struct server *s, const struct ip *ip, uint16_t port, bool t
         if (d)
                 s->daemon[s->count++] = d;
         else
-                log_error("web: cannot listen at %s port %u: %s", ip_format(ip, text), port,
-                          fd < 0 ? privilege_explain(CAP_NET_BIND_SERVICE, fd, cause) : "no room");
+                log_error("web: cannot listen on %s port %u: %s", ip_format(ip, text), port,
+                          fd < 0 ? privilege_explain(CAP_NET_BIND_SERVICE, fd, cause)
+                                 : "the HTTP server could not be started");
 }
 
 bool serve_open(struct server *s)
@@ -155,25 +156,25 @@ static void take_secret(struct server *s, const struct secret_news *news)
         s->met |= news->which == SECRET_USERS;
         if (news->which == SECRET_USERS && news->error == ENOENT) {
                 people_take(""); /* who deletes it wants nobody to have a login */
-                log_warning("web: %s is missing -> nobody may log in", path);
+                log_warning("web: %s is missing; all logins are disabled", path);
         } else if (news->error) {
-                log_warning("web: %s: %s -> what was read before stays in force", path,
+                log_warning("web: cannot read %s: %s; its previous contents stay in effect", path,
                             strerror(news->error));
         } else if (news->which == SECRET_USERS) {
                 int count = people_take(news->text);
-                log_info("web: %s: %d may log in", path, count);
+                log_info("web: %s: users loaded: %d", path, count);
         } else {
                 free(*kept);
                 *kept = strdup(news->text);
                 if (!certificate || !key)
                         return;
                 if (tls_take(certificate, key, why, sizeof(why)))
-                        log_info("web: certificate %s is in force", s->secret_path[SECRET_CERTIFICATE]);
+                        log_info("web: certificate %s is in use", s->secret_path[SECRET_CERTIFICATE]);
                 else
-                        log_warning("web: certificate %s with key %s: %s -> %s",
+                        log_warning("web: cannot use certificate %s with key %s: %s; %s",
                                     s->secret_path[SECRET_CERTIFICATE], s->secret_path[SECRET_KEY], why,
-                                    tls_ready() ? "the one before stays in force"
-                                                : "nobody is served over TLS");
+                                    tls_ready() ? "the previous certificate stays in use"
+                                                : "HTTPS is unavailable");
         }
 }
 

@@ -32,10 +32,13 @@ static int file = -1; /* -1: they end with this process */
 /* What cannot be kept must not come back, either: somebody may have logged out meanwhile. */
 static void give_up(int error)
 {
-        log_warning("web: %s: %s -> people have to log in again when haven-web is started anew", path,
-                    strerror(error));
+        log_warning("web: cannot save sessions in %s: %s; users must log in again after haven-web "
+                    "restarts",
+                    path, strerror(error));
         if (file != -1 && (ftruncate(file, 0) == -1 || close(file) == -1))
-                log_error("web: %s: %s -> delete it: who has logged out may be in it", path, strerror(errno));
+                log_error("web: cannot clear %s: %s; delete the file, because it may contain sessions "
+                          "that were logged out",
+                          path, strerror(errno));
         file = -1;
 }
 

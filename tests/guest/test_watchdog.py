@@ -99,7 +99,7 @@ def test_a_frozen_havend_is_reset_and_only_then_its_data_starts_elsewhere(trio):
     t.alpha.run("kill -STOP $(pidof havend haven-core)")
     frozen = now()
     text = t.c.wait_group("db", state="blocked", names=["beta"])["groups"][0]["text"]
-    assert "its watchdog resets alpha" in text and "haven confirm-off alpha" in text, text
+    assert "the watchdog will reset alpha" in text and "haven confirm-off alpha" in text, text
     reset = t.alpha.wait_end(20)
     assert "softdog: Initiating system reboot" in t.alpha.console()
     assert t.took(frozen, reset) < 5 + 3, "fed after the lease was over"
@@ -142,5 +142,5 @@ def test_a_group_that_does_not_stop_resets_its_node(lab, trio):
     reset = t.alpha.wait_end(20)
     assert "SysRq : Resetting" in t.alpha.console() or "sysrq: Resetting" in t.alpha.console(), t.alpha.console()[-2000:]
     assert t.took(moved, reset) < 5, "it waited for its watchdog"
-    wait_for(lambda: "this node resets itself" in t.log(), 5, "it was told before")
+    wait_for(lambda: "resetting this node" in t.log(), 5, "it was told before")
     t.c.wait_group("db", "beta", names=["beta", "gamma"], timeout=30)

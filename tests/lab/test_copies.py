@@ -97,7 +97,7 @@ class Copies:
     def current(self):
         """Whose copies count, as the first running node says."""
         text = self.c.haven("explain", "db", check=False).stdout
-        line = next((s for s in text.splitlines() if s.startswith("current copies: ")), "")
+        line = next((s for s in text.splitlines() if s.startswith("copies in sync: ")), "")
         return sorted(re.findall(r"alpha|beta|gamma", line))
 
     def keeps(self, name):
@@ -251,7 +251,7 @@ def test_a_full_disk_gives_the_database_to_another(copies):
     with d.written():
         d.c.machine("alpha").run("dd", "if=/dev/zero", "of=%s/filler" % HOME, "bs=1M", check=False)
         d.c.wait_group("db", "beta")
-        wait_for(lambda: "disk of its database is full" in d.c.haven("explain", "db").stdout, 30, "it is said why")
+        wait_for(lambda: "the database disk is full" in d.c.haven("explain", "db").stdout, 30, "it is said why")
     d.c.machine("alpha").run("rm", HOME + "/filler")
     d.wait_current()
 
@@ -348,10 +348,11 @@ def test_without_a_current_copy_a_person_accepts_the_loss(copies):
     d.c["beta"].start()
     wait_for(lambda: "beta has no data" in d.c.haven("explain", "db", check=False).stdout, 30, "beta finds nothing")
     refused = d.c.haven("move", "db", "beta", "--accept-loss", check=False)
-    assert refused.returncode == 1 and "has no data of the group" in refused.stderr, "no empty database takes the place of alpha's"
+    assert refused.returncode == 1 and "has no data for the group" in refused.stderr, "no empty database takes the place of alpha's"
     d.c.machine("beta").run("mv", DATA + ".away", DATA)
     status = d.c.wait_status(lambda s: "haven move db beta --accept-loss" in s["groups"][0]["text"], "the way out is told")
-    assert status["groups"][0]["state"] == "blocked" and "waits for alpha" in status["groups"][0]["text"]
+    assert status["groups"][0]["state"] == "blocked" and "waiting for alpha" in status["groups"][0]["text"]
+    assert status["groups"][0]["code"] == "waiting-for-latest-data"
     d.c.haven("move", "db", "beta", "--accept-loss")
     d.c.wait_group("db", "beta")
     assert d.sql("beta", "select name from before") == "alpha"
@@ -390,10 +391,10 @@ def test_a_reload_adds_the_database_to_a_group_that_runs(copies, data):
     d.c.reconfigure(d.c.text.replace("postgresql main", "postgresql shop"))
     for order in ("reload", "restart"):
         refused = d.c["alpha"].haven(order, check=False)
-        assert refused.returncode and "postgresql main is called shop" in refused.stdout + refused.stderr, refused
+        assert refused.returncode and "postgresql main cannot be renamed to shop" in refused.stdout + refused.stderr, refused
     d.c["gamma"].stop()
     d.c["gamma"].start()
-    wait_for(lambda: "postgresql main is called shop" in d.c["gamma"].log(), 30, "gamma says by which name it goes on")
+    wait_for(lambda: "postgresql main was renamed to shop" in d.c["gamma"].log(), 30, "gamma says by which name it goes on")
     d.wait_current()
 
 
@@ -420,7 +421,7 @@ def test_mariadb_moves_and_survives(copies):
 
     def returns():
         """How often beta's copy has begun to count: right after its server's end it still stands in the set."""
-        return sum("beta's copy is current" in e["text"] for name in d.names for e in d.c[name].events())
+        return sum("the copy on beta is in sync" in e["text"] for name in d.names for e in d.c[name].events())
 
     with d.written() as writer:
         d.c.haven("move", "db", "beta")

@@ -65,10 +65,10 @@ def test_a_standby_without_the_file_of_ldirectord_is_no_place_for_its_group(clus
     def says(*words):
         return c["beta"].haven(*words, check=False).stdout
 
-    wait_for(lambda: "2. beta: cannot serve it yet" in says("explain", "lb"), 30, lambda: says("explain", "lb"))
+    wait_for(lambda: "2. beta: not ready" in says("explain", "lb"), 30, lambda: says("explain", "lb"))
     wait_for(lambda: "director front cannot start here: %s" % www in says("events", "lb"), 30, lambda: says("events", "lb"))
     c.machine("beta").run("sh", "-c", "echo virtual=10.77.0.112:80 >" + www)
-    wait_for(lambda: "beta: cannot serve it yet" not in says("explain", "lb"), 30, lambda: says("explain", "lb"))
+    wait_for(lambda: "beta: not ready" not in says("explain", "lb"), 30, lambda: says("explain", "lb"))
 
 
 def test_a_restart_that_would_lose_a_directors_table_is_refused(cluster, lab):
@@ -80,7 +80,8 @@ def test_a_restart_that_would_lose_a_directors_table_is_refused(cluster, lab):
     node = c["alpha"]
     write(www, good + "\tquiescent=perhaps\n")
     refused = node.haven("restart", check=False)
-    assert refused.returncode == 1 and "director front of group lb runs here and could not go on: %s:3: " % www in refused.stderr, refused
+    assert refused.returncode == 1, refused
+    assert "director front of group lb runs on this node and could not continue after a restart: %s:3: " % www in refused.stderr, refused
     assert "tcp 10.77.0.112:80" in node.haven("lvs").stdout
     write(www, good)
     node.haven("restart")
@@ -165,7 +166,7 @@ def test_a_configuration_that_returns_waits_for_no_disk(cluster, lab):
     c.reconfigure(c.text.replace("backend = nft", "backend = nft  sweep = yes"))  # another director, that is
     node.haven("reload", "--confirm", "10s")
     hang = Hang(node.machine, disk)
-    wait_for(lambda: "the old configuration is in force again" in node.haven("events").stdout, 60, lambda: node.haven("events").stdout)
+    wait_for(lambda: "reverted to the previous configuration" in node.haven("events").stdout, 60, lambda: node.haven("events").stdout)
     c.wait_group("lb", "alpha")
     wait_for(lambda: "10.77.0.201:80" in node.haven("lvs").stdout, 30, lambda: node.haven("lvs").stdout + node.haven("events").stdout)
     assert hang.waiting(core) and node.pid("core") == core
@@ -183,7 +184,7 @@ def test_a_wrong_file_of_ldirectord_stops_its_director_alone_until_it_is_mended(
     c.start(wait=False)
     c.wait_group("web", "alpha")
     node = c["alpha"]
-    c.wait_status(lambda s: "waits for files: alpha" in next(g for g in s["groups"] if g["name"] == "lb")["text"],
+    c.wait_status(lambda s: "waiting for files on alpha" in next(g for g in s["groups"] if g["name"] == "lb")["text"],
                   "nobody can serve it", names=["alpha"])
     assert "%s:4: quiescent must be 'yes' or 'no'" % www in node.haven("events").stdout, node.haven("events").stdout
     assert node.haven("lvs", "--json").stdout.count(www) == 1

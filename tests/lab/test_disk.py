@@ -221,4 +221,4 @@ def test_a_node_is_replaced_beside_the_disk_while_the_other_runs_on(cluster, pro
     c.configure("beta", pair("beta", "alpha").replace("node alpha", "node delta").replace("alpha}", "delta}"))
     c["alpha"].stop()
     refused = c["beta"].haven("reload", check=False)
-    assert refused.returncode == 1 and "has room for 3 nodes and 4 numbers are needed" in refused.stderr, refused.stderr
+    assert refused.returncode == 1 and "has 3 node slots, but 4 are needed" in refused.stderr, refused.stderr

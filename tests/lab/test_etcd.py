@@ -96,8 +96,8 @@ def test_a_key_that_was_deleted_is_no_vote_until_a_leader_writes_it_anew(cluster
 
 def says_why(node, core):
     """Its status; a core that has followed `core` may find no more than a key that is no vote."""
-    survives = node.status()["quorum"]["survives"]
-    return "older copy" in survives or node.pid("core") != core and "has lost its state" in survives
+    code = node.status()["quorum"]["arbiter_code"]
+    return code == "arbiter-state-outdated" or node.pid("core") != core and code == "arbiter-state-lost"
 
 
 def test_an_older_copy_of_the_key_is_noticed_and_is_no_vote(cluster, etcd):

@@ -71,17 +71,17 @@ def test_without_a_working_switch_it_is_blocked_until_a_person_confirms(data_pai
     c.wait_group("web", "alpha")
     switch.touch("broken")
     refused = c.haven("confirm-off", "alpha", "--yes", node="beta", check=False)
-    assert refused.returncode == 1 and "is heard" in refused.stderr
+    assert refused.returncode == 1 and "still sending heartbeats" in refused.stderr
     freeze_machine(c, "alpha")
     status = c.wait_group("web", state="blocked", names=["beta"])
     text = next(g["text"] for g in status["groups"] if g["name"] == "web")
     assert "haven confirm-off alpha" in text, text
-    wait_for(lambda: any("could not be powered off" in e["text"] for e in c["beta"].events()), 20, "the failure is told")
+    wait_for(lambda: any(e["code"] == "fence-failed" for e in c["beta"].events()), 20, "the failure is told")
     assert not echo_runs(c, "beta")
     c.power_cut("alpha")
     c.haven("confirm-off", "alpha", "--yes", node="beta")
     c.wait_group("web", "beta", names=["beta"])
-    assert any("says that it is off" in e["text"] for e in c["beta"].events())
+    assert any("declared that the node is off" in e["text"] for e in c["beta"].events())
 
 
 def test_haven_fence_powers_off_and_waits_for_it(data_pair, switch):

@@ -114,9 +114,9 @@ def test_a_spare_takes_over_whichever_fails(cluster):
     c.haven("standby", "beta")
     c.wait_group("database", "gamma")
     c.wait_group("web", state="stopped")
-    assert "no fit node has room" in next(g for g in c["alpha"].status()["groups"] if g["name"] == "web")["text"]
+    assert next(g for g in c["alpha"].status()["groups"] if g["name"] == "web")["code"] == "no-capacity"
     said = c.haven("explain", "web").stdout
-    assert "gamma: fit, 1 of 1 taken by others, 1 needed" in said, said
+    assert "gamma: eligible, 1 of 1 capacity units used by other groups, 1 needed" in said, said
 
     # one home is there again: web runs, the database stays until it is moved
     c.haven("online", "alpha")

@@ -57,7 +57,7 @@ def test_havend_starts_on_a_full_disk(small):
         node.start()
     small.wait_well()
     small.wait_group("web", "alpha")
-    assert small["alpha"].log().count("the journal") <= 1, "a full disk is told once"
+    assert small["alpha"].log().count("the event journal") <= 1, "a full disk is told once"
     for node in small.nodes.values():
         free(node)
     small.haven("move", "web", "beta")

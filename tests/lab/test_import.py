@@ -113,7 +113,7 @@ def test_a_keepalived_pair_moves_when_its_check_fails(imported):
     c.machine("alpha").run("touch", "/run/broken")
     c.wait_group("VI_1", "beta")
     wait_told(c, "alpha", "BACKUP")
-    wait_for(lambda: "less preferred by 20" in c["beta"].haven("explain", "VI_1").stdout, 30, "beta knows why")
+    wait_for(lambda: "preference lowered by 20" in c["beta"].haven("explain", "VI_1").stdout, 30, "beta knows why")
     c.machine("alpha").run("rm", "/run/broken")
     c.wait_group("VI_1", "alpha")
 

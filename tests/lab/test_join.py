@@ -114,7 +114,7 @@ def test_one_server_that_runs_becomes_a_pair(c):
     assert "haven init" not in at_beta, "the others give it its vote"
     type_next(beta, at_beta)
     c.wait_well()
-    wait_for(lambda: any("it votes from now on" in e["text"] for e in alpha.events()), 20, "beta's vote")
+    wait_for(lambda: any(e.get("code") == "voter-added" for e in alpha.events()), 20, "beta's vote")
     c.power_cut("alpha")
     c.wait_group("web", "beta")
 
@@ -143,7 +143,7 @@ def test_a_pair_that_runs_gets_a_third_node(servers):
     shutil.copy2(c["alpha"].server.root + CONFIG, c["beta"].server.root + CONFIG)
     c["beta"].haven("reload")
     c.nodes["gamma"] = late
-    wait_for(lambda: any(e["subject"] == "gamma" and "it votes from now on" in e["text"]
+    wait_for(lambda: any(e["subject"] == "gamma" and e.get("code") == "voter-added"
                          for n in c.running() for e in n.events()), 20, "gamma's vote")
     assert c.wait_well()["groups"][0]["epoch"] == held
     refused = late.sh(invitation.line, check=False)
@@ -173,7 +173,7 @@ def test_a_pair_with_an_arbiter_gets_a_third_node_while_it_is_stopped(servers):
     type_next(late, at_gamma)
     c.nodes["gamma"] = late
     c.wait_well()
-    wait_for(lambda: any(e["subject"] == "gamma" and "it votes from now on" in e["text"]
+    wait_for(lambda: any(e["subject"] == "gamma" and e.get("code") == "voter-added"
                          for n in c.running() for e in n.events()), 20, "gamma's vote")
     c.wait_group("web", "alpha")
 

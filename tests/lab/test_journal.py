@@ -43,5 +43,5 @@ def test_a_disk_that_hangs_costs_no_heartbeat_and_no_answer(cluster, hangs):
     everybody = beta.haven("events", "--json", "--all", "-n", "200")
     assert not everybody.stderr, "all have answered"
     assert {json.loads(line)["node"] for line in everybody.stdout.splitlines()} == {"alpha", "beta"}
-    downs = [e for e in beta.events() if e["kind"] == "node-down" and "silent" in e["text"]]
+    downs = [e for e in beta.events() if e["code"] == "node-unreachable"]
     assert not downs, "it was heard all the time"

@@ -57,7 +57,7 @@ def change(c, keys, after_step=lambda numbers: None):
         for name, node in c.nodes.items():
             keys.give(name, *numbers)
             done = node.haven("reload").stdout
-            assert "key %d seals now" % numbers[0] in done, done
+            assert "now encrypting with key %d;" % numbers[0] in done, done
             c.wait_well()
         after_step(numbers)
 
@@ -65,7 +65,7 @@ def change(c, keys, after_step=lambda numbers: None):
 def nothing_was_lost(c, begin):
     for node in c.running():
         assert not [e for e in node.events() if e["kind"] == "node-down"], node.events()
-        assert "are refused" not in node.log()
+        assert "rejecting packets" not in node.log()
     assert c.watcher.none_held(c.address, begin, now()) == 0
 
 
@@ -164,7 +164,7 @@ def test_a_key_that_the_others_do_not_seal_with_is_refused_while_they_are_heard(
     keys.give("beta", 2)
     refused = c["beta"].haven("reload", check=False)
     assert refused.returncode == 1 and "nothing was changed" in refused.stderr, refused
-    assert "node alpha seals with a key that is not in " + c.key_path + ".beta" in refused.stderr, refused
+    assert "node alpha uses a key that is not in " + c.key_path + ".beta" in refused.stderr, refused
     assert "as a second line on all nodes" in refused.stderr, refused
     wait_for(lambda: now() > begin + 4, 10, "both to have missed each other, if they did")
     c.wait_well()
@@ -173,7 +173,7 @@ def test_a_key_that_the_others_do_not_seal_with_is_refused_while_they_are_heard(
     # who is off gets it before it starts
     c["alpha"].stop()
     c.wait_group("web", "beta", names=["beta"])
-    assert "key 2 seals now" in c["beta"].haven("reload").stdout
+    assert "now encrypting with key 2;" in c["beta"].haven("reload").stdout
     keys.give("alpha", 2)
     c["alpha"].start()
     c.wait_well()

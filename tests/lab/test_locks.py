@@ -45,7 +45,7 @@ def test_who_asks_first_has_it_and_the_next_waits(pair, tmp_path):
     c.machine("alpha").kill(c.machine("alpha").pids("sleep"))
     assert first.wrapper.wait(60) == 0 and then.wrapper.wait(60) == 0
     assert int((tmp_path / "log2").read_text()) > token
-    assert any(e["kind"] == "lock" and "taken here by sh, process" in e["text"] for e in c["alpha"].events())
+    assert any(e["kind"] == "lock" and "acquired on this node by sh, process" in e["text"] for e in c["alpha"].events())
     wait_for(lambda: not locks(c, "alpha"), 10, "what nobody wants to be forgotten")
 
 
@@ -71,7 +71,7 @@ def test_wrong_words_are_told(pair):
         assert wrong.returncode == 2 and why in wrong.stderr, wrong
     assert lock(c, "alpha", "x", "--", "/no/such/program").returncode == 127
     nothing = c["alpha"].haven("unlock", "nothing", check=False)
-    assert nothing.returncode == 1 and "nobody has that lock" in nothing.stderr, nothing
+    assert nothing.returncode == 1 and "no program holds that lock" in nothing.stderr, nothing
     nobody = c.machine("alpha").run("setpriv", "--reuid", "999", "--regid", "999", "--clear-groups", haven_program(), "-s",
                                     c["alpha"].socket, "lock", "x", "true", check=False)
     assert nobody.returncode == 125, nobody

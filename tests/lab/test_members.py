@@ -54,10 +54,10 @@ def test_a_change_waits_for_a_node_that_is_not_there(pair):
     c["beta"].stop()
     c.reconfigure(with_timing(c.text, "100ms", "1s"))
     c["alpha"].haven("reload")
-    wait_for(lambda: any("beta" == e["subject"] and "it is offline -> heartbeat and dead stay" in e["text"]
+    wait_for(lambda: any("beta" == e["subject"] and "cannot change heartbeat and dead yet, because the node is offline" in e["text"]
                          for e in c["alpha"].events()), 10, "what it waits for")
     status = c["alpha"].haven("status").stdout
-    assert "heartbeat 100ms, dead 500ms; the file says 100ms, 1s: it applies once all nodes are online" in status
+    assert "heartbeat 100ms, dead 500ms; the configured values (100ms, 1s) take effect when all nodes are online" in status
     c["beta"].start()
     wait_timing(c, "heartbeat 100ms, dead 1s")
 
@@ -72,7 +72,7 @@ def test_what_cannot_change_live_is_refused_with_the_way_to_do_it(pair):
     c.configure("alpha", c.text.replace("node beta", "node gamma").replace("beta}", "gamma}"))
     refused = c["alpha"].haven("reload", check=False)
     assert refused.returncode == 1
-    assert "node beta is not in it and is online: stop havend there first" in refused.stderr
+    assert "cannot remove node beta while it is online; stop havend there first" in refused.stderr
     assert epochs(c) == held
 
 
@@ -111,7 +111,7 @@ def test_a_nodes_own_address_changes_while_everything_runs(pair, prober):
     reload_all()
     change(("{10.77.0.2}", "{10.77.1.2}"), ("{10.77.0.21}", "{10.77.1.1}"))
     refused = c["alpha"].haven("reload", check=False)
-    assert refused.returncode == 1 and "node beta: no link to it that works now stays as it is" in refused.stderr
+    assert refused.returncode == 1 and "node beta: this change affects every working link" in refused.stderr
     assert epochs(c) == held
     assert client.outage(begin, now()) < 0.5
 
@@ -145,7 +145,7 @@ def test_a_node_is_added_and_one_is_taken_out_while_everything_runs(cluster, pro
     late.start()  # without a state: 'haven init' is for new clusters
     for name in ("beta", "gamma"):
         c[name].haven("reload")
-    wait_for(lambda: told(c, "alpha", "it votes from now on"), 20, "alpha's vote")
+    wait_for(lambda: told(c, "alpha", "is now a voting member"), 20, "alpha's vote")
     end = c.wait_quiet(client, 0.3)
     assert epochs(c) == held
     assert client.noticed(before, end) == []
@@ -162,7 +162,7 @@ def test_a_node_is_added_and_one_is_taken_out_while_everything_runs(cluster, pro
     c.reconfigure(re.sub(r"(?m)^    nodes = .*", "    nodes = {%s}" % ", ".join(c.nodes), text))
     for node in c.nodes.values():
         node.haven("reload")
-    wait_for(lambda: told(c, gone.name, "its vote is gone") or told(c, "", "its vote is gone"), 20, "the end of its vote")
+    wait_for(lambda: told(c, gone.name, "no longer votes") or told(c, "", "no longer votes"), 20, "the end of its vote")
     c.wait_status(lambda s: len(s["nodes"]) == 2, "two nodes")
     end = c.wait_quiet(client, 0.3)
     assert client.noticed(before, end) == []
@@ -171,7 +171,7 @@ def test_a_node_is_added_and_one_is_taken_out_while_everything_runs(cluster, pro
     # back with its old file it has no part in anything, and says what may be
     c.nodes[gone.name] = gone
     gone.start()
-    wait_for(lambda: "removed from their files" in gone.haven("status", check=False).stdout, 20,
+    wait_for(lambda: "their configuration lists this node" in gone.haven("status", check=False).stdout, 20,
              lambda: "what became of it: " + gone.haven("status", check=False).stdout)
     assert not gone.status()["quorum"]["held"]
     gone.stop()

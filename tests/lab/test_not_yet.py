@@ -8,7 +8,7 @@ LATE = "10.88.0.111"
 ECHO = re.search(r'command = "(.*?)"', process_text()).group(1)
 
 
-def wait_waiting(c, what="waits for a carrier, an interface or an address"):
+def wait_waiting(c, what="waiting for a network carrier, an interface or the node's own address"):
     """Until every node that runs says that the group is nowhere yet, and why."""
     c.wait_status(lambda s: s["groups"] and all(g["state"] == "stopped" and what in g["text"] for g in s["groups"]), what)
 

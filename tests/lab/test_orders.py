@@ -39,7 +39,7 @@ def test_a_moved_group_stays_until_clear(pair):
     start = now()
     wait_for(lambda: now() > start + 1.5, 5, "time to pass in which it could fail back")
     c.wait_group("web", "beta")
-    assert c.haven("clear", "web").stdout == "done: web may run on all its nodes, and goes to the one that it prefers\n"
+    assert c.haven("clear", "web").stdout == "done: web may run on all its nodes again and moves to its preferred node\n"
     c.wait_group("web", "alpha")
 
 
@@ -55,7 +55,7 @@ def test_what_survives_counts_who_may_go_on(pair):
 
     def wait_survives(text, stops):
         c.wait_status(lambda s: s["quorum"]["survives"] == "one more node may fail" and s["quorum"]["stops"] == stops, text)
-        wait_for(lambda: "\n  survives     %s\n" % text in c["alpha"].haven("status").stdout, 30, text)
+        wait_for(lambda: "\n  tolerance    %s\n" % text in c["alpha"].haven("status").stdout, 30, text)
 
     wait_survives("one more node may fail", "")
     c.haven("standby", "beta")
@@ -130,7 +130,7 @@ def test_standby_empties_a_node_and_online_gives_it_back(pair, prober):
     client.wait_answer("alpha")
     assert client.outage(start, c.wait_quiet(client, 0.5)) < 2
     c.haven("standby", "alpha")
-    assert c.haven("standby", "beta").stdout == "done; no node is left for web\n"
+    assert c.haven("standby", "beta").stdout == "done; no online node is left to run web\n"
 
 
 def test_standby_can_end_by_itself(pair):
@@ -177,11 +177,11 @@ def test_everybody_sees_who_wants_maintenance_and_why(pair):
     for node in c.nodes:
         s = c.wait_status(lambda s: s["maintenance"]["who"], "why, on every node", names=[node])["maintenance"]
         assert s["on"] and s["why"] == "new kernel, ask Ann"
-        assert s["text"].startswith(f"new kernel, ask Ann, by {s['who']}, ") and s["text"].endswith(" more")
+        assert s["text"].startswith(f"new kernel, ask Ann, by {s['who']}, ") and s["text"].endswith(" remaining")
         assert "on: new kernel, ask Ann, by " in c.haven("status", node=node).stdout
     c.haven("maintenance", "off")
     told = [e["text"] for e in c["alpha"].events() if e["kind"] == "order" and e["text"].startswith("maintenance")]
-    assert told == [f"maintenance is on for 1h, by {s['who']}: new kernel, ask Ann", f"maintenance is off, by {s['who']}"]
+    assert told == [f"maintenance is on for 1 h, by {s['who']}: new kernel, ask Ann", f"maintenance is off, by {s['who']}"]
     c.haven("maintenance", "on")
     assert c["alpha"].status()["maintenance"]["why"] == ""
 
@@ -293,9 +293,9 @@ def test_a_drill_fails_over_measures_dates_the_proof_and_goes_back(pair):
     c = pair(service="process")
     assert "10 s ago" in drill(c, "alpha").stderr
     c.wait_status(lambda s: group(s)["age_us"] > 10e6, "the group has settled")
-    assert "type 'haven drill web' there" in drill(c, "beta").stderr
+    assert "run 'haven drill web' there" in drill(c, "beta").stderr
     c.haven("maintenance", "on")
-    assert "maintenance is on" in drill(c, "alpha").stderr
+    assert "maintenance mode is on" in drill(c, "alpha").stderr
     c.haven("maintenance", "off")
     assert "no response from" in drill(c, "alpha", "--port", "7778").stderr
     start = now()
@@ -306,12 +306,12 @@ def test_a_drill_fails_over_measures_dates_the_proof_and_goes_back(pair):
     for node in c.nodes:
         proof = group(c.wait_status(lambda s: "drill" in group(s), "the proof", names=[node]))["drill"]
         assert (proof["from"], proof["to"]) == ("alpha", "beta") and 0 < proof["outage_us"] / 1e6 < 5 + c.lab.late.between(start, now())
-        assert "failover tried " in c.haven("status", node=node).stdout
+        assert "last failover drill " in c.haven("status", node=node).stdout
     assert group(c["alpha"].status())["failed_on"] == ""
     c.power_cut("beta")
     c.wait_node("beta", "offline")
     c.wait_status(lambda s: group(s)["age_us"] > 10e6, "the group has settled")
-    assert "no other node may take web" in drill(c, "alpha").stderr
+    assert "no other node can take over web" in drill(c, "alpha").stderr
     c.wait_group("web", "alpha")
 
 
@@ -363,7 +363,7 @@ def test_a_new_mirror_without_a_directory_stops_nobody(pair):
     start, good, place = now(), c.text, c.lab.directory + "/site"
     c.reconfigure(good.replace("    address 10.77.0.111", "    mirror %s { }\n    address 10.77.0.111" % place))
     refused = c.haven("reload", node="alpha", check=False)
-    assert refused.returncode == 1 and place + ", its new mirror, is no directory yet" in refused.stderr, refused
+    assert refused.returncode == 1 and "its new mirror %s is not a directory" % place in refused.stderr, refused
     c.wait_group("web", "alpha")
     assert c.watcher.none_held(c.address, start, now()) == 0
     c.reconfigure(good)
@@ -390,8 +390,8 @@ def test_a_core_that_follows_takes_back_what_nobody_has_confirmed(pair):
     written = [os.stat(os.path.join(alpha.run_dir, name)).st_mtime_ns for name in ("unconfirmed.conf", "running.conf")]
     assert written == sorted(written)
     alpha.kill("core")
-    wait_for(lambda: [e for e in alpha.events() if "the old configuration is in force again" in e["text"]], 60, "it is taken back")
-    assert "no reload waits" in c.haven("confirm", check=False).stderr
+    wait_for(lambda: [e for e in alpha.events() if "reverted to the previous configuration" in e["text"]], 60, "it is taken back")
+    assert "no reload is waiting" in c.haven("confirm", check=False).stderr
     assert "failback auto -> manual" in c.haven("reload").stdout
     c.wait_group("web", "alpha")
 
@@ -401,7 +401,7 @@ def test_no_core_begins_with_what_was_taken_back(pair):
     alpha = c["alpha"]
 
     def wait_taken_back(times):
-        wait_for(lambda: alpha.log().count("the old configuration is in force again") == times, 60, "it is taken back")
+        wait_for(lambda: alpha.log().count("reverted to the previous configuration") == times, 60, "it is taken back")
 
     c.reconfigure(c.text.replace("failback = auto", "failback = manual"))
     c.haven("reload", "--confirm", "1s")
@@ -456,7 +456,7 @@ def test_a_group_that_vanished_from_the_file_runs_on_until_it_is_stopped(pair):
     c.wait_group("mail", "beta")
     c.configure("beta", short)
     c["beta"].kill("core")
-    wait_for(lambda: "does not name what runs here" in c.haven("events", node="beta", check=False).stdout, 10, "it is told")
+    wait_for(lambda: "lacks a group that runs on this node" in c.haven("events", node="beta", check=False).stdout, 10, "it is told")
     c.wait_group("mail", "beta")
     c.haven("stop", "mail")
     wait_for(lambda: not c.machine("beta").holds(SECOND), 10, "beta lets go of its address")

@@ -21,8 +21,8 @@ def late(c, name, seconds):
 def test_what_comes_late_makes_dead_longer(pair):
     c = pair(timing=AUTO)
     said = c["alpha"].haven("status").stdout
-    assert "  speed        heartbeat 100ms, dead " in said, said  # 500ms, but on a computer that held them up already
-    assert "the file says" not in said
+    assert "  timing       heartbeat 100ms, dead " in said, said  # 500ms, but on a computer that held them up already
+    assert "the configured values" not in said
 
     def is_longer():
         late(c, "beta", 0.25)  # less the time until the core would have woken: 120 ms is what 500 ms do not bear
@@ -40,7 +40,7 @@ def test_what_comes_late_makes_dead_longer(pair):
         node.haven("reload")
     wait_for(lambda: {s.get("dead_us") for s in speeds(c).values()} == {500000}, 15, lambda: "500 ms; now: %s" % speeds(c))
     assert not speeds(c)["beta"]["chosen"]
-    assert "heartbeat 100ms, dead 500ms, as the configuration says" in c["beta"].haven("status").stdout
+    assert "heartbeat 100ms, dead 500ms (as configured)" in c["beta"].haven("status").stdout
 
 
 def test_a_new_cluster_whose_file_names_no_times_finds_them(pair):
@@ -79,4 +79,4 @@ def test_a_cluster_that_was_founded_with_times_does_not_begin_by_itself(pair):
     for node in c.nodes.values():
         node.haven("reload")
     wait_for(lambda: {s.get("dead_us") for s in speeds(c).values()} == {500000}, 15, lambda: "500 ms; now: %s" % speeds(c))
-    assert "heartbeat 100ms, dead 500ms, as the configuration says" in c["beta"].haven("status").stdout
+    assert "heartbeat 100ms, dead 500ms (as configured)" in c["beta"].haven("status").stdout

@@ -61,7 +61,7 @@ STAND_INS = {
     "haven join 192.168.0.1 k3mw9q-7xh4dn-2ytrcp": join,
 }
 # numbers of the day
-FOLDED = [(r" \(held up here: [^)]*\)", ""),  # said on a busy machine only
+FOLDED = [(r" \(resource pressure on this node: [^)]*\)", ""),  # said on a busy machine only
           (r"(?m)^ *unavailable .*\n", ""),  # printed only on a machine that withholds privileges
           (r"(arbiter ping \(weak\)): .*", r"\1: ASKED OR NOT"),  # it was, where one node came up well before the other
           (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+", "DATE"), (r"\b\d+(\.\d+)? ?(us|ms|s)\b", "TIME"),

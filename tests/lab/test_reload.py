@@ -79,8 +79,8 @@ def test_locks_that_leave_no_room_are_named_with_the_line(pair, tmp_path):
     many = c.text + many_groups(63)
     last = "%s:%d: " % (c.config_path("alpha"), len(many.splitlines()))
     alike = c.text + "group olevvw { nodes = alpha  address 10.1.1.1/32 { device = lo } }\n"
-    for text, said in ((many, [last + "too many groups, by 1", "locks: tdgrcq (beta)"]),
-                       (alike, ["group olevvw cannot be told from the lock 'tdgrcq'"])):
+    for text, said in ((many, [last + "too many groups (by 1)", "locks: tdgrcq (beta)"]),
+                       (alike, ["group olevvw has the same hash as the lock 'tdgrcq'"])):
         c.configure("alpha", text)
         refused = alpha.haven("reload", check=False)
         assert refused.returncode == 1 and refused.stderr.rstrip().endswith("nothing was changed"), refused

@@ -42,10 +42,10 @@ def test_in_every_order_and_with_time_between(cluster):
             for name in order:
                 if name != order[0]:
                     shutil.copy2(path[order[0]], path[name])
-                assert "seals now" in c[name].haven("reload").stdout
+                assert "now encrypting with key" in c[name].haven("reload").stdout
                 pass_time(1)
     nobody_was_missed(c, begin, held)
-    assert not [node for node in c.running() if "are refused" in node.log()]
+    assert not [node for node in c.running() if "rejecting packets" in node.log()]
     with open(path["alpha"], encoding="utf-8") as f:
         assert f.read().startswith("3 "), "twice three steps, each time to a new key"
 
@@ -57,7 +57,7 @@ def test_the_new_key_comes_first_on_one_node_and_the_others_know_it_not(cluster)
     begin, held = now(), epochs(c)
     for _ in range(2):  # two steps at once
         run(haven_program(), "keygen", "--rotate", path["beta"])
-    assert "key 2 seals now, key 1 is accepted too" in c["beta"].haven("reload").stdout
+    assert "now encrypting with key 2; key 1 is also accepted" in c["beta"].haven("reload").stdout
     pass_time(12)  # two tries whether alpha has it
     wait_for(lambda: "unknown key" in c["alpha"].log(), 10, "alpha says that there is a key which it has not")
     nobody_was_missed(c, begin, held)
@@ -71,15 +71,15 @@ def test_the_new_key_comes_first_on_one_node_and_the_others_know_it_not(cluster)
     shutil.copy2(path["beta"], before)
     run(haven_program(), "keygen", "--rotate", path["beta"])
     refused = c["beta"].haven("reload", check=False)
-    assert refused.returncode == 1 and "it would be heard no more" in refused.stderr
+    assert refused.returncode == 1 and "would be disconnected" in refused.stderr
     os.replace(before, path["beta"])
 
     shutil.copy2(path["beta"], path["alpha"])
-    assert "key 2 seals now" in c["alpha"].haven("reload").stdout
+    assert "now encrypting with key 2;" in c["alpha"].haven("reload").stdout
     pass_time(1)
     for name in ("alpha", "beta"):
         run(haven_program(), "keygen", "--rotate", path[name])
-        assert "no other is accepted" in c[name].haven("reload").stdout
+        assert "no other key is accepted" in c[name].haven("reload").stdout
         pass_time(4)  # longer than a node may be silent
     nobody_was_missed(c, begin, held)
 
@@ -97,7 +97,7 @@ def test_a_witness_that_has_only_the_old_key_has_its_vote(cluster, lab):
         run(haven_program(), "keygen", "--rotate", path["alpha"])
     shutil.copy2(path["alpha"], path["beta"])
     for name in ("alpha", "beta"):
-        assert "key 2 seals now" in c[name].haven("reload").stdout
+        assert "now encrypting with key 2;" in c[name].haven("reload").stdout
     pass_time(2)
     c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "all votes are there")
     owner = c.owner()

@@ -98,11 +98,11 @@ def test_every_node_in_turn_to_the_next_release_and_nothing_moves(installed, pro
     watched = Watched(c, prober)
     leader = c["alpha"].status()["leader"]
     for node in sorted(c.nodes.values(), key=lambda n: n.name == leader):  # the leader last
-        assert not told(c, "feature level 4 -> in force")
+        assert not told(c, "feature level 4, which is now in effect")
         install(node, "havend", release("havend"))
         install(node, "haven-core", next_core())
         restart(c, node)
-    wait_for(lambda: told(c, "every member understands feature level 4 -> in force"), 10, "the new level in force")
+    wait_for(lambda: told(c, "all nodes support feature level 4, which is now in effect"), 10, "the new level in force")
     watched.nothing_happened()
 
     # there is no way back now, and that is found before anything is changed
@@ -120,7 +120,7 @@ def test_a_pair_there_and_back_while_not_all_have_it(installed, prober):
         restart(c, c["alpha"])
         restart(c, c["beta"])
     watched.nothing_happened()
-    assert not told(c, "feature level 4 -> in force")
+    assert not told(c, "feature level 4, which is now in effect")
 
 
 def test_what_cannot_take_over_is_found_before(installed, prober):
@@ -137,10 +137,10 @@ def test_what_cannot_take_over_is_found_before(installed, prober):
     c.configure(node.name, c.text + "nonsense\n")
     refused("haven.conf:")
     c.configure(node.name, re.sub(r"(?ms)^group web {.*?^}\n", "", c.text))
-    refused("group web runs here and is no longer in")
+    refused("group web runs on this node but is no longer in")
     c.configure(node.name)
     install(node, "havend", text="kill -9 $$\n")
-    refused("without a word")
+    refused("without a message")
     install(node, "havend", text="echo 'libuv is missing' >&2; exit 1\n")
     refused("libuv is missing")
     os.unlink(node.program)

@@ -26,7 +26,7 @@ def test_a_core_that_dies_goes_on_with_what_its_file_no_longer_names(cluster):
     wait_for(lambda: state().get("local") == "started", 10, "the group that runs everywhere is started")
     c.configure("alpha", re.sub(r"(?ms)^group local {.*?^}\n", "", c.text))
     node.kill("core")
-    wait_for(lambda: "does not name what runs here" in node.haven("events", check=False).stdout, 10, "it is told")
+    wait_for(lambda: "lacks a group that runs on this node" in node.haven("events", check=False).stdout, 10, "it is told")
     wait_for(lambda: state().get("local") == "started", 10, "the next core has it")
     node.haven("stop", "local")
     wait_for(lambda: state().get("local") == "stopped", 10, "it can be stopped")
@@ -44,7 +44,7 @@ def test_who_clears_the_run_directory_finds_the_control_socket_again(cluster):
         if not os.path.isdir(path):
             os.unlink(path)
     begin = now()
-    wait_for(lambda: "somebody has deleted it" in node.log(), 30, "that is noticed")
+    wait_for(lambda: "was deleted; recreating it" in node.log(), 30, "that is noticed")
     wait_for(lambda: node.haven("status", check=False).returncode == 0, 10, "the socket is there again")
     c.wait_well()
     assert c.watcher.none_held(c.address, begin, now()) == 0

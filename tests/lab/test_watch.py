@@ -280,7 +280,7 @@ def test_a_node_that_is_not_well_gives_its_groups_away(lab, cluster):
     echo.kill()
     c.wait_group("web", "beta")
     assert any(e["kind"] == "check-down" and "uplink" in e["text"] for e in c["alpha"].events())
-    assert any("uplink" in e["text"] and "cannot serve" in e["text"] for e in c["alpha"].events())
+    assert any("uplink" in e["text"] and e["code"] == "group-ineligible" for e in c["alpha"].events())
     alpha = c["alpha"].status()["nodes"][0]
     assert alpha["state"] == "online"
     assert alpha["text"].startswith("check uplink is down: "), alpha["text"]

@@ -67,11 +67,14 @@ def test_the_page_follows_what_happens(lab, web, browser):
     client = lab.add_client()
     c = web(client=client, service="process")
     page = browser(client).open(PAGE % "10.77.0.2")
-    page.wait("document.querySelector('h1').textContent == 'All is well'")
+    page.wait("document.querySelector('h1').textContent == 'Healthy'")
     page.wait(ON % "alpha")
     page.wait("document.querySelector('[data-key=alpha] .foresight')?.textContent == 'If it fails: web → beta'")
     c.machine("alpha").kill(c.machine("alpha").pids("lab-echo"), 9)
     page.wait("document.body.innerText.includes('echo was killed by SIGKILL')")
+    c.haven("stop", "web")  # a notice, not a problem
+    page.wait("document.querySelector('#trouble li:not(.grave)')?.textContent.includes('web is stopped')")
+    c.haven("start", "web")
     c.haven("move", "web", "beta")
     page.wait(ON % "beta")
     c.haven("move", "web", "alpha")
@@ -83,7 +86,7 @@ def test_the_page_follows_what_happens(lab, web, browser):
     page.ask("location.hash = '#group/web'")
     page.wait("document.querySelector('dialog[open] pre')?.textContent.includes('alpha')")
     assert c["beta"].stop() == 0
-    page.wait("document.querySelector('h1').textContent == 'No answer'")
+    page.wait("document.querySelector('h1').textContent == 'No response'")
 
 
 def certificate(c, name="web.pem"):
@@ -224,7 +227,7 @@ def test_a_login_outlives_reloads_and_another_core(lab, cluster):
     os.mkdir(alpha.run_dir + "/web.logins")
     assert replaced(lambda: alpha.kill("core")) == 401
     log_in("battery staple")
-    assert answers() == 200 and "people have to log in again" in alpha.log()
+    assert answers() == 200 and "users must log in again" in alpha.log()
 
 
 HAPROXY = """

@@ -69,8 +69,8 @@ def test_a_dead_node_is_replaced_and_a_lost_witness_is_missed_by_nobody(witnesse
     assert (q["arbiter"], q["strength"], q["votes"], q["needed"]) == ("witness", "strong", 3, 2)
     start = now()
     c.witness.kill()
-    c.wait_status(lambda s: "next failure" in s["quorum"]["survives"]
-                  and "does not answer" in s["quorum"]["survives"], "the witness is missed in the status", timeout=10)
+    c.wait_status(lambda s: s["quorum"]["code"] == "quorum-minimal"
+                  and s["quorum"]["arbiter_code"] == "arbiter-unreachable", "the witness is missed in the status", timeout=10)
     assert c.watcher.none_held(c.address, start, now()) == 0
     c.witness.start()
     c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "the witness is back")
@@ -81,7 +81,7 @@ def test_a_dead_node_is_replaced_and_a_lost_witness_is_missed_by_nobody(witnesse
     c.witness.kill()
     wait_for(lambda: c.watcher.holders(c.address) == [], 5, "beta alone lets go")
     wait_for(lambda: not quorum(c, "beta")["held"], 5, "the status says so")
-    wait_for(lambda: "nothing may run" in c.haven("status", node="beta").stdout, 5, "and in words")
+    wait_for(lambda: "no quorum: 1 vote available, 2 required" in c.haven("status", node="beta").stdout, 5, "and in words")
     c.witness.start()
     c.watcher.wait_holder(c.address, "beta", 5)
 
@@ -118,7 +118,7 @@ def test_an_older_copy_of_the_witness_s_state_is_noticed_and_is_no_vote(witnesse
     c.witness.restore_state()
     c.witness.start()
     wait_for(lambda: c.watcher.holders(c.address) == [], 5, "beta alone lets go")
-    wait_for(lambda: "older copy" in quorum(c, "beta")["survives"], 5, "the status says why")
+    wait_for(lambda: quorum(c, "beta")["arbiter_code"] == "arbiter-state-outdated", 5, "the status says why")
     assert c.witness.served("lab")["state"] == "lost"
     assert "older than a vote that this witness has given" in c.witness.daemon.output()
     c.witness.kill()

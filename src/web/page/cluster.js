@@ -1,7 +1,7 @@
 /* The cluster as people draw it: networks as lines, nodes that hang on them, and on each node the groups that are there. */
 
 import { h, svg } from "/page/dom.js";
-import { age, amount, list } from "/page/words.js";
+import { age, amount, list, role } from "/page/words.js";
 
 const ROW = 18; /* of a network's line, in pixels; */
 const STEP = 14; /* and between the legs of a node */
@@ -59,10 +59,10 @@ function drawGroup(g, state, ageUs) {
 
 function lag(copy) {
     if (copy.behind_seconds > 0)
-        return `${copy.behind_seconds} s behind`;
+        return `${age(copy.behind_seconds * 1e6)} behind`;
     if (copy.behind > 0)
         return `${amount(copy.behind, copy.unit)} behind`;
-    return copy.counts ? "has everything" : "not complete";
+    return copy.counts ? "in sync" : "not in sync";
 }
 
 function drawCopy(g, copy) {
@@ -70,7 +70,7 @@ function drawCopy(g, copy) {
 
     return h("li", { "data-key": `copy ${g.name}`, class: "group" },
         h("a", { href: `#group/${g.name}` }, mark(well ? "follows" : "broken"), h("b", {}, g.name), " ",
-            h("span", { class: "state" }, copy.role === "follows" ? "copy" : `copy ${copy.role}`)),
+            h("span", { class: "state" }, ["leads", "follows"].includes(copy.role) ? role(copy.role) : `replica: ${role(copy.role)}`)),
         h("small", {}, lag(copy)));
 }
 
@@ -107,7 +107,7 @@ function drawForesight(node, foresight) {
 }
 
 function drawNode(view, node, networks, foresight) {
-    const roles = [node.self && "this page", node.name === view.leader && "leads"].filter(Boolean).join(", ");
+    const roles = [node.self && "this node", node.name === view.leader && "leader"].filter(Boolean).join(", ");
     const groups = groupsOn(view, node);
 
     return h("li", { "data-key": node.name, class: `node ${node.state}` },
@@ -125,7 +125,7 @@ function drawNowhere(view) {
     const lost = view.groups.filter((g) => !g.node && !g.everywhere);
 
     return lost.length > 0 && h("li", { "data-key": "(nowhere)", class: "node nowhere" },
-        h("article", { "aria-label": "Groups on no node" }, h("h3", {}, "On no node"),
+        h("article", { "aria-label": "Groups that are not assigned to a node" }, h("h3", {}, "Not assigned"),
             h("ul", { class: "groups" }, lost.map((g) => drawGroup(g, g.state, -1)))));
 }
 

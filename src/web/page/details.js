@@ -1,7 +1,7 @@
 /* One group or one node with all that is known of it. */
 
 import { h, sentence } from "/page/dom.js";
-import { age, amount, clock, list } from "/page/words.js";
+import { age, amount, clock, list, role } from "/page/words.js";
 import { mark } from "/page/cluster.js";
 
 const facts = (pairs) => h("dl", {}, pairs.filter(([, value]) => value).map(([name, value]) =>
@@ -18,25 +18,25 @@ const row = (key, name, how, text, since) => h("li", { "data-key": key }, mark(h
 const CHECK_MARKS = { up: "started", down: "failed", unknown: "stopped" };
 
 function drawCopy(c) {
-    const behind = c.role === "leads" ? "is written" : c.behind >= 0 ? `${amount(c.behind, c.unit)} behind` : "";
+    const behind = c.role === "leads" ? "accepts writes" : c.behind >= 0 ? `${amount(c.behind, c.unit)} behind` : "";
 
     return row(c.node, c.node, c.role === "leads" ? "started" : c.counts ? "follows" : "failed",
-               [c.role, c.counts ? "has everything that was acknowledged" : "may not take over", c.text].filter(Boolean).join("; "), behind);
+               [role(c.role), c.counts ? "has all acknowledged writes" : "cannot be promoted", c.text].filter(Boolean).join("; "), behind);
 }
 
 export function drawGroupDetails(g, explanation, moves) {
-    const drill = g.drill && `${clock(g.drill.since_us)}: ${g.drill.from} → ${g.drill.to}, ${(g.drill.outage_us / 1e6).toFixed(1)} s without an answer`;
+    const drill = g.drill && `${clock(g.drill.since_us)}: ${g.drill.from} → ${g.drill.to}, outage of ${(g.drill.outage_us / 1e6).toFixed(1)} s`;
 
     return [h("h2", {}, g.name),
-            facts([["State", state(g.state)], ["On", g.node], ["Since", g.since_us && `${clock(g.since_us)}, ${age(g.age_us)}`],
-                   ["Why", g.text && sentence(g.text)], ["Failed on", g.failed_on.replaceAll(" ", ", ")],
-                   ["Epoch", g.epoch], ["Last drill", drill]]),
+            facts([["State", state(g.state)], ["Node", g.node], ["Since", g.since_us && `${clock(g.since_us)}, ${age(g.age_us)}`],
+                   ["Reason", g.text && sentence(g.text)], ["Failed on", g.failed_on.replaceAll(" ", ", ")],
+                   ["Last error here", g.failure], ["Epoch", g.epoch], ["Last drill", drill]]),
             moves,
-            rows("On its nodes", g.everywhere ?? [], (p) => row(p.node, p.node, p.state, p.state, age(p.age_us))),
+            rows("Nodes", g.everywhere ?? [], (p) => row(p.node, p.node, p.state, p.state, age(p.age_us))),
             rows("Resources", g.resources, (r) => row(r.name, r.name, r.state, r.text || r.kind, r.state === "unknown" ? "" : r.state)),
             rows("Checks", g.checks, (c) => row(c.name, c.name, CHECK_MARKS[c.state], c.text, `${c.state} ${age(c.age_us)}`)),
-            rows("Copies of its data", g.copies ?? [], drawCopy),
-            explanation && h("section", { "data-key": "why" }, h("h3", {}, "Why it is where it is"), h("pre", {}, explanation))];
+            rows("Replication", g.copies ?? [], drawCopy),
+            explanation && h("section", { "data-key": "why" }, h("h3", {}, "Placement"), h("pre", {}, explanation))];
 }
 
 export function drawNodeDetails(n, view, foresight, orders) {
@@ -47,10 +47,10 @@ export function drawNodeDetails(n, view, foresight, orders) {
         : "nothing moves");
 
     return [h("h2", {}, n.name),
-            facts([["State", [mark({ online: "started", offline: "failed" }[n.state] ?? "stopped"), " ", n.state]], ["Why", n.text],
-                   ["Runs", list(here)], ["If it fails", n.state !== "offline" && would], ["Watchdog", n.watchdog],
+            facts([["State", [mark({ online: "started", offline: "failed" }[n.state] ?? "stopped"), " ", n.state]], ["Reason", n.text],
+                   ["Groups", list(here)], ["If it fails", n.state !== "offline" && would], ["Watchdog", n.watchdog],
                    ["Power", n.power], ["Configuration", n.config_differs && "differs from this node's"]]),
             orders,
-            rows("Links to it", n.links, (l) => row(l.name, l.name, l.state === "up" ? "started" : "failed", "",
-                l.state === "up" ? "up" : `${l.state}, silent ${l.silent_us < 0 ? "always" : age(l.silent_us)}`))];
+            rows("Heartbeat links", n.links, (l) => row(l.name, l.name, l.state === "up" ? "started" : "failed", "",
+                l.state === "up" ? "up" : `${l.state}, ${l.silent_us < 0 ? "no heartbeat received" : `last heartbeat: ${age(l.silent_us)}`}`))];
 }

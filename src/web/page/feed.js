@@ -14,7 +14,7 @@ let stream;
 async function get(path) {
     const answer = await fetch(path, { headers: { Accept: "application/json" } });
     if (!answer.ok)
-        throw new Error((await answer.text()).trim());
+        throw Object.assign(new Error((await answer.text()).trim()), { status: answer.status });
     return answer.json();
 }
 
@@ -46,7 +46,7 @@ function take(message) {
         askAll();
     } else {
         known.live = false;
-        known.trouble = message.error ?? "havend does not answer";
+        known.trouble = message.error ?? "havend does not respond";
     }
     changed();
 }
@@ -56,7 +56,7 @@ async function refused() {
     try {
         take({ view: await get("/status") });
     } catch (error) {
-        if (known.view && error.message === "log in first")
+        if (known.view && error.status === 401)
             location.reload(); /* the login is over */
         known.live = false;
         known.trouble = error.message;
@@ -84,7 +84,7 @@ export function follow(onChange) {
     setInterval(() => {
         if (known.live && performance.now() - known.at > LONG) {
             known.live = false;
-            known.trouble = "the connection is lost";
+            known.trouble = "the connection was lost";
             changed();
         }
     }, 1000);

@@ -1,12 +1,14 @@
 /* What somebody has to know now. Each finding: what is wrong, in havend's own words why, where its details are, and
  * whether somebody has to act (`grave`) or has merely wanted it so. */
 
-import { list } from "/page/words.js";
+import { list, suppression } from "/page/words.js";
 
-/* The event in which a node says why it could not run a group. */
-const FAILED = /^(?:failed on this node|epoch [\d.]+: did not start): (.*)/s;
-const LINKS = { "down": "is down", "late": "is late", "one-way-in": "carries one way only: they are not heard by it",
-                "one-way-out": "carries one way only: it is not heard" };
+/* The codes of the events in which a node reports why it could not run a group. */
+const FAILURE_CODES = ["start-failed", "run-failed"];
+/* The codes of a group that is stopped on purpose. */
+const INTENDED_CODES = ["stopped-by-operator", "dependency-stopped"];
+const LINKS = { "down": "is down", "late": "is late", "one-way-in": "is one-way: the node does not receive heartbeats",
+                "one-way-out": "is one-way: no heartbeats arrive from the node" };
 
 function judgeNode(n, found) {
     const at = `#node/${n.name}`;
@@ -16,9 +18,9 @@ function judgeNode(n, found) {
     else if (n.state !== "online")
         found.push({ at, what: `${n.name} is ${n.state === "standby" ? "in standby" : n.state}`, why: n.text });
     else if (n.text)
-        found.push({ grave: true, at, what: `${n.name} is not well`, why: n.text });
+        found.push({ grave: true, at, what: `${n.name} has a problem`, why: n.text });
     if (n.config_differs)
-        found.push({ at, what: `${n.name} has another configuration`, why: "'haven reload' once the files are the same" });
+        found.push({ at, what: `${n.name} has a different configuration`, why: "use the same file on all nodes, then run 'haven reload'" });
     for (const link of n.state === "offline" ? [] : n.links)
         if (LINKS[link.state])
             found.push({ grave: true, at, what: `Link ${link.name} to ${n.name} ${LINKS[link.state]}`, why: "" });
@@ -29,7 +31,7 @@ function judgeCopies(g, found) {
 
     if (behind.length)
         found.push({ grave: true, at: `#group/${g.name}`,
-                     what: `${g.name}: no full copy on ${behind.map((c) => c.node).join(", ")}`,
+                     what: `${g.name}: replica not in sync on ${behind.map((c) => c.node).join(", ")}`,
                      why: behind.map((c) => c.text).filter(Boolean).join("; ") });
 }
 
@@ -38,17 +40,16 @@ const runsNowhere = (g) => g.state === "failed" && !g.everywhere;
 /* Each node has told its own reason, as far back as events go. */
 function judgeFailures(g, events, found) {
     const nodes = g.failed_on.split(" ");
-    const told = nodes.map((node) => events.find((e) => e.kind === "group-failed" && e.subject === g.name && e.nodes.includes(node) &&
-                                                     FAILED.test(e.text))?.text.match(FAILED)[1]);
-    const why = [...new Set(told.filter(Boolean))].join("; ") || "'haven events' there says why";
+    const told = nodes.map((node) => events.find((e) => FAILURE_CODES.includes(e.code) && e.subject === g.name && e.nodes.includes(node))?.text);
+    const why = [...new Set(told.filter(Boolean))].join("; ") || `'haven events --all ${g.name}' shows the cause`;
 
-    found.push({ grave: true, at: `#group/${g.name}`, what: `${g.name} ${runsNowhere(g) ? "runs nowhere: it has failed" : "has failed"} on ${list(nodes)}`,
-                 why: `${why}. When that is mended: 'haven clear ${g.name}'` });
+    found.push({ grave: true, at: `#group/${g.name}`, what: `${g.name} ${runsNowhere(g) ? "is not running: it has failed" : "has failed"} on ${list(nodes)}`,
+                 why: `${why}. Fix the cause, then run 'haven clear ${g.name}'` });
 }
 
 function judgeGroup(g, events, found) {
     const at = `#group/${g.name}`;
-    const wanted = /^stopped (by an operator|with )/.test(g.text);
+    const wanted = INTENDED_CODES.includes(g.code);
 
     if (["failed", "blocked", "stopped"].includes(g.state) && !(g.failed_on && runsNowhere(g)))
         found.push({ grave: !wanted, at, what: `${g.name} is ${g.state}`, why: g.text });
@@ -70,14 +71,14 @@ function judgeDirector(d, found) {
         found.push({ grave: true, at: "#directors", what: `Director ${d.name || d.group}`, why: d.trouble });
     for (const v of d.state === "active" ? d.services : [])
         if (v.state !== "up")
-            found.push({ grave: true, at: "#directors", what: `${v.service} is not served`,
-                         why: `${v.working} of ${v.servers.length} servers work, ${v.quorum} are needed` });
+            found.push({ grave: true, at: "#directors", what: `${v.service} is unavailable`,
+                         why: `${v.working} of ${v.servers.length} servers are healthy, ${v.quorum} required` });
 }
 
 /* "acknowledged", when of all that is down in this watch somebody knows, or knows what is before it; else "". */
 export function takenCareOf(w, checks) {
     const down = (checks?.watched ?? []).filter((t) => t.watch === w.name && t.state === "down");
-    return down.every((t) => t.quiet && t.quiet !== "flapping") ? list([...new Set(down.map((t) => t.quiet))]) : "";
+    return down.every((t) => t.quiet && t.quiet !== "flapping") ? list([...new Set(down.map((t) => suppression(t.quiet)))]) : "";
 }
 
 function judgeWatch(w, checks, found) {
@@ -92,9 +93,9 @@ export function judge(view, { lvs, checks }, events) {
     const found = [];
 
     if (!view.quorum.held)
-        found.push({ grave: true, what: "There is no quorum here", why: view.quorum.survives });
+        found.push({ grave: true, what: "This node has no quorum", why: view.quorum.survives });
     if (view.maintenance.on)
-        found.push({ what: "Maintenance: nothing is moved or taken over", why: view.maintenance.text });
+        found.push({ what: "Maintenance mode: no failover or switchover", why: view.maintenance.text });
     for (const n of view.nodes)
         judgeNode(n, found);
     for (const g of view.groups)
@@ -104,6 +105,6 @@ export function judge(view, { lvs, checks }, events) {
     for (const d of lvs?.directors ?? [])
         judgeDirector(d, found);
     if (view.alerts.text)
-        found.push({ grave: true, what: "Alerts do not get out", why: view.alerts.text });
+        found.push({ grave: true, what: "Alerts are not being delivered", why: view.alerts.text });
     return found.sort((a, b) => Boolean(b.grave) - Boolean(a.grave));
 }

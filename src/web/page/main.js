@@ -19,12 +19,12 @@ let drawn;
 /* Without a quorum, or an answer, nothing below can be relied on. */
 function headline(view, found) {
     if (!known.live)
-        return "No answer";
+        return "No response";
     const grave = found.filter((f) => f.grave).length;
     if (grave)
-        return grave === 1 ? "One thing is wrong" : `${grave} things are wrong`;
+        return grave === 1 ? "1 problem" : `${grave} problems`;
     const moving = view.groups.filter((g) => g.state === "starting" || g.state === "stopping");
-    return moving.length ? `${moving.map((g) => g.name).join(", ")} on the way` : "All is well";
+    return moving.length ? `${moving.map((g) => g.name).join(", ")} in transition` : "Healthy";
 }
 
 function drawHead(view, found) {
@@ -39,7 +39,7 @@ function drawHead(view, found) {
             h("h1", { role: "status", class: bad ? "broken" : "" }, title),
             h("p", { class: "sum" }, known.live
                 ? `${online} of ${many(view.nodes.length, "node")} online, ${running} of ${many(view.groups.length, "group")} started; ${view.quorum.survives}${view.quorum.stops && `; but ${view.quorum.stops}`}; ${view.promise}`
-                : `${known.trouble}; what is shown is of ${clock(known.wall)}`)];
+                : `${known.trouble}; showing the state as of ${clock(known.wall)}`)];
 }
 
 const drawFinding = (f) => h("li", { "data-key": f.what, class: f.grave ? "grave" : "" },
@@ -89,7 +89,7 @@ function drawDetails(view) {
 function drawNothing() {
     const asked = mustLogIn();
 
-    show(part("head"), h("h1", { role: "status", class: known.trouble && !asked ? "broken" : "" }, known.trouble && !asked ? "No answer" : "haven"),
+    show(part("head"), h("h1", { role: "status", class: known.trouble && !asked ? "broken" : "" }, known.trouble && !asked ? "No response" : "haven"),
          !asked && h("p", { class: "sum" }, known.trouble), !asked && h("p", { class: "name" }, drawWho()));
     show(part("trouble"), asked && h("div", { class: "gate" }, drawLogin()));
 }
@@ -106,7 +106,7 @@ function draw() {
     const found = judge(view, known, timeline);
     document.body.classList.toggle("old", !known.live);
     show(part("head"), drawHead(view, found));
-    show(part("trouble"), found.length > 0 && h("ul", { "aria-label": "What to know" }, found.map(drawFinding)));
+    show(part("trouble"), found.length > 0 && h("ul", { "aria-label": "Problems and notices" }, found.map(drawFinding)));
     show(part("cluster"), drawCluster(view, known.foresee?.cases));
     show(part("timeline"), drawTimeline(timeline, known.timeline?.silent ?? [], location.hash === "#timeline"));
     show(part("checks"), drawChecks(view, known.checks, location.hash === "#checks"));

@@ -42,7 +42,7 @@ export const mustLogIn = () => Boolean(desk.me?.logins && desk.me.tls && !desk.m
 export function drawLogin() {
     return [h("h2", {}, "Log in"),
             h("form", { id: "login" },
-                h("label", {}, "Name", h("input", { name: "user", autocomplete: "username", required: true, autofocus: true })),
+                h("label", {}, "User name", h("input", { name: "user", autocomplete: "username", required: true, autofocus: true })),
                 h("label", {}, "Password", h("input", { name: "password", type: "password", autocomplete: "current-password", required: true })),
                 h("button", { type: "submit", class: "main" }, "Log in"), h("p", { role: "alert", class: "broken" }, desk.said))];
 }
@@ -55,7 +55,7 @@ function drawMoves(wish) {
     if (!wish.moves)
         return h("p", {}, wish.text ?? "…");
     return h("ul", {}, wish.moves.length === 0 && h("li", {}, "Nothing moves."),
-        wish.moves.map((m) => h("li", {}, h("b", {}, m.group), m.to ? ` ${m.from || "nowhere"} → ${m.to}` : " stops", h("small", {}, ` ${m.why}`))));
+        wish.moves.map((m) => h("li", {}, h("b", {}, m.group), m.to ? ` ${m.from || "no node"} → ${m.to}` : " stops", h("small", {}, ` ${m.why}`))));
 }
 
 function drawWish() {
@@ -81,16 +81,16 @@ export function nodeOrders(n) {
 }
 
 export function drawMaintenance(view) {
-    return [h("h2", {}, "Maintenance"), h("p", {}, view.maintenance.on ? view.maintenance.text : "It is off."),
+    return [h("h2", {}, "Maintenance"), h("p", {}, view.maintenance.on ? view.maintenance.text : "Maintenance mode is off."),
             drawOrders(view.maintenance.on
                 ? button("End maintenance", { command: "maintenance", on: false })
-                : [button("Begin, for 1 h", { command: "maintenance", on: true, for: "1h" }), button("Begin, without an end", { command: "maintenance", on: true })])];
+                : [button("Enable for 1 h", { command: "maintenance", on: true, for: "1h" }), button("Enable indefinitely", { command: "maintenance", on: true })])];
 }
 
 /* --- what people do --- */
 
-const MAINTENANCE = { true: "haven starts, stops and moves nothing, whatever happens; it goes on watching.",
-                      false: "haven starts, moves and takes over again." };
+const MAINTENANCE = { true: "haven will not start, stop or move any group, even after a failure. Monitoring continues.",
+                      false: "haven will manage groups and perform failovers again." };
 
 async function wishFor(title, order) {
     const wish = desk.wish = { title, order };
@@ -98,7 +98,7 @@ async function wishFor(title, order) {
     if (order.command === "maintenance") {
         wish.text = MAINTENANCE[order.on];
     } else if (order.command === "online") {
-        wish.text = `${order.node} may run groups again; those that prefer it, and may fail back, return.`;
+        wish.text = `${order.node} can run groups again. Groups that prefer it move back if failback is enabled.`;
     } else {
         const query = new URLSearchParams(order.group ? { group: order.group, node: order.node } : { node: order.node });
         const answer = await (await fetch(`/foresee?${query}`)).json();

@@ -1,7 +1,7 @@
 /* Checks and load balancing: counts first, what is wrong before what is well. */
 
 import { h } from "/page/dom.js";
-import { age, many } from "/page/words.js";
+import { age, many, suppression } from "/page/words.js";
 import { mark } from "/page/cluster.js";
 import { takenCareOf } from "/page/judge.js";
 
@@ -11,7 +11,7 @@ const worstFirst = (a, b) => WORST[a.state] - WORST[b.state];
 /* Who runs a group looks at it; the others do not know. */
 function verdict(c, group, self) {
     if (c.state === "unknown" && group?.node && group.node !== self)
-        return `known on ${group.node}`;
+        return `checked on ${group.node}`;
     return c.state === "up" ? age(c.age_us) : `${c.state} ${age(c.age_us)}`;
 }
 
@@ -37,7 +37,7 @@ function drawWatched(t) {
     return h("li", { "data-key": `${t.watch} ${t.service} ${t.host}`, class: t.quiet ? "" : t.state },
         mark(t.state === "up" ? "runs" : t.state === "down" && !t.quiet ? "broken" : "rests"),
         h("span", { class: "what" }, h("b", {}, t.host), ` ${t.service} `, h("small", {}, t.text)),
-        h("span", { class: "state" }, [t.state !== "up" && t.state, t.quiet, age(t.age_us)].filter(Boolean).join(", ")));
+        h("span", { class: "state" }, [t.state !== "up" && t.state, suppression(t.quiet), age(t.age_us)].filter(Boolean).join(", ")));
 }
 
 /* `all`: one by one, what the watches look at. */
@@ -53,7 +53,7 @@ export function drawChecks(view, checks, all) {
             h("ul", { class: "rows" }, rows, view.watches.map((w) => drawWatch(w, checks))),
             all && h("ul", { class: "rows watched" }, [...watched].sort(worstFirst).slice(0, 500).map(drawWatched)),
             watched.length > 0 && h("a", { class: "more", href: all ? "#" : "#checks" },
-                all ? "fewer" : `all ${watched.length} that are watched`)];
+                all ? "show fewer" : `show all ${watched.length} monitored services`)];
 }
 
 /* How the connections are shared out is seen before it is read. */
@@ -74,7 +74,7 @@ function drawVirtual(v) {
     return h("table", { "data-key": v.service },
         h("caption", {}, mark(v.state === "up" ? "runs" : "broken"), h("b", {}, v.service),
             ` ${v.working} of ${many(v.servers.length, "server")} in service`,
-            v.traffic && `, ${v.traffic.connections_s} connections a second`),
+            v.traffic && `, ${v.traffic.connections_s} connections per second`),
         h("thead", {}, h("tr", {}, head)), h("tbody", {}, servers.map((s) => drawServer(s, most))));
 }
 
@@ -87,7 +87,7 @@ export function drawDirectors(view, lvs) {
         const owner = view.groups.find((g) => g.name === d.group)?.node;
         const elsewhere = d.state !== "active" && owner && owner !== view.self;
         return h("div", { "data-key": `${d.group} ${d.name}`, class: "director" },
-            h("h3", {}, d.name || d.group, " ", h("small", {}, elsewhere ? `${owner} serves; here ${d.state}` : `${d.state}, ${d.backend}`)),
+            h("h3", {}, d.name || d.group, " ", h("small", {}, elsewhere ? `active on ${owner}; ${d.state} on this node` : `${d.state}, ${d.backend}`)),
             d.trouble && h("p", { class: "why broken" }, d.trouble),
             d.services.map(drawVirtual));
     })];

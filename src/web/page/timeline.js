@@ -6,6 +6,7 @@ import { clock } from "/page/words.js";
 const SAME_US = 3e6;
 const SHOWN = 40;
 const GRAVE = /^(node-down|group-failed|group-blocked|group-broken|quorum-lost|lease-lost|split|check-down|watch-down|fence|disk-down)$/;
+const GRAVE_CODES = ["key-mismatch", "cluster-mismatch", "arbiter-unreachable"];
 const MINOR = /^(link|leader|address|trace)$/;
 
 /* Lists of events, those of this node as they come and those of all that were gathered: one list. */
@@ -27,7 +28,7 @@ export function merge(gathered, live, self) {
 }
 
 function drawEvent(e) {
-    const weight = GRAVE.test(e.kind) ? "grave" : MINOR.test(e.kind) ? "minor" : "";
+    const weight = GRAVE.test(e.kind) || GRAVE_CODES.includes(e.code) ? "grave" : MINOR.test(e.kind) ? "minor" : "";
 
     return h("li", { "data-key": `${e.nodes[0]} ${e.number}`, class: weight },
         h("time", { datetime: new Date(e.wall_us / 1000).toISOString() }, clock(e.wall_us)),
@@ -36,9 +37,9 @@ function drawEvent(e) {
 }
 
 export function drawTimeline(lines, silent, all) {
-    return [h("h2", {}, "What happened"),
-            silent.length > 0 && h("p", { class: "note" }, `Not heard: ${silent.join(", ")}`),
-            h("ol", { class: "events", tabindex: "0", "aria-label": "Events, the newest first" },
+    return [h("h2", {}, "Events"),
+            silent.length > 0 && h("p", { class: "note" }, `No response from: ${silent.join(", ")}`),
+            h("ol", { class: "events", tabindex: "0", "aria-label": "Events, newest first" },
                 lines.slice(0, all ? undefined : SHOWN).map(drawEvent)),
-            lines.length > SHOWN && h("a", { class: "more", href: all ? "#" : "#timeline" }, all ? "fewer" : `all ${lines.length}`)];
+            lines.length > SHOWN && h("a", { class: "more", href: all ? "#" : "#timeline" }, all ? "show fewer" : `show all ${lines.length}`)];
 }

@@ -36,6 +36,12 @@ export function amount(n, unit) {
 
 export const many = (n, one, more = one + "s") => `${n} ${n === 1 ? one : more}`;
 
+/* The value of "quiet" for a monitored service, in words. */
+export const suppression = (quiet) => quiet === "behind a failure" ? "caused by another failure" : quiet;
+
+/* The value of "role" for a copy of the data, in words. */
+export const role = (name) => ({ leads: "primary", follows: "replica", none: "no data" })[name] ?? name;
+
 /* "alpha", "alpha and beta", "alpha, beta and gamma" */
 export function list(names) {
     return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names[names.length - 1]}`;

@@ -1,7 +1,7 @@
 """A real browser on a machine of the lab: Chromium, spoken to by a pipe (its DevTools protocol), with nothing else installed.
 
     page = Browser(machine).open("http://10.77.0.1:6942/")
-    page.wait("document.querySelector('h1').textContent == 'All is well'")
+    page.wait("document.querySelector('h1').textContent == 'Healthy'")
 """
 import base64
 import json

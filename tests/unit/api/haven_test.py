@@ -632,7 +632,7 @@ def test_prove_says_what_each_failure_does(tmp_path):
     conf.write_text(PROVEN % "load = 2")
     bad = haven("prove", str(conf))
     assert bad.returncode == 1
-    assert "web stops: no fit node has room for it" in bad.stdout
+    assert "web stops: no eligible node has capacity for it" in bad.stdout
     told = haven("prove", "--json", str(conf))
     assert told.returncode == 1
     proof = json.loads(told.stdout)

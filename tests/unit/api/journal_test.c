@@ -56,7 +56,14 @@ static uint64_t append(struct journal *j, const char *text)
 {
         struct view_event e;
 
-        assert_int_equal(journal_append(j, 1700000000000000, "node-down", "beta", text, &e), 0);
+        assert_int_equal(journal_append(j,
+                                        &(struct journal_entry){.wall_us = 1700000000000000,
+                                                                .kind = "node-down",
+                                                                .code = "node-unreachable",
+                                                                .subject = "beta",
+                                                                .text = text},
+                                        &e),
+                         0);
         return e.number;
 }
 
@@ -241,8 +248,14 @@ static void it_takes_no_more_memory_however_long_it_goes_on(void **state)
         size_t most = 0;
 
         for (int i = 1; i <= 8 * JOURNAL_READ_MAX; i++) {
-                (void)journal_append(j, i, "group-moved", "web", "alpha -> beta, as ordered (epoch 7.129)",
-                                     &e);
+                (void)journal_append(
+                        j,
+                        &(struct journal_entry){.wall_us = i,
+                                                .kind = "group-moved",
+                                                .code = "group-assigned",
+                                                .subject = "web",
+                                                .text = "alpha -> beta, as ordered (epoch 7.129)"},
+                        &e);
                 if (i == 3 * JOURNAL_READ_MAX)
                         most = in_use();
         }
@@ -265,7 +278,13 @@ static void a_disk_that_hangs_holds_up_nobody(void **state)
         text[sizeof(text) - 1] = '\0';
         for (int i = 1; i <= 5000; i++) {
                 struct view_event e;
-                error = journal_append(j, i, "node-down", "beta", text, &e);
+                error = journal_append(j,
+                                       &(struct journal_entry){.wall_us = i,
+                                                               .kind = "node-down",
+                                                               .code = "node-unreachable",
+                                                               .subject = "beta",
+                                                               .text = text},
+                                       &e);
                 assert_int_equal(e.number, i);
         }
         assert_int_equal(error, -EAGAIN); /* whoever keeps the log is told */

@@ -8,6 +8,7 @@ test('api-request', executable('api-request-test', 'request_test.c', dependencie
 test('api-server', executable('api-server-test', 'server_test.c', link_with: situations,
                               c_args: '-DHAVEN_VERSION="@0@"'.format(meson.project_version()),
                               dependencies: [api, cmocka]), timeout: 180)
+test('api-reference', pytest, args: ['-q', '-p', 'no:cacheprovider', files('reference_test.py')])
 test('cli-join', executable('cli-join-test', 'join_test.c', dependencies: [join, cmocka]))
 rules = executable('haven-rules', 'rules.c', dependencies: [firewall])
 test('cli-firewall', pytest, args: ['-q', '-p', 'no:cacheprovider', files('firewall_test.py')], depends: rules,

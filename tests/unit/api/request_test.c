@@ -90,9 +90,9 @@ static void what_is_wrong_is_said(void **state)
                 const char *line;
                 const char *said;
         } rows[] = {
-                {"", "not JSON"},
-                {"{\"command\":\"sta", "not JSON"},
-                {"hello", "not JSON"},
+                {"", "not valid JSON"},
+                {"{\"command\":\"sta", "not valid JSON"},
+                {"hello", "not valid JSON"},
                 {"{\"command\":\"stop\",\"group\":\"a\",\"group\":\"b\"}", "duplicate"},
                 {"[]", "an object with a member 'command'"},
                 {"{\"command\":5}", "an object with a member 'command'"},
@@ -118,7 +118,7 @@ static void what_is_wrong_is_said(void **state)
                  "up to 63 bytes"},
                 {"{\"command\":\"events\",\"count\":100000}", "from 0 to 1000"},
                 {"{\"command\":\"events\",\"count\":1.5}", "from 0 to 1000"},
-                {"{\"command\":\"events\",\"after\":-1}", "an event's number"},
+                {"{\"command\":\"events\",\"after\":-1}", "an event number"},
         };
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -130,6 +130,26 @@ static void what_is_wrong_is_said(void **state)
                 assert_non_null(strstr(error, rows[i].said));
                 assert_int_equal(r.count, -7); /* untouched */
         }
+}
+
+static void errors_have_codes(void **state)
+{
+        const struct {
+                const char *line;
+                enum api_error code;
+        } rows[] = {
+                {"{\"command\":\"status\"}", API_ERROR_NONE},
+                {"hello", API_ERROR_INVALID_REQUEST},
+                {"{\"command\":\"stop\"}", API_ERROR_INVALID_REQUEST},
+                {"{\"command\":\"stop\",\"group\":1}", API_ERROR_INVALID_REQUEST},
+                {"{\"command\":\"teleport\"}", API_ERROR_UNKNOWN_COMMAND},
+                {"{\"command\":\"status\",\"verbose\":true}", API_ERROR_UNKNOWN_MEMBER},
+        };
+        char error[REQUEST_ERROR_SIZE];
+        struct request r;
+
+        for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+                assert_int_equal(request_parse(rows[i].line, strlen(rows[i].line), &r, error), rows[i].code);
 }
 
 static void bytes_that_are_no_text_are_refused(void **state)
@@ -150,6 +170,7 @@ int main(void)
                 cmocka_unit_test(what_people_say_is_one_line_of_plain_text),
                 cmocka_unit_test(what_is_watched_is_named_as_people_name_it),
                 cmocka_unit_test(what_is_wrong_is_said),
+                cmocka_unit_test(errors_have_codes),
                 cmocka_unit_test(bytes_that_are_no_text_are_refused),
         };
 

@@ -180,7 +180,9 @@ static void questions_are_answered_in_order(void **state)
         say(fd, "{\"command\":\"explain\",\"group\":\"web\"}\n{\"command\":\"explain\",\"group\":\"nix\"}\n"
                 "{\"command\":\"status\"}\n");
         hears(fd, "web is on alpha");
-        hears(fd, "{\"ok\":false,\"error\":\"there is no group nix\",\"version\":\"" HAVEN_VERSION "\"}");
+        hears(fd,
+              "{\"ok\":false,\"error\":\"there is no group nix\",\"code\":\"not-found\",\"version\":\"" HAVEN_VERSION
+              "\"}");
         hears(fd, "\"ok\":true,\"view\"");
         close(fd);
 }
@@ -203,7 +205,7 @@ static void an_order_is_answered_when_it_is_done(void **state)
         assert_int_equal(order_count, 2);
         assert_int_equal(last_order.kind, REQUEST_CONFIRM);
         api_reply_send(owed[1], -EINVAL, "");
-        hears(fd, "{\"ok\":false,\"error\":\"Invalid argument\",\"version\":");
+        hears(fd, "{\"ok\":false,\"error\":\"Invalid argument\",\"code\":\"failed\",\"version\":");
         owed_count = 0;
         close(fd);
 }
@@ -334,7 +336,7 @@ static void half_a_line_does_nothing(void **state)
         assert_int_equal(order_count, 0);
         all_is_well();
         shutdown(fd, SHUT_WR);
-        hears(fd, "not JSON");
+        hears(fd, "not valid JSON");
         is_closed(fd);
         assert_int_equal(order_count, 0);
 }
@@ -357,8 +359,8 @@ static void bad_json_gets_a_reason_and_the_next_line_works(void **state)
         int fd = connected();
 
         say(fd, "{{{\n\n[1]\n{\"command\":\"explain\",\"group\":\"web\"}\n");
-        hears(fd, "not JSON");
-        hears(fd, "not JSON");
+        hears(fd, "not valid JSON");
+        hears(fd, "not valid JSON");
         hears(fd, "member 'command'");
         hears(fd, "web is on alpha");
         assert_int_equal(order_count, 0);
@@ -393,7 +395,7 @@ static void of_a_hundred_clients_thirty_two_are_served(void **state)
                         assert_int_equal(errno, EPIPE);
                 const char *line = hear(fds[i]);
                 served += strstr(line, "\"ok\":true") != NULL;
-                assert_true(strstr(line, "\"ok\":true") || strstr(line, "has its 32 clients already"));
+                assert_true(strstr(line, "\"ok\":true") || strstr(line, "\"code\":\"busy\""));
         }
         assert_int_equal(served, API_CLIENTS_MAX);
         for (int i = 0; i < 100; i++)
@@ -408,12 +410,25 @@ static void a_follower_hears_what_was_and_what_comes(void **state)
         int fd = connected(), other = connected();
         struct view_event e;
 
-        journal_append(journal, 1, "node-up", "beta", "before", &e);
+        journal_append(journal,
+                       &(struct journal_entry){.wall_us = 1,
+                                               .kind = "node-up",
+                                               .code = "node-online",
+                                               .subject = "beta",
+                                               .text = "before"},
+                       &e);
         say(fd, "{\"command\":\"events\",\"follow\":true}\n");
         hears(fd, "before");
-        journal_append(journal, 2, "node-down", "beta", "after", &e);
+        journal_append(journal,
+                       &(struct journal_entry){.wall_us = 2,
+                                               .kind = "node-down",
+                                               .code = "node-unreachable",
+                                               .subject = "beta",
+                                               .text = "after"},
+                       &e);
         api_event(api, &e);
-        hears(fd, "{\"event\":{\"number\":2,\"wall_us\":2,\"kind\":\"node-down\",\"subject\":\"beta\","
+        hears(fd, "{\"event\":{\"number\":2,\"wall_us\":2,\"kind\":\"node-down\","
+                  "\"code\":\"node-unreachable\",\"subject\":\"beta\","
                   "\"text\":\"after\"}}");
         say(other, "{\"command\":\"events\",\"count\":1}\n");
         hears(other, "after");

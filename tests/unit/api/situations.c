@@ -90,7 +90,7 @@ void situation_calm(struct view *v)
         SET(v->arbiter, "ping");
         SET(v->strength, "weak");
         SET(v->arbiter_text, "10.0.0.254 answered 0.4ms ago");
-        SET(v->promise, "a network split can run both");
+        SET(v->promise, VIEW_SPLIT_WARNING);
         SET(v->gate, "in-force");
         SET(v->gate_text, "3 interfaces");
         add_node(v, "alpha", "online", "");

@@ -213,13 +213,13 @@ static void ages_are_short(void **state)
         const struct {
                 int64_t us;
                 const char *text;
-        } ages[] = {{0, "0ms"},
-                    {440123, "440ms"},
-                    {3249999, "3.2s"},
-                    {59999999, "59.9s"},
-                    {725000000, "12m 5s"},
-                    {11520000000, "3h 12m"},
-                    {356400000000, "4d 3h"}};
+        } ages[] = {{0, "0 s"},
+                    {440123, "440 ms"},
+                    {3249999, "3.2 s"},
+                    {59999999, "59 s"},
+                    {725000000, "12 min 5 s"},
+                    {11520000000, "3 h 12 min"},
+                    {356400000000, "4 days 3 h"}};
         char text[AGE_TEXT];
 
         for (size_t i = 0; i < sizeof(ages) / sizeof(ages[0]); i++)
@@ -228,8 +228,11 @@ static void ages_are_short(void **state)
 
 static void an_event_is_one_line(void **state)
 {
-        const struct view_event e = {1, 1700000000123456, "group-moved", "web",
-                                     "alpha -> beta: alpha silent\nfor 0.5s"};
+        const struct view_event e = {.number = 1,
+                                     .wall_us = 1700000000123456,
+                                     .kind = "group-moved",
+                                     .subject = "web",
+                                     .text = "alpha -> beta: alpha silent\nfor 0.5s"};
         char *text;
         size_t n;
         FILE *to = open_memstream(&text, &n);

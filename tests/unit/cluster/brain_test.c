@@ -532,7 +532,7 @@ static void an_explanation_parts_the_state_from_its_reason(void **state)
         char text[1024];
 
         cluster_explain(b->c, 0, b->now, text, sizeof(text));
-        assert_non_null(strstr(text, "group web: stopped, no leader has placed it yet\n"));
+        assert_non_null(strstr(text, "group web: stopped, no leader has assigned it to a node yet\n"));
         bench_free(b);
 }
 
@@ -555,9 +555,10 @@ static void what_a_node_waits_for_is_told(void **state)
                                 saved(b);
                 }
                 assert_int_equal(cluster_group(b->c, 0, b->now, text, sizeof(text)), GROUP_STOPPED);
-                assert_string_equal(text, files ? "waits for files: alpha; here it is not there"
-                                                : "waits for a carrier, an interface or an address of the "
-                                                  "node's own: alpha; here it is not there");
+                assert_string_equal(text,
+                                    files ? "waiting for files on alpha; on this node: it is not there"
+                                          : "waiting for a network carrier, an interface or the "
+                                            "node's own address on alpha; on this node: it is not there");
                 bench_free(b);
         }
 }

@@ -85,7 +85,8 @@ void core_page_write(struct core *c)
 {
 }
 
-void core_tell(struct core *c, const char *kind, const char *subject, unsigned alert, const char *text)
+void core_tell(struct core *c, const char *kind, enum code code, const char *subject, unsigned alert,
+               const char *text)
 {
 }
 

@@ -1,3 +1,4 @@
-test('core-locks', executable('test-core-locks', 'locks_test.c', '../../../src/core/locks.c', include_directories: inc,
+test('core-locks', executable('test-core-locks', 'locks_test.c', '../../../src/core/locks.c',
+                              '../../../src/core/run_cgroup.c', include_directories: inc,
                               dependencies: [main_dep, cluster, config, heartbeat, takeover, resource, monitor, disk, fence, api,
                                              libhaven_dep, cmocka]), suite: 'unit')
