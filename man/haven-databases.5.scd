@@ -82,9 +82,7 @@ The primary has one synchronous replica at a time. Any further replicas are asyn
 primary or the synchronous replica fails. Replicas apply changes with four threads, unless the server's own configuration sets
 *slave_parallel_threads*.
 
-haven overrides server settings that would make a replica incomplete. It ignores *replicate_do_db*, the related replication filters, and
-*slave_skip_errors*. It replaces *binlog_format* = STATEMENT with MIXED. With *binlog_do_db* or *binlog_ignore_db*, however, some changes
-never leave the primary. *haven status* reports this.
+haven overrides the server options that could make a failover lose data, and only InnoDB tables are fully protected. See *MARIADB*.
 
 *data* = _PATH_
 	The data directory, such as _/var/lib/mysql_. Required.
@@ -248,6 +246,105 @@ starts it again.
 - *haven move* performs a switchover: it makes another node the primary. A PostgreSQL primary first runs a checkpoint for up to 10
   seconds, during which it continues to serve clients.
 - *haven maintenance* makes haven leave the server alone.
+
+# MARIADB
+
+## Options that haven overrides
+
+haven does not change the option files. It overrides these options when it starts the server:
+
+*binlog_format*
+	ROW. A statement can have a different result on a replica, and nothing would show the difference. Give every large table a
+	primary key, because a replica otherwise has to search the table for each changed row.
+
+*sync_binlog*, *innodb_flush_log_at_trx_commit*, *flush*
+	1, so that each change to an InnoDB or MyISAM table is on disk before it is acknowledged.
+	*debug_no_sync* and the values nosync and littlesync of *innodb_flush_method* are ignored.
+
+*binlog_do_db*, *binlog_ignore_db*, *replicate_rewrite_db*
+	Ignored. The command line cannot cancel these options, so haven starts the server with a generated copy of the option files that
+	omits them. *haven status* names an ignored binary log filter.
+
+*replicate_do_db*, *replicate_ignore_db*, the corresponding table filters, *replicate_events_marked_for_skip*
+	Ignored. A replica on which a filter is set at run time takes a full copy of the data.
+
+*slave_skip_errors*, *slave_exec_mode*, *slave_run_triggers_for_rbr*
+	OFF, STRICT and NO.
+
+*gtid_strict_mode*, *log_slave_updates*, *skip_slave_start*, *slave_net_timeout*
+	ON, ON, ON and 5 seconds.
+
+*relay_log*, *relay_log_index*, *relay_log_info_file*, *master_info_file*
+	_haven-relay_, _haven-relay.index_, _relay-log.info_ and _master.info_ in the data directory.
+
+*relay_log_recovery*
+	OFF. Relay log recovery discards transactions that the replica has acknowledged but not yet applied.
+
+*server_id*, *read_only*, *init_rpl_role*, *event_scheduler*, the semi-synchronous replication options
+	Set according to the node's role. If the option files enable the event scheduler, it runs on the primary only.
+
+*datadir*, *port*, *pid_file*, *socket*
+	The first two follow the *mariadb* section. The PID file is _haven.pid_ in the data directory. The socket is _haven.sock_ in the
+	data directory if the option files describe another data directory, or if the directory of their socket is not writable.
+
+*bind_address*, *skip_networking*, *skip_name_resolve*
+	The server accepts TCP connections, on all addresses if *bind_address* is a loopback address. It does not resolve host names, so
+	accounts must name IP addresses.
+
+*log_bin*, *log_bin_index*, *log_basename* and the expiry of binary logs remain in effect. The defaults are _haven-bin_ in the data
+directory and three days. haven refuses *wsrep_on* and *binlog_storage_engine*.
+
+If *SET GLOBAL* changes *binlog_format*, *sync_binlog*, *innodb_flush_log_at_trx_commit*, *gtid_strict_mode* or *slave_exec_mode*, haven
+resets the variable and logs an event. haven cannot prevent a privileged session from changing its own *binlog_format* or *sql_log_bin*.
+The replica may then differ from the primary without an error. Do not grant SUPER or BINLOG ADMIN to applications.
+
+## Non-transactional tables
+
+MariaDB cannot keep MyISAM, Aria, CSV, ARCHIVE and MEMORY tables consistent with its binary log across a crash. *haven check* lists such
+tables, even before haven controls the server, and so does *haven status* on the primary. To avoid the following limits, convert each
+table with *ALTER TABLE* _NAME_ *ENGINE=InnoDB*.
+
+- If the data contains such tables (other than MEMORY tables), a server that crashed takes a full copy before it replicates again.
+- If a server that crashed becomes the primary, as after a power failure of all nodes, these tables may contain part of a statement.
+  Tables that the server does not sync after each statement, such as CSV tables, may also lack acknowledged changes. haven logs an event
+  that names the tables, and every replica takes a full copy. haven records this in the table _mysql.haven_recovery_.
+- A MEMORY table is empty on a replica after each restart and after a full copy. Its older rows are lost in a failover or switchover.
+  Other tables are not affected. When a change to a MEMORY table does not match the rows on the replica, haven sets *slave_exec_mode* to
+  IDEMPOTENT until the replica has caught up.
+
+## When a replica stops being synchronous
+
+A replica cannot be promoted until it has caught up again if its machine crashed (unless *sync_relay_log* is 1), or if its relay log
+cannot be read.
+
+A replica takes a full copy if it cannot apply a transaction, or if a statement was logged on the replica itself. That includes *FLUSH
+PRIVILEGES* and *ANALYZE TABLE*; write *FLUSH LOCAL* and *ANALYZE LOCAL* there. After three such copies in short succession, the replica
+stops replicating for 30 minutes.
+
+MariaDB accepts the acknowledgement of any semi-synchronous replica. While an external replica with *rpl_semi_sync_slave_enabled* is
+connected, no node of the group is synchronous, and there is no automatic failover. When such a replica connects, haven pauses writes
+until the cluster has recorded this. A commit can be lost if the primary fails within about a second of the connection. Set
+*rpl_semi_sync_slave_enabled* = 0 on all external replicas.
+
+## Preserved data
+
+haven keeps replaced data in the subdirectory _.haven_ of the data directory, and logs an event with its location. Except for _before_,
+these entries remain until you delete them. If they leave no room for a full copy, the replica reports that and waits.
+
+_before_
+	The data that the last full copy replaced. The next full copy deletes it if the primary had all of its transactions, and otherwise
+	renames it to _kept-TIME_. Changes that were made with *sql_log_bin* = 0 are not detected. Binary logs that were outside the data
+	directory remain on their file system, in the directory to which the link _haven.binlog_ points.
+
+_found-TIME_
+	Data that never belonged to the group.
+
+_unreplicated-TIME_
+	The transactions at the end of a crashed primary's binary log that the new primary does not have. They were not acknowledged to a
+	client, unless an operator used *--accept-loss*. Read the file with *mariadb-binlog*.
+
+_relay-log-TIME_
+	A relay log that could not be applied when the node was promoted with *--accept-loss*.
 
 # EXAMPLES
 

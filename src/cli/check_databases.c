@@ -2,7 +2,9 @@
 #include "cli/offline.h"
 
 #include "base/text.h"
+#include "data/mariadb/tables.h"
 
+#include <errno.h>
 #include <glob.h>
 #include <limits.h>
 #include <pwd.h>
@@ -41,6 +43,23 @@ static void look_at_drbd(const struct config_resource *r)
                 fprintf(stderr, "on this machine: drbd %s: %s is missing\n", r->name, r->disk);
 }
 
+static void check_mariadb_tables(const struct config_resource *r)
+{
+        struct maria_tables tables;
+        char names[8192];
+        int error = maria_tables_find(r->data, &tables, names, sizeof(names));
+
+        if (names[0] != '\0')
+                fprintf(stderr,
+                        "on this machine: mariadb %s: non-transactional tables can lose rows in a crash or failover: %s; "
+                        "convert them with ALTER TABLE ... ENGINE=InnoDB\n",
+                        r->name, names);
+        if (error != 0 && error != -ENOENT)
+                fprintf(stderr,
+                        "on this machine: mariadb %s: cannot search %s for non-transactional tables: %s\n",
+                        r->name, r->data, strerror(-error));
+}
+
 static void look_at(const struct config_resource *r)
 {
         const char *kind = resource_kind_name(r->kind);
@@ -53,6 +72,8 @@ static void look_at(const struct config_resource *r)
         if (r->settings[0] && access(r->settings, F_OK) == -1)
                 fprintf(stderr, "on this machine: %s %s: %s is missing\n", kind, r->name, r->settings);
         look_at_units(r);
+        if (r->kind == RESOURCE_MARIADB)
+                check_mariadb_tables(r);
         if (r->kind == RESOURCE_POSTGRESQL)
                 check_postgresql(r);
 }

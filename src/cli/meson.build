@@ -17,7 +17,7 @@ haven_sources = files('command_active.c', 'command_run.c', 'command_lock.c', 'ru
                       'command_version.c', 'command_watch.c', 'commands.c', 'complete.c', 'connection.c', 'join_guest.c', 'join_invite.c',
                       'join_pack.c',
                       'join_start.c', 'join_take.c', 'lvs_text.c', 'main.c', 'offline_node.c',
-                      'prove.c')
+                      'prove.c', '../data/mariadb/tables.c')
 # of src/main, `haven init` takes the state directory's files alone
 haven = executable('haven', haven_sources, revision_h, c_args: release,
                    include_directories: inc,

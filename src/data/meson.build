@@ -19,7 +19,8 @@ if mariadb.found()
   data_engines += shared_module('haven-data-mariadb', 'mariadb/mariadb.c', 'mariadb/binlog.c', 'mariadb/clone.c', 'mariadb/config.c',
                                 'mariadb/data.c', 'mariadb/events.c', 'mariadb/files.c', 'mariadb/follow.c', 'mariadb/full.c', 'mariadb/gtid.c', 'mariadb/lead.c', 'mariadb/look.c',
                                 'mariadb/note.c', 'mariadb/peer.c', 'mariadb/server.c', 'mariadb/settle.c', 'mariadb/sql.c',
-                                'mariadb/why.c', name_prefix: '', dependencies: [data_talk, sodium, mariadb.as_system()],
+                                'mariadb/crash.c', 'mariadb/keep.c', 'mariadb/relay.c', 'mariadb/tables.c', 'mariadb/why.c',
+                                name_prefix: '', dependencies: [data_talk, sodium, mariadb.as_system()],
                                 include_directories: inc, install: true, install_dir: libexecdir)
   # Brings a copy of the data to a node that has none.
   data_engines += executable('haven-data-copy', 'mariadb/copy.c', 'mariadb/files.c', 'mariadb/stream.c', dependencies: [base, sodium],

@@ -32,6 +32,7 @@ def lacking():
 
 class MariaDB(Node):
     engine, user = "mariadb", "mysql"
+    config = None  # an option file of its own, instead of the group's
     texts = frozenset()  # all that it has said of itself
 
     @property
@@ -43,7 +44,7 @@ class MariaDB(Node):
         self.newest, self.texts = what, self.texts | {what.get("text") or ""}
 
     def start(self, **more):
-        config = os.path.join(self.group.place, "my.cnf")
+        config = self.config or os.path.join(self.group.place, "my.cnf")
         if not os.path.exists(config):
             with open(config, "w") as f:
                 f.write(CONFIG)

@@ -170,7 +170,8 @@ def test_server_crashes(group):
 
 
 def test_owner_crashes_and_the_next_one_dies(group):
-    """What the crashed owner takes back may have been acknowledged: until it has all from its successor, it does not count."""
+    """What the crashed primary rolls back may have been acknowledged. It leaves its data alone until its successor accepts writes, and
+    then does not count until it has caught up."""
     g = group("alpha", "beta")
     alpha, beta = g.first("alpha")
     writer = Writer(g)
@@ -180,7 +181,11 @@ def test_owner_crashes_and_the_next_one_dies(group):
     g.number += 1
     g.owner = "beta"
     g.tell()  # both are in the set still
+    alpha.until("can still take the group back", role="down", data="marked", text="waiting for beta to become the primary")
+    beta.start()
+    beta.want("lead", owner="beta", wait=["alpha"])
     alpha.until("does not count", role="follower", data="stale")
+    beta.kill()
     g.number += 1
     g.owner = "alpha"
     g.tell()
@@ -201,7 +206,7 @@ def test_three(group):
     alpha, beta, gamma = g.first("alpha")
     writer = Writer(g)
     writer.more()
-    gamma.until("follows beside", role="follower", text="follows alpha")
+    gamma.until("follows beside", role="follower", text="replicating from alpha")
     gamma.stop_server()
     writer.more()  # it is not waited for
     gamma.go_on()
@@ -211,7 +216,7 @@ def test_three(group):
     writer.more()
     g.join(gamma)
     beta.go_on()
-    beta.until("follows beside", role="follower", text="follows alpha")
+    beta.until("follows beside", role="follower", text="replicating from alpha")
     writer.more()
     wait_for(lambda: beta.ask("select max(n) from numbers")[0][0] > len(writer.acknowledged) - 50, WAIT, beta.story)
     wait_for(lambda: alpha.ask("select count(*) from information_schema.processlist where user = 'haven:follow:beta'"
@@ -249,7 +254,7 @@ def test_statement_that_cannot_be_taken_back(group):
     writer.more()
     alpha.start()
     g.tell()
-    alpha.says("has a copy of the owner's data now")
+    alpha.says("finished copying the data")
     g.join(alpha)
     writer.more()
     writer.check(alpha)
@@ -292,10 +297,11 @@ def test_copy_by_a_newer_release(group):
     g.join(beta)
     writer.more()
     writer.check(beta)
-    assert "rows may be in it twice" not in beta.seen["text"]
+    assert not any("may contain duplicate rows" in event for event in beta.events)
     with open(beta.data + "/mariadb_backup_binlog_info", "w", encoding="ascii"):
         pass  # as it lies there since an earlier haven did not know it
-    beta.says("rows may be in it twice")
+    beta.says("may contain duplicate rows")
+    beta.until("is not synchronous", data="stale")
 
 
 OLDER = """#!/bin/sh
@@ -318,7 +324,7 @@ def test_copy_for_an_older_release(group):
     for _ in range(3):
         g.tell()
         beta.until("is at rest", role="failed")
-    assert not any("takes a copy" in text for text in beta.texts), beta.texts
+    assert not any("taking a full copy" in text for text in beta.texts), beta.texts
     os.remove(programs + "/mariabackup")
     os.symlink("/usr/bin/mariabackup", programs + "/mariabackup")
     g.join(beta)
@@ -338,7 +344,7 @@ def test_server_is_not_wanted_any_more_while_it_starts(group):
         wait_for(alpha.server, WAIT, alpha.story, pause=0.001)
         alpha.want("down")
         alpha.until("ends", role="down")
-        return "the server has to start before it can end" in alpha.texts
+        return "waiting for the server to finish starting before shutting it down" in alpha.texts
     wait_for(is_told_while_it_starts, WAIT, alpha.story)
 
 
@@ -374,7 +380,7 @@ def test_full_disk(group):
         subprocess.run(["dd", "if=/dev/zero", "bs=4k", "of=%s/filler" % alpha.data], stderr=subprocess.DEVNULL)
 
     fill()
-    alpha.until("waits for room", text="leads; its disk is full: writes wait for room")
+    alpha.until("waits for room", text="primary; the disk is full: writes are waiting for free space")
     os.remove(alpha.data + "/filler")
     alpha.until("ended", left=g.epoch)
     g.give(alpha)
@@ -384,7 +390,7 @@ def test_full_disk(group):
     os.kill(alpha.server(), signal.SIGKILL)
     alpha.until("ended", left=g.epoch)
     g.give(alpha)
-    alpha.until("waits for room", text="the server does not start: the disk is full")
+    alpha.until("waits for room", text="the server cannot start: the disk is full")
     os.remove(alpha.data + "/filler")
     writer.more()
     writer.check()

@@ -94,7 +94,7 @@ def test_restored_backup(group):
     os.rename(saved, beta.data)
     beta.start()
     beta.want("follow")
-    beta.until("stale, and at rest", role="follower", data="stale", text="runs read-only, and follows nobody yet")
+    beta.until("stale, and at rest", role="follower", data="stale", text="read-only; waiting for a primary")
     reader = beta.connect("root", "")
     reader.cursor().execute("lock tables shop.numbers read")  # it confirms long before it has executed what it had
     g.leave(beta)
@@ -136,8 +136,8 @@ def test_written_by_hand(group):
     writer = Writer(g)
     writer.more()
     beta.ask("insert into numbers values (-1)")
-    beta.says("somebody has written here")
-    beta.says("does not fit the data here")
+    beta.says("a client wrote directly to this replica")
+    beta.says("taking a full copy")
     g.leave(beta)  # until then, writes wait for it
     alpha.until("waits for nobody", waits=[])
     writer.more()
@@ -145,7 +145,7 @@ def test_written_by_hand(group):
     writer.check(beta)
     assert beta.ask("select * from numbers where n = -1") == ()
     assert os.path.exists(beta.data + "/.haven/before/shop/numbers.ibd"), "what was there is kept"
-    assert not any("does not start" in text for text in beta.texts), "it was ended for the copy"
+    assert not any("failed to start" in text for text in beta.texts), "it was ended for the copy"
 
 
 def start_plainly(node, config):
@@ -214,17 +214,18 @@ def test_files_by_which_nobody_can_confirm(group):
 
 
 def test_files_that_leave_something_out(group):
-    """What they keep from a copy comes all the same; of what never leaves the owner, the status tells."""
+    """Filters have no effect on either side, and the status says so. Other options still apply."""
     g = group("alpha", "beta")
     with open(g.place + "/my.cnf", "w") as f:
         f.write(CONFIG + "replicate_ignore_db = shop\nslave_skip_errors = all\nbinlog_format = STATEMENT\n"
-                "binlog_ignore_db = elsewhere\n")
+                "binlog_ignore_db = elsewhere\nbinlog_ignore_db = shop\ninit_connect = 'set @a = \"#\\\\\\\\\",\\n@b = 1'\n")
     alpha, beta = g.first("alpha")
     writer = Writer(g)
     writer.more()
-    alpha.says("binlog-ignore-db = elsewhere")
+    alpha.says("haven ignores binlog-ignore-db = shop")
+    assert alpha.ask("select @@init_connect") == (('set @a = "#\\\\",\n@b = 1',),)
     writer.check(beta)
-    assert beta.ask("select @@slave_skip_errors, @@binlog_format") == (("OFF", "MIXED"),)
+    assert beta.ask("select @@slave_skip_errors, @@binlog_format") == (("OFF", "ROW"),)
 
 
 def test_events(group):

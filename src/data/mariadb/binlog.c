@@ -9,17 +9,24 @@
 #include "base/text.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/sendfile.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define HEAD            19
 #define IN_USE          0x1
+#define TYPE_QUERY      2
+#define TYPE_ROTATE     4
+#define TYPE_STOP       3
+#define TYPE_CHECKPOINT 161
 #define TYPE_FORMAT     15
 #define TYPE_GTID       162
 #define TYPE_GTID_LIST  163
 #define TYPE_ENCRYPTION 164 /* all that follows is sealed */
-#define PATH_MOST       1024
+#define MAGIC           4
 #define LIST_COUNT_MASK 0x0fffffff /* the rest are flags */
 
 static uint64_t number(const uint8_t *at, unsigned bytes)
@@ -31,14 +38,12 @@ static uint64_t number(const uint8_t *at, unsigned bytes)
         return n;
 }
 
-/* The newest file of the log. Entries of the index are relative to the data directory, where the index lies,
- * too, unless they are whole paths. */
-static int newest_file(const char *base, char path[static PATH_MOST])
+/* The server looks for a relative entry of the index in the directory of `base`. */
+int binlog_newest(const char *index, const char *base, char ret_path[static BINLOG_PATH])
 {
-        char index[PATH_MOST], line[PATH_MOST], last[PATH_MOST] = "";
-
-        text_format(index, sizeof(index), "%s.index", base);
+        char line[BINLOG_PATH], last[BINLOG_PATH] = "";
         FILE *file = fopen(index, "re");
+
         if (file == NULL)
                 return -errno;
         while (fgets(line, sizeof(line), file) != NULL) {
@@ -46,91 +51,246 @@ static int newest_file(const char *base, char path[static PATH_MOST])
                 if (line[0] != '\0')
                         text_copy(last, sizeof(last), line);
         }
+        bool failed = ferror(file) != 0;
         fclose(file);
-        if (last[0] == '\0')
-                return -ENOENT;
+        if (failed || last[0] == '\0')
+                return failed ? -EIO : -ENOENT;
         const char *slash = strrchr(base, '/');
         const char *name = strrchr(last, '/');
         if (last[0] == '/' || slash == NULL)
-                text_copy(path, PATH_MOST, last);
+                text_copy(ret_path, BINLOG_PATH, last);
         else
-                text_format(path, PATH_MOST, "%.*s/%s", (int)(slash - base), base,
+                text_format(ret_path, BINLOG_PATH, "%.*s/%s", (int)(slash - base), base,
                             name == NULL ? last : name + 1);
         return 0;
 }
 
-/* Reads what the event of `size` bytes brings, as much as is of interest, and goes to its end. */
-static int take_event(FILE *file, uint8_t type, uint32_t server, uint32_t size, struct gtid_set *end)
-{
-        uint8_t body[16];
-        uint32_t used = 0;
+/* The transactions of one replication domain since the last one that the other server has. */
+struct domain_surplus {
+        uint32_t domain;
+        off_t from;
+        bool earlier, changes_data;
+};
 
-        if (type == TYPE_GTID) {
-                if (size < 13 || fread(body, 13, 1, file) != 1)
-                        return -EBADMSG;
-                used = 13;
-                gtid_set_add(end, (struct gtid){.domain = (uint32_t)number(body + 8, 4),
-                                                .server = server,
-                                                .sequence = number(body, 8)});
-        } else if (type == TYPE_GTID_LIST) {
-                if (size < 4 || fread(body, 4, 1, file) != 1)
-                        return -EBADMSG;
-                used = 4;
-                for (uint32_t n = number(body, 4) & LIST_COUNT_MASK; n > 0 && used + 16 <= size; n--) {
-                        if (fread(body, 16, 1, file) != 1)
-                                return -EBADMSG;
-                        used += 16;
-                        gtid_set_add(end, (struct gtid){.domain = (uint32_t)number(body, 4),
-                                                        .server = (uint32_t)number(body + 4, 4),
-                                                        .sequence = number(body + 8, 8)});
-                }
-        }
-        return fseeko(file, (off_t)(size - used), SEEK_CUR) == -1 ? -errno : 0;
+struct reader {
+        FILE *file;
+        struct binlog_end end;
+        off_t at, header;
+        const char *history; /* NULL: the surplus is not of interest */
+        struct domain_surplus surplus[GTID_DOMAINS_MAX];
+        size_t domains;
+        struct domain_surplus *current; /* of the transaction being read; NULL: the other server has it */
+};
+
+/* There is room, because the domain is in r->end.end. */
+static struct domain_surplus *surplus_of(struct reader *r, uint32_t domain)
+{
+        for (size_t i = 0; i < r->domains; i++)
+                if (r->surplus[i].domain == domain)
+                        return &r->surplus[i];
+        r->surplus[r->domains].domain = domain;
+        return &r->surplus[r->domains++];
 }
 
-static int read_events(FILE *file, struct binlog_end *end)
+static int read_gtid(struct reader *r, uint32_t server, uint32_t size)
 {
-        static const uint8_t magic[4] = {0xfe, 'b', 'i', 'n'};
-        uint8_t head[HEAD];
-        off_t size, at = sizeof(magic);
+        uint8_t body[13];
 
-        if (fseeko(file, 0, SEEK_END) == -1 || (size = ftello(file)) == -1 || fseeko(file, 0, SEEK_SET) == -1)
-                return -errno;
-        if (fread(head, sizeof(magic), 1, file) != 1 || memcmp(head, magic, sizeof(magic)) != 0)
+        if (size < sizeof(body) || fread(body, sizeof(body), 1, r->file) != 1)
                 return -EBADMSG;
-        while (at + HEAD <= size && fread(head, HEAD, 1, file) == 1) {
-                uint8_t type = head[4];
-                uint32_t length = (uint32_t)number(head + 9, 4);
-
-                if ((at == (off_t)sizeof(magic) && type != TYPE_FORMAT) || type == TYPE_ENCRYPTION)
-                        return -EBADMSG;
-                /* a crash may leave half an event at the end: the server cuts it off */
-                if (length < HEAD || at + length > size)
-                        break;
-                if (type == TYPE_FORMAT)
-                        end->unclean = (number(head + 17, 2) & IN_USE) != 0;
-                int r = take_event(file, type, (uint32_t)number(head + 5, 4), length - HEAD, &end->end);
-                if (r != 0)
-                        return r;
-                at += length;
+        struct gtid g = {
+                .domain = (uint32_t)number(body + 8, 4), .server = server, .sequence = number(body, 8)};
+        if (!gtid_set_add(&r->end.end, g))
+                return -E2BIG;
+        if (r->history == NULL)
+                return 0;
+        r->current = surplus_of(r, g.domain);
+        if (gtid_history_has(r->history, g)) { /* then it has all earlier ones of the domain as well */
+                *r->current = (struct domain_surplus){.domain = g.domain};
+                r->current = NULL;
+        } else if (r->current->from == 0) {
+                r->current->from = r->at;
         }
         return 0;
 }
 
-int binlog_read_end(const char *base, struct binlog_end *ret_end)
+static int read_gtid_list(struct reader *r, uint32_t size)
 {
-        char path[PATH_MOST];
-        int r = newest_file(base, path);
+        uint8_t body[16];
 
-        *ret_end = (struct binlog_end){0};
-        if (r != 0)
-                return r == -ENOENT ? 0 : r;
-        FILE *file = fopen(path, "re");
-        if (file == NULL)
+        if (size < 4 || fread(body, 4, 1, r->file) != 1)
+                return -EBADMSG;
+        for (uint32_t n = number(body, 4) & LIST_COUNT_MASK, used = 4; n > 0 && used + 16 <= size; n--) {
+                if (fread(body, 16, 1, r->file) != 1)
+                        return -EBADMSG;
+                used += 16;
+                if (!gtid_set_add(&r->end.end, (struct gtid){.domain = (uint32_t)number(body, 4),
+                                                             .server = (uint32_t)number(body + 4, 4),
+                                                             .sequence = number(body + 8, 8)}))
+                        return -E2BIG;
+        }
+        for (uint8_t i = 0; r->history != NULL && i < r->end.end.n; i++)
+                surplus_of(r, r->end.end.at[i].domain)->earlier =
+                        !gtid_history_has(r->history, r->end.end.at[i]);
+        return 0;
+}
+
+/* A query event has 13 fixed bytes, then status variables, the name of the database with a NUL, and the
+ * statement. Byte 8 is the length of the name; bytes 11 and 12 are the length of the variables. */
+static bool is_maintenance_statement(FILE *file, uint32_t size)
+{
+        static const char *const commands[] = {"flush ", "analyze table ", "optimize table "};
+        uint8_t fixed[13];
+        char text[16] = "";
+
+        if (size < sizeof(fixed) || fread(fixed, sizeof(fixed), 1, file) != 1 ||
+            fseeko(file, (off_t)number(fixed + 11, 2) + fixed[8] + 1, SEEK_CUR) == -1 ||
+            fread(text, 1, sizeof(text) - 1, file) == 0)
+                return false;
+        for (size_t i = 0; i < COUNT(commands); i++)
+                if (strncasecmp(text, commands[i], strlen(commands[i])) == 0)
+                        return true;
+        return false;
+}
+
+static int read_event(struct reader *r, const uint8_t head[static HEAD], uint32_t size)
+{
+        switch (head[4]) {
+        case TYPE_FORMAT:
+                r->end.unclean = (number(head + 17, 2) & IN_USE) != 0;
+                r->header = r->at + HEAD + size;
+                return 0;
+        case TYPE_GTID: return read_gtid(r, (uint32_t)number(head + 5, 4), size);
+        case TYPE_GTID_LIST: return read_gtid_list(r, size);
+        case TYPE_STOP:
+        case TYPE_ROTATE:
+        case TYPE_CHECKPOINT: return 0;
+        default:
+                if (r->current != NULL && !r->current->changes_data)
+                        r->current->changes_data =
+                                head[4] != TYPE_QUERY || !is_maintenance_statement(r->file, size);
+                return 0;
+        }
+}
+
+static int read_events(struct reader *r)
+{
+        static const uint8_t magic[MAGIC] = {0xfe, 'b', 'i', 'n'};
+        uint8_t head[HEAD];
+        struct stat st;
+
+        if (fstat(fileno(r->file), &st) == -1)
                 return -errno;
-        ret_end->there = ret_end->unclean = true;
-        setvbuf(file, NULL, _IOFBF, 1 << 20); /* seeks within it cost no reading */
-        r = read_events(file, ret_end);
-        fclose(file);
+        if (fread(head, MAGIC, 1, r->file) != 1 || memcmp(head, magic, MAGIC) != 0)
+                return -EBADMSG;
+        for (r->at = MAGIC; r->at + HEAD <= st.st_size;) {
+                if (fread(head, HEAD, 1, r->file) != 1)
+                        return -EIO;
+                uint32_t length = (uint32_t)number(head + 9, 4);
+
+                if ((r->at == MAGIC && head[4] != TYPE_FORMAT) || head[4] == TYPE_ENCRYPTION)
+                        return -EBADMSG;
+                /* a crash may leave half an event at the end: the server cuts it off */
+                if (length < HEAD || r->at + length > st.st_size)
+                        break;
+                int e = read_event(r, head, length - HEAD);
+                if (e != 0)
+                        return e;
+                r->at += length;
+                if (fseeko(r->file, r->at, SEEK_SET) == -1)
+                        return -errno;
+        }
+        return r->header == 0 ? -EBADMSG : 0;
+}
+
+static int read_file(const char *path, struct reader *r)
+{
+        r->end.unclean = true;
+        r->file = fopen(path, "re");
+        if (r->file == NULL)
+                return -errno;
+        setvbuf(r->file, NULL, _IOFBF, 1 << 20); /* seeks within it cost no reading */
+        int e = read_events(r);
+        fclose(r->file);
+        return e;
+}
+
+int binlog_read_end(const char *path, struct binlog_end *ret_end)
+{
+        struct reader r = {0};
+        int e = read_file(path, &r);
+
+        *ret_end = r.end;
+        return e;
+}
+
+int binlog_find_surplus(const char *path, const char *history, struct binlog_surplus *ret_surplus)
+{
+        struct reader r = {.history = history};
+        int e = read_file(path, &r);
+
+        *ret_surplus = (struct binlog_surplus){.header = r.header};
+        for (const struct domain_surplus *s = r.surplus; s < r.surplus + r.domains; s++) {
+                if (s->from != 0 && (ret_surplus->from == 0 || s->from < ret_surplus->from))
+                        ret_surplus->from = s->from;
+                ret_surplus->earlier |= s->earlier;
+                ret_surplus->changes_data |= s->changes_data;
+        }
+        return e;
+}
+
+static int copy_range(int from, off_t at, off_t end, int to)
+{
+        while (at < end) {
+                ssize_t n = sendfile(to, from, &at, (size_t)(end - at));
+
+                if (n <= 0)
+                        return n == 0 ? -EIO : -errno;
+        }
+        return 0;
+}
+
+int binlog_save_surplus(const char *path, const struct binlog_surplus *surplus, const char *to)
+{
+        struct stat st = {0};
+        int source = open(path, O_RDONLY | O_CLOEXEC);
+
+        if (source == -1)
+                return -errno;
+        int target = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        int r = target == -1 || fstat(source, &st) == -1 ? -errno
+                                                         : copy_range(source, 0, surplus->header, target);
+        if (r == 0)
+                r = copy_range(source, surplus->from, st.st_size, target);
+        if (r == 0 && fsync(target) == -1)
+                r = -errno;
+        close(source);
+        if (target != -1)
+                close(target);
+        if (target != -1 && r != 0)
+                unlink(to);
         return r;
+}
+
+/* The length of an event is readable in an encrypted file, too. Negative if it cannot be read. */
+static off_t event_length(int fd, off_t offset)
+{
+        uint8_t head[HEAD];
+
+        return pread(fd, head, HEAD, offset) == HEAD ? (off_t)number(head + 9, 4) : -1;
+}
+
+bool binlog_ends_at(const char *path, off_t offset, bool skip)
+{
+        struct stat st;
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+        if (fd == -1)
+                return false;
+        off_t skipped = skip ? event_length(fd, offset) : 0;
+        offset += skipped;
+        bool ends = skipped >= 0 && fstat(fd, &st) == 0 && offset <= st.st_size &&
+                    (offset + HEAD > st.st_size || offset + event_length(fd, offset) > st.st_size);
+        close(fd);
+        return ends;
 }

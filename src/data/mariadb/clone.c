@@ -9,6 +9,7 @@
  * it was never of this group), and the copy takes its place. A word on the disk says which of these is under
  * way, so that both can be gone on with after a crash. */
 #include "data/mariadb/copy.h"
+#include "data/mariadb/files.h"
 #include "data/mariadb/mariadb.h"
 #include "data/mariadb/note.h"
 
@@ -17,7 +18,6 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,32 +26,15 @@
 #include <time.h>
 #include <unistd.h>
 
-#define PATH_MOST   (DATA_PATH + 300)
 #define POSITION    "xtrabackup_binlog_info"
 #define POSITION_11 "mariadb_backup_binlog_info" /* of release 11.1 and later */
 #define CLONES_MOST 3
 #define CLONES_MS   (30 * 60 * 1000)
 
-static const char *own(const struct data_settings *s, const char *name, char path[static PATH_MOST])
-{
-        text_format(path, PATH_MOST, "%s/" MARIA_OWN "/%s", s->data, name);
-        return path;
-}
-
-static void sync_directory(const char *path)
-{
-        int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-        if (fd != -1) {
-                fsync(fd);
-                close(fd);
-        }
-}
-
 /* Everything but what is ours and what belongs to the file system. */
 static int move_all(const char *from, const char *to)
 {
-        char old[PATH_MOST], new[PATH_MOST];
+        char old[MARIA_PATH], new[MARIA_PATH];
         DIR *dir = opendir(from);
         int r = 0;
 
@@ -67,26 +50,30 @@ static int move_all(const char *from, const char *to)
                         r = -errno;
         }
         closedir(dir);
-        sync_directory(to);
-        sync_directory(from);
+        (void)files_sync_directory(to);
+        (void)files_sync_directory(from);
         return r;
 }
 
 /* The words: "out NAME", what was there leaves for DATA/.haven/NAME; "in", the copy comes. */
-static int replace_data(const struct data_settings *s)
+static int replace_data(struct data *d)
 {
-        char state[PATH_MOST], before[PATH_MOST], new[PATH_MOST], word[64] = "";
+        const struct data_settings *s = &d->settings;
+        char state[MARIA_PATH], before[MARIA_PATH], new[MARIA_PATH], word[64] = "";
         int r = 0;
 
-        own(s, "replace", state);
-        own(s, "new", new);
-        if (file_read(state, word, sizeof(word) - 1) <= 0)
-                return 0;
+        maria_own(s, "replace", state);
+        maria_own(s, "new", new);
+        ssize_t n = file_read(state, word, sizeof(word) - 1);
+        if (n <= 0)
+                return n == -ENOENT || n == -ENOTDIR || access(s->data, X_OK) == -1 ? 0 : (int)n;
         if (strncmp(word, "out ", 4) == 0) {
-                own(s, word + 4, before);
+                maria_own(s, word + 4, before);
                 if (mkdir(before, 0700) == -1 && errno != EEXIST)
                         return -errno;
                 r = move_all(s->data, before);
+                if (r == 0)
+                        r = maria_keep_outside_logs(&maria_of(d)->config, before);
                 if (r == 0)
                         r = file_replace(state, "in", 2, 0600);
         }
@@ -96,49 +83,57 @@ static int replace_data(const struct data_settings *s)
                 r = maria_data_belongs_now(s);
         if (r != 0)
                 return r;
+        maria_crash_forget(s);
         unlink(state);
         rmdir(new);
-        sync_directory(s->data);
-        return 0;
+        return files_sync_directory(maria_own(s, "", state));
 }
 
 int maria_clone_resume(struct data *d)
 {
-        int r = replace_data(&d->settings);
+        int r = replace_data(d);
 
         if (r != 0)
-                data_text(d, "%s cannot be replaced by its copy: %s", d->settings.data, strerror(-r));
+                data_text(d, "cannot replace the contents of %s with the new data: %s", d->settings.data,
+                          strerror(-r));
         return r;
 }
 
 int maria_take_new(struct data *d, const char *name)
 {
-        char state[PATH_MOST], word[64];
+        char state[MARIA_PATH], word[64];
 
         text_format(word, sizeof(word), "out %s", name);
-        int r = file_replace(own(&d->settings, "replace", state), word, strlen(word), 0600);
+        int r = file_replace(maria_own(&d->settings, "replace", state), word, strlen(word), 0600);
         if (r != 0)
-                data_text(d, "%s: %s", state, strerror(-r));
+                data_text(d, "cannot write %s: %s", state, strerror(-r));
         return r != 0 ? r : maria_clone_resume(d);
 }
 
-void maria_clone_position(const struct data_settings *s, struct gtid_set *ret_position)
+bool maria_clone_is_fresh(const struct data_settings *s)
 {
-        char path[PATH_MOST], text[GTID_TEXT * 2] = "";
+        char path[MARIA_PATH];
+
+        text_format(path, sizeof(path), "%s/" POSITION, s->data);
+        return access(path, F_OK) == 0;
+}
+
+bool maria_clone_position(const struct data_settings *s, struct gtid_set *ret_position)
+{
+        char path[MARIA_PATH], text[GTID_TEXT * 2] = "";
 
         *ret_position = (struct gtid_set){0};
         text_format(path, sizeof(path), "%s/" POSITION, s->data);
         if (file_read(path, text, sizeof(text) - 1) <= 0)
-                return;
+                return false;
         text[strcspn(text, "\r\n")] = '\0';
         char *tab = strrchr(text, '\t'); /* file, place, GTIDs */
-        if (tab != NULL)
-                gtid_set_read(tab + 1, ret_position);
+        return tab != NULL && gtid_set_read(tab + 1, ret_position);
 }
 
 bool maria_clone_is_doubtful(const struct data_settings *s)
 {
-        char path[PATH_MOST];
+        char path[MARIA_PATH];
 
         text_format(path, sizeof(path), "%s/" POSITION_11, s->data);
         return access(path, F_OK) == 0;
@@ -150,12 +145,14 @@ void maria_clone_settled(const struct data_settings *s)
                 POSITION,        "xtrabackup_checkpoints",       "xtrabackup_info",
                 POSITION_11,     "mariadb_backup_checkpoints",   "mariadb_backup_info",
                 "backup-my.cnf", "xtrabackup_binlog_pos_innodb", "xtrabackup_slave_info"};
-        char path[PATH_MOST];
+        char path[MARIA_PATH];
 
         for (size_t i = 0; i < COUNT(files); i++) {
                 text_format(path, sizeof(path), "%s/%s", s->data, files[i]);
                 unlink(path);
         }
+        /* if the file reappeared after a power failure, the server would be reset to that position again */
+        (void)files_sync_directory(s->data);
 }
 
 /* --- the follower's side --- */
@@ -179,7 +176,7 @@ static bool find_helper(struct data *d, struct helper *h)
         if (maria_program(&d->settings, stream, h->mbstream, why) &&
             maria_program(&d->settings, backup, h->mariabackup, why))
                 return true;
-        data_text(d, "%s (Debian: mariadb-backup)", why);
+        data_text(d, "%s (on Debian: mariadb-backup)", why);
         return false;
 }
 
@@ -188,21 +185,20 @@ static int start_receiving(struct data *d)
         struct maria *m = maria_of(d);
         char port[16];
         struct helper h;
-        /* data that is not of this group is never thrown away for want of room */
-        const char *room = maria_data_belongs(&d->settings) ? "may-remove" : "keep";
+        const char *room = m->redundant ? "may-remove" : "keep";
         char *argv[] = {h.program,  (char *)"receive", d->settings.node[d->settings.self].address,
                         port,       d->settings.data,  (char *)room,
                         h.mbstream, h.mariabackup,     NULL};
         char *environment[] = {h.secret, NULL};
         uint16_t number = d->settings.node[d->settings.self].port;
 
-        if (!find_helper(d, &h))
+        if (!find_helper(d, &h) || !maria_keep_earlier(d))
                 return -ENOENT;
         m->end = (typeof(m->end)){.owner = d->want.owner};
         text_format(port, sizeof(port), "%u", number != 0 ? number : m->config.port);
         int r = data_job_start(d, "clone", argv, environment);
         if (r != 0)
-                data_text(d, "%s: %s", h.program, strerror(-r));
+                data_text(d, "cannot run %s: %s", h.program, strerror(-r));
         return r;
 }
 
@@ -224,12 +220,12 @@ static const char *last_line(const char *said, char line[static DATA_TEXT])
  * the name that is read: in older data the newer one may lie, of a copy that was made long ago. */
 static bool has_position(const struct data_settings *s)
 {
-        char new[PATH_MOST], name[PATH_MOST], name_11[PATH_MOST];
+        char new[MARIA_PATH], name[MARIA_PATH], name_11[MARIA_PATH];
 
-        own(s, "new", new);
-        own(s, "new/" POSITION, name);
-        if (rename(own(s, "new/" POSITION_11, name_11), name) == 0)
-                sync_directory(new);
+        maria_own(s, "new", new);
+        maria_own(s, "new/" POSITION, name);
+        if (rename(maria_own(s, "new/" POSITION_11, name_11), name) == 0)
+                (void)files_sync_directory(new);
         return access(name, F_OK) == 0;
 }
 
@@ -237,9 +233,9 @@ static bool has_position(const struct data_settings *s)
 static bool read_end(struct data *d)
 {
         struct maria *m = maria_of(d);
-        char path[PATH_MOST], text[GTID_TEXT * 2] = "";
+        char path[MARIA_PATH], text[GTID_TEXT * 2] = "";
 
-        if (file_read(own(&d->settings, "new/" POSITION, path), text, sizeof(text) - 1) <= 0)
+        if (file_read(maria_own(&d->settings, "new/" POSITION, path), text, sizeof(text) - 1) <= 0)
                 return false;
         text[strcspn(text, "\r\n")] = '\0';
         char *at = strchr(text, '\t'), *gtids = strrchr(text, '\t');
@@ -256,31 +252,33 @@ static bool read_end(struct data *d)
 static enum data_step learn_end(struct data *d)
 {
         struct maria *m = maria_of(d);
-        char path[PATH_MOST], text[GTID_TEXT * 2], position[GTID_TEXT];
+        char path[MARIA_PATH], text[GTID_TEXT * 2], position[GTID_TEXT];
 
         if (m->end.file[0] == '\0' && !read_end(d)) {
-                data_text(d, "the copy of the owner's data does not say where it ends");
+                data_text(d, "cannot read the binary log position of the copied data");
                 return DATA_FAILED;
         }
         if (d->want.owner != m->end.owner && d->want.owner != DATA_NOBODY) {
-                data_text(d, "the owner has changed before it said where the copy of its data ends");
+                data_text(
+                        d,
+                        "the primary changed before the GTID position of the copied data was known; copying again");
                 return DATA_FAILED;
         }
         if (!m->end.answered) {
-                data_text(d, "has a copy of %s's data, and asks where it ends",
+                data_text(d, "copied the data; asking %s for its GTID position",
                           d->settings.node[m->end.owner].name);
                 return DATA_AGAIN;
         }
         if (!m->end.known) {
-                data_text(d, "%s does not know where the copy of its data ends",
+                data_text(d, "%s cannot determine the GTID position of the copied data; copying again",
                           d->settings.node[m->end.owner].name);
                 return DATA_FAILED;
         }
         text_format(text, sizeof(text), "%s\t%llu\t%s\n", m->end.file, (unsigned long long)m->end.at,
                     gtid_set_write(&m->end.position, position, sizeof(position)));
-        int r = file_replace(own(&d->settings, "new/" POSITION, path), text, strlen(text), 0600);
+        int r = file_replace(maria_own(&d->settings, "new/" POSITION, path), text, strlen(text), 0600);
         if (r != 0)
-                data_text(d, "%s cannot be written: %s", path, strerror(-r));
+                data_text(d, "cannot write %s: %s", path, strerror(-r));
         return r == 0 ? DATA_DONE : DATA_FAILED;
 }
 
@@ -302,7 +300,8 @@ static void remember_too_new(struct data *d)
         last_line(d->job.said, m->too_new.why);
         m->too_new.owner = d->want.owner;
         m->too_new.program = program_since(d);
-        data_event(d, "has no copy of %s's data: %s", d->settings.node[d->want.owner].name, m->too_new.why);
+        data_event(d, "cannot copy the data from %s: %s", d->settings.node[d->want.owner].name,
+                   m->too_new.why);
 }
 
 /* All data would come once more for nothing, until the programs here are others, or the owner is. */
@@ -317,7 +316,7 @@ static bool is_too_new(struct data *d)
             since.tv_nsec != m->too_new.program.tv_nsec)
                 m->too_new.why[0] = '\0';
         else
-                data_text(d, "no copy of the owner's data yet: %s", m->too_new.why);
+                data_text(d, "cannot copy the data from the primary: %s", m->too_new.why);
         return m->too_new.why[0] != '\0';
 }
 
@@ -328,12 +327,13 @@ static enum data_step finish(struct data *d)
         bool good = d->job.status == 0;
 
         if (!good)
-                data_text(d, "no copy of the owner's data yet: %s", last_line(d->job.said, line));
+                data_text(d, "cannot copy the data from the primary: %s", last_line(d->job.said, line));
         if (WIFEXITED(d->job.status) && WEXITSTATUS(d->job.status) == COPY_TOO_NEW)
                 remember_too_new(d);
         if (good && !has_position(&d->settings)) {
-                data_text(d, "the copy of the owner's data does not say where it ends: haven does not know "
-                             "this mariadb-backup");
+                data_text(
+                        d,
+                        "the copied data has no binary log position file; this version of mariadb-backup is not supported");
                 good = false;
         }
         if (good) {
@@ -352,18 +352,24 @@ static enum data_step finish(struct data *d)
                 text_format(name, sizeof(name), "found-%llu", (unsigned long long)time(NULL));
         if (maria_take_new(d, name) != 0)
                 return DATA_FAILED;
-        m->want_clone = m->damaged = false;
+        if (m->redundant && !empty)
+                maria_keep_mark_redundant(&d->settings);
+        m->want_clone = m->damaged = m->keep_tail = m->tail_saved = m->primary_recovered = m->conflicts =
+                false;
+        m->differs[0] = '\0';
         m->failed = 0;
         m->on_disk_read = false;
         m->clones++;
         m->cloned_at = data_now_ms();
         if (empty)
-                data_event(d, "has a copy of the owner's data now");
+                data_event(d, "finished copying the data from the primary");
         else
                 data_event(d,
-                           "has a copy of the owner's data now; what was there before lies in %s/" MARIA_OWN
-                           "/%s",
-                           d->settings.data, name);
+                           "finished copying the data from the primary; the previous data is in %s/" MARIA_OWN
+                           "/%s%s",
+                           d->settings.data, name,
+                           m->redundant ? " until the next full copy"
+                                        : " and may contain changes that no other node has");
         return DATA_AGAIN;
 }
 
@@ -371,28 +377,42 @@ static enum data_step finish(struct data *d)
 static enum data_step begin(struct data *d, const char *why)
 {
         struct maria *m = maria_of(d);
-        const char *owner = d->want.owner == DATA_NOBODY ? "the owner" : d->settings.node[d->want.owner].name;
+        const char *owner =
+                d->want.owner == DATA_NOBODY ? "the primary" : d->settings.node[d->want.owner].name;
 
-        if (m->clones >= CLONES_MOST && data_now_ms() < m->cloned_at + CLONES_MS) {
-                data_text(d, "%s; %u new copies did not help, so it is left as it is for half an hour",
-                          why != NULL ? why : "no data", m->clones);
-                return DATA_FAILED;
-        }
-        if (m->config.outside[0] != '\0') {
-                data_text(d, "cannot take a copy of %s's data: %s keeps a part of it outside %s", owner,
-                          m->config.outside, d->settings.data);
-                return DATA_FAILED;
-        }
+        if (why != NULL && why != m->differs)
+                text_copy(m->differs, sizeof(m->differs), why);
         int r = data_copy_void(d);
         if (r == 0)
                 r = maria_note_forget(d);
         if (r != 0) {
-                data_text(d, "%s cannot be written: %s", d->settings.memory, strerror(-r));
+                data_text(d, "cannot write %s: %s", d->settings.memory, strerror(-r));
+                return DATA_FAILED;
+        }
+        /* Even if no copy can be taken, the replica must not acknowledge transactions or become synchronous again. */
+        if (m->now.slave.io_runs && !maria_stop_receiving(m)) {
+                data_text(d, "cannot stop replication: %s", m->sql_error);
+                return DATA_FAILED;
+        }
+        if (data_now_ms() >= m->cloned_at + CLONES_MS)
+                m->clones = 0;
+        if (m->clones >= CLONES_MOST) {
+                data_text(
+                        d,
+                        "replication is stopped for up to 30 minutes, because the last %u full copies did not help: %s",
+                        m->clones, why != NULL ? why : "the data directory is empty");
+                return DATA_FAILED;
+        }
+        if (m->config.outside[0] != '\0') {
+                data_text(
+                        d,
+                        "cannot copy the data from %s: the option %s stores part of the data outside %s; remove that option",
+                        owner, m->config.outside, d->settings.data);
                 return DATA_FAILED;
         }
         m->want_clone = true;
-        data_event(d, "%s%stakes a copy of %s's data", why != NULL ? why : "", why != NULL ? ": " : "",
-                   owner);
+        data_event(d, "%s%staking a full copy of the data from %s", why != NULL ? why : "",
+                   why != NULL ? "; " : "", owner);
         return DATA_AGAIN;
 }
 
@@ -405,8 +425,8 @@ enum data_step maria_clone(struct data *d, const char *why)
                 if (strcmp(d->job.name, "clone") != 0 || d->want.owner == DATA_NOBODY)
                         data_job_end(d);
                 else
-                        data_text(d, "takes a copy of %s's data: %s", d->settings.node[d->want.owner].name,
-                                  last_line(d->job.said, line));
+                        data_text(d, "taking a full copy of the data from %s: %s",
+                                  d->settings.node[d->want.owner].name, last_line(d->job.said, line));
                 return DATA_AGAIN;
         }
         if (data_job_ended(d, "clone"))
@@ -421,6 +441,9 @@ enum data_step maria_clone(struct data *d, const char *why)
         m->since = 0; /* it was ended, and has not failed to start */
         if (is_too_new(d))
                 return DATA_FAILED;
+        if (!m->peer[d->want.owner].leads)
+                return maria_wait_for_promotion(d);
+        m->redundant = maria_data_is_redundant(d);
         return start_receiving(d) == 0 ? DATA_AGAIN : DATA_FAILED;
 }
 
@@ -437,7 +460,7 @@ void maria_give_copies(struct data *d)
                 return;
         if (d->job.name != NULL) {
                 if (d->job.status != 0)
-                        data_event(d, "a follower did not get its copy of the data: %s",
+                        data_event(d, "could not send a copy of the data to a replica: %s",
                                    last_line(d->job.said, line));
                 /* who has it lets go of the lock a moment later */
                 m->give_next = data_now_ms() + (d->job.status == 0 ? 5000 : 1000);

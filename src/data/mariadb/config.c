@@ -1,5 +1,6 @@
 #include "data/mariadb/config.h"
 
+#include "base/file.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -11,6 +12,10 @@
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#define OPTION_MOST 8192 /* twice the longest line of an option file */
+
+static const char *const printer[] = {"my_print_defaults", NULL};
 
 bool maria_program(const struct data_settings *s, const char *const names[], char path[static DATA_PATH],
                    char why[static DATA_TEXT])
@@ -31,7 +36,8 @@ bool maria_program(const struct data_settings *s, const char *const names[], cha
                                 return true;
                 }
         }
-        text_format(why, DATA_TEXT, "program %s is not %s%s: is MariaDB's package installed?", names[0],
+        text_format(why, DATA_TEXT,
+                    "cannot find the program %s %s%s; install the MariaDB package that provides it", names[0],
                     s->programs[0] != '\0' ? "in " : "on this machine", s->programs);
         return false;
 }
@@ -84,16 +90,93 @@ struct reading {
         const struct data_settings *s;
         struct maria_config *config;
         char socket[DATA_PATH], data[DATA_PATH];
+        FILE *filtered; /* receives the options that are not omitted; NULL: nothing does */
+        bool omitted;
 };
+
+/* The server accepts any unambiguous prefix of an option's name. value_of() has normalized the line. */
+static const char *abbreviated_value_of(char *line, const char *key, const char *shortest)
+{
+        char name[64];
+        const char *value = NULL;
+
+        text_copy(name, sizeof(name), key);
+        for (size_t n = strlen(name); value == NULL && n >= strlen(shortest); n--) {
+                name[n] = '\0';
+                value = value_of(line, name);
+        }
+        return value;
+}
+
+/* Options that make replication incomplete or a commit less durable, and that a later option cannot cancel. */
+static bool must_be_omitted(struct maria_config *c, char *line)
+{
+        static const char *const filters[][2] = {{"binlog-do-db", "binlog-do"},
+                                                 {"binlog-ignore-db", "binlog-ig"}};
+        const char *value;
+
+        for (size_t i = 0; i < COUNT(filters); i++) {
+                if ((value = abbreviated_value_of(line, filters[i][0], filters[i][1])) == NULL)
+                        continue;
+                if (is_written(value))
+                        text_format(c->unlogged, sizeof(c->unlogged), "%s = %s", filters[i][0], value);
+                return true;
+        }
+        value = abbreviated_value_of(line, "innodb-flush-method", "innodb-flush-m");
+        return (value != NULL &&
+                (strcasecmp(value, "nosync") == 0 || strcasecmp(value, "littlesync") == 0)) ||
+               abbreviated_value_of(line, "replicate-rewrite-db", "replicate-r") != NULL;
+}
+
+/* Writes "--name=value" in the syntax of an option file. */
+static void write_option(FILE *to, const char *line)
+{
+        size_t name = strcspn(line, "=");
+
+        fprintf(to, "%.*s", (int)name - 2, line + 2);
+        if (line[name] == '=') {
+                fputs("=\"", to);
+                for (const char *c = line + name + 1; *c != '\0'; c++) {
+                        if (*c == '\\' || *c == '"' || *c == '\n')
+                                fputc('\\', to);
+                        fputc(*c == '\n' ? 'n' : *c, to);
+                }
+                fputc('"', to);
+        }
+        fputc('\n', to);
+}
+
+/* The server takes everything from the first dot of a file name on as its extension. */
+static char *extension_of(char *path)
+{
+        char *name = strrchr(path, '/') + 1;
+
+        return name + strcspn(name, ".");
+}
+
+/* Derives the names as the server does. Both are passed on its command line, so they cannot differ from the
+ * names that it uses. */
+static void complete_log_names(struct maria_config *c)
+{
+        *extension_of(c->log_bin) = '\0';
+        if (c->log_index[0] == '\0')
+                text_copy(c->log_index, sizeof(c->log_index), c->log_bin);
+        if (*extension_of(c->log_index) == '\0')
+                text_copy(c->log_index + strlen(c->log_index), sizeof(c->log_index) - strlen(c->log_index),
+                          ".index");
+}
 
 static void take_line(struct reading *r, char *line)
 {
         static const char *const places[] = {"innodb-data-home-dir", "innodb-log-group-home-dir",
                                              "innodb-undo-directory", "aria-log-dir-path"};
-        static const char *const leave_out[] = {"binlog-do-db", "binlog-ignore-db"};
         struct maria_config *c = r->config;
         const char *value;
 
+        if (must_be_omitted(c, line))
+                r->omitted = true;
+        else if (r->filtered != NULL)
+                write_option(r->filtered, line);
         if ((value = value_of(line, "port")) != NULL && atoi(value) > 0 && atoi(value) <= UINT16_MAX)
                 c->port = (uint16_t)atoi(value);
         else if ((value = value_of(line, "socket")) != NULL)
@@ -111,17 +194,17 @@ static void take_line(struct reading *r, char *line)
                 c->workers = (unsigned)atoi(value);
         else if ((value = value_of(line, "log-bin")) != NULL && value[0] != '\0') {
                 whole_path(c->log_bin, r->s->data, value);
+        } else if ((value = abbreviated_value_of(line, "log-bin-index", "log-bin-i")) != NULL &&
+                   value[0] != '\0') {
+                whole_path(c->log_index, r->s->data, value);
+        } else if ((value = value_of(line, "log-basename")) != NULL && c->log_index[0] == '\0') {
+                text_format(c->log_index, sizeof(c->log_index), "%s/%s-bin.index", r->s->data, value);
         } else if ((value = value_of(line, "event-scheduler")) != NULL)
                 c->events = is_yes(value);
-        else if ((value = value_of(line, "binlog-format")) != NULL)
-                c->statements = strcasecmp(value, "statement") == 0 || strcmp(value, "1") == 0;
         else if ((value = value_of(line, "wsrep-on")) != NULL)
                 c->galera = is_yes(value);
         else if ((value = value_of(line, "binlog-storage-engine")) != NULL)
                 text_copy(c->log_engine, sizeof(c->log_engine), value);
-        for (size_t i = 0; i < COUNT(leave_out); i++)
-                if ((value = value_of(line, leave_out[i])) != NULL && is_written(value))
-                        text_format(c->unlogged, sizeof(c->unlogged), "%s = %s", leave_out[i], value);
         for (size_t i = 0; i < COUNT(places); i++)
                 if ((value = value_of(line, places[i])) != NULL && !is_within(value, r->s->data))
                         text_format(c->outside, sizeof(c->outside), "%s = %s", places[i], value);
@@ -146,8 +229,10 @@ static int choose_socket(struct reading *r, char why[static DATA_TEXT])
             text_copy(r->config->socket, sizeof(r->config->socket), known))
                 return 0;
         if (text_format(here, sizeof(here), "%s/haven.sock", r->s->data) >= sizeof(r->config->socket)) {
-                text_format(why, DATA_TEXT, "%s: is longer than the kernel takes for a socket below it (%zu)",
-                            r->s->data, sizeof(r->config->socket) - sizeof("/haven.sock"));
+                text_format(
+                        why, DATA_TEXT,
+                        "the path %s is too long to hold the server's socket; use a data directory with at most %zu characters",
+                        r->s->data, sizeof(r->config->socket) - sizeof("/haven.sock"));
                 return -ENAMETOOLONG;
         }
         text_copy(r->config->socket, sizeof(r->config->socket), here);
@@ -155,7 +240,7 @@ static int choose_socket(struct reading *r, char why[static DATA_TEXT])
 }
 
 /* Starts the program that prints the options; its output, or a negative errno. */
-static int ask_options(const char *program, const char *file, pid_t *ret_pid)
+static int ask_options(const char *program, const char *file, bool errors, pid_t *ret_pid)
 {
         char option[DATA_PATH + 32];
         char *argv[] = {(char *)program, option, (char *)"--mariadbd", NULL};
@@ -167,7 +252,8 @@ static int ask_options(const char *program, const char *file, pid_t *ret_pid)
                 return -errno;
         posix_spawn_file_actions_init(&actions);
         posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-        posix_spawn_file_actions_adddup2(&actions, ends[1], STDERR_FILENO);
+        if (errors)
+                posix_spawn_file_actions_adddup2(&actions, ends[1], STDERR_FILENO);
         int r = posix_spawn(ret_pid, program, &actions, NULL, argv, environ);
         posix_spawn_file_actions_destroy(&actions);
         close(ends[1]);
@@ -180,13 +266,13 @@ static int ask_options(const char *program, const char *file, pid_t *ret_pid)
 
 static int read_options(struct reading *r, const char *program, char why[static DATA_TEXT])
 {
-        char line[4096], last[DATA_TEXT] = "";
+        char line[OPTION_MOST], option[OPTION_MOST] = "", last[DATA_TEXT] = "";
         int status = 0;
         pid_t pid = 0;
-        int fd = ask_options(program, r->config->file, &pid);
+        int fd = ask_options(program, r->config->file, r->filtered == NULL, &pid);
 
         if (fd < 0) {
-                text_format(why, DATA_TEXT, "%s: %s", program, strerror(-fd));
+                text_format(why, DATA_TEXT, "cannot run %s: %s", program, strerror(-fd));
                 return fd;
         }
         FILE *from = fdopen(fd, "r");
@@ -194,15 +280,23 @@ static int read_options(struct reading *r, const char *program, char why[static 
                 line[strcspn(line, "\r\n")] = '\0';
                 if (line[0] != '\0')
                         text_copy(last, sizeof(last), line);
-                take_line(r, line);
+                if (strncmp(line, "--", 2) == 0) {
+                        if (option[0] != '\0')
+                                take_line(r, option);
+                        text_copy(option, sizeof(option), line);
+                } else if (option[0] != '\0' && r->filtered != NULL) { /* the value contains a newline */
+                        text_format(option + strlen(option), sizeof(option) - strlen(option), "\n%s", line);
+                }
         }
+        if (option[0] != '\0')
+                take_line(r, option);
         if (from != NULL)
                 fclose(from);
         while (waitpid(pid, &status, 0) == -1 && errno == EINTR)
                 ;
-        if (status == 0)
+        if (status == 0 && from != NULL)
                 return 0;
-        text_format(why, DATA_TEXT, "%s cannot be read: %s", r->config->file, last);
+        text_format(why, DATA_TEXT, "cannot read the option file %s: %s", r->config->file, last);
         return -EINVAL;
 }
 
@@ -214,8 +308,8 @@ static int choose_file(const struct data_settings *s, struct maria_config *c, ch
                 text_copy(c->file, sizeof(c->file), s->config);
                 if (access(c->file, R_OK) == 0)
                         return 0;
-                text_format(why, DATA_TEXT, "%s cannot be read by user %s: %s", s->config, s->user,
-                            strerror(errno));
+                text_format(why, DATA_TEXT, "cannot read the option file %s as user %s: %s", s->config,
+                            s->user, strerror(errno));
                 return -errno;
         }
         for (size_t i = 0; i < COUNT(usual) && c->file[0] == '\0'; i++)
@@ -227,7 +321,6 @@ static int choose_file(const struct data_settings *s, struct maria_config *c, ch
 int maria_config_read(const struct data_settings *s, struct maria_config *ret_config,
                       char why[static DATA_TEXT])
 {
-        static const char *const names[] = {"my_print_defaults", NULL};
         struct reading r = {.s = s, .config = ret_config};
         char program[DATA_PATH];
 
@@ -235,27 +328,61 @@ int maria_config_read(const struct data_settings *s, struct maria_config *ret_co
         whole_path(ret_config->log_bin, s->data, "haven-bin");
         int e = choose_file(s, ret_config, why);
         if (e == 0 && ret_config->file[0] != '\0') {
-                if (!maria_program(s, names, program, why))
+                if (!maria_program(s, printer, program, why))
                         return -ENOENT;
                 e = read_options(&r, program, why);
         }
         if (e != 0)
                 return e;
+        complete_log_names(ret_config);
         if (ret_config->galera) {
-                text_format(why, DATA_TEXT, "%s: wsrep_on = ON: Galera has a way of its own to keep copies",
-                            ret_config->file);
+                text_format(
+                        why, DATA_TEXT,
+                        "%s: wsrep_on = ON is not supported, because Galera manages replication itself; disable Galera or remove the mariadb section",
+                        ret_config->file);
                 return -EINVAL;
         }
         /* with that, MariaDB 12.3 waits for no follower */
         if (ret_config->log_engine[0] != '\0') {
                 text_format(
                         why, DATA_TEXT,
-                        "%s: binlog_storage_engine = %s: no other copy could confirm what is written; take "
-                        "that line out",
+                        "%s: binlog_storage_engine = %s is not supported, because it rules out semi-synchronous replication; remove that option",
                         ret_config->file, ret_config->log_engine);
                 return -EINVAL;
         }
         if (s->port != 0)
                 ret_config->port = s->port;
         return choose_socket(&r, why);
+}
+
+int maria_config_filter(const struct data_settings *s, struct maria_config *config, const char *path,
+                        char why[static DATA_TEXT])
+{
+        struct maria_config now = {0};
+        struct reading r = {.s = s, .config = &now};
+        char program[DATA_PATH], *text = NULL;
+        size_t size = 0;
+
+        if (config->file[0] == '\0')
+                return 0;
+        if (!maria_program(s, printer, program, why))
+                return -ENOENT;
+        text_copy(now.file, sizeof(now.file), config->file);
+        r.filtered = open_memstream(&text, &size);
+        if (r.filtered == NULL) {
+                text_format(why, DATA_TEXT, "cannot read %s: out of memory", config->file);
+                return -ENOMEM;
+        }
+        fprintf(r.filtered, "# Generated by haven from %s at each start of the server.\n[mysqld]\n",
+                config->file);
+        int e = read_options(&r, program, why);
+        int written = fclose(r.filtered) == 0 ? 0 : -ENOMEM;
+        if (e == 0 && r.omitted) {
+                e = written != 0 ? written : file_rewrite(path, text, size, size, 0600);
+                if (e != 0)
+                        text_format(why, DATA_TEXT, "cannot write %s: %s", path, strerror(-e));
+        }
+        free(text);
+        text_copy(config->unlogged, sizeof(config->unlogged), now.unlogged);
+        return e != 0 ? e : r.omitted;
 }

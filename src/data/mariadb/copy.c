@@ -68,7 +68,7 @@ static const char *take_secret(void)
         const char *given = getenv("HAVEN_COPY");
 
         if (given == NULL || !text_copy(secret, sizeof(secret), given) || secret[0] == '\0')
-                fail("haven-data-copy is started by haven-data, not by hand");
+                fail("haven-data-copy is an internal program of haven-data; do not run it directly");
         unsetenv("HAVEN_COPY");
         return secret;
 }
@@ -80,16 +80,16 @@ static int run(char *const argv[], int fd, pid_t *ret_pid)
         bool writes = fd == STDOUT_FILENO;
 
         if (pipe2(ends, O_CLOEXEC) == -1)
-                fail("%s: %s", argv[0], strerror(errno));
+                fail("cannot run %s: %s", argv[0], strerror(errno));
         *ret_pid = fork();
         if (*ret_pid == -1)
-                fail("%s: %s", argv[0], strerror(errno));
+                fail("cannot run %s: %s", argv[0], strerror(errno));
         if (*ret_pid == 0) {
                 prctl(PR_SET_PDEATHSIG, SIGTERM);
                 signal(SIGPIPE, SIG_DFL);
                 dup2(ends[writes ? 1 : 0], fd);
                 execv(argv[0], argv);
-                fprintf(stderr, "%s: %s\n", argv[0], strerror(errno));
+                fprintf(stderr, "cannot run %s: %s\n", argv[0], strerror(errno));
                 _exit(127);
         }
         close(ends[writes ? 1 : 0]);
@@ -108,9 +108,9 @@ static int await(pid_t pid)
 static void expect_success(const char *program, int status)
 {
         if (WIFSIGNALED(status))
-                fail("%s was ended by signal %d", program, WTERMSIG(status));
+                fail("%s was terminated by signal %d", program, WTERMSIG(status));
         if (status != 0)
-                fail("%s has failed, exit status %d: see its last words above", program, WEXITSTATUS(status));
+                fail("%s failed with exit status %d", program, WEXITSTATUS(status));
 }
 
 static void empty(const char *directory)
@@ -118,7 +118,7 @@ static void empty(const char *directory)
         int r = files_empty(directory);
 
         if (r != 0)
-                fail("%s cannot be emptied: %s", directory, strerror(-r));
+                fail("cannot empty the directory %s: %s", directory, strerror(-r));
 }
 
 static uint64_t room_in(const char *directory)
@@ -136,7 +136,7 @@ static struct sockaddr_storage read_address(const char *address, const char *por
         struct ip ip;
 
         if (ip_parse(address, &ip) != 0 || atoi(port) <= 0 || atoi(port) > UINT16_MAX)
-                fail("%s port %s is no address", address, port);
+                fail("invalid address %s or port %s", address, port);
         *ret_size = ip_to_sockaddr(&ip, (uint16_t)atoi(port), &to);
         return to;
 }
@@ -151,7 +151,7 @@ static int call(const char *address, const char *port)
         if (fd != -1)
                 setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
         if (fd == -1 || connect(fd, (struct sockaddr *)&to, size) == -1)
-                fail("%s port %s: %s", address, port, strerror(errno));
+                fail("cannot connect to the replica at %s port %s: %s", address, port, strerror(errno));
         return fd;
 }
 
@@ -169,9 +169,9 @@ static void pump_out(struct stream *s, int from)
                 if (ready > 0 && n == 0)
                         return;
                 if (n == -1 && errno != EINTR)
-                        fail("mariabackup: %s", strerror(errno));
+                        fail("cannot read the output of mariabackup: %s", strerror(errno));
                 if (!stream_send(s, bytes, n > 0 ? (size_t)n : 0, false))
-                        fail("the follower went away: %s", strerror(errno));
+                        fail("lost the connection to the replica: %s", strerror(errno));
                 sent += n > 0 ? (uint64_t)n : 0;
                 if (sent / MEGA >= told + 100) {
                         told = sent / MEGA;
@@ -193,12 +193,13 @@ static void send_copy(char **argument)
         for (unsigned i = 0; i < sizeof(size); i++)
                 size[i] = (uint8_t)(n >> 8 * i);
         if (!stream_send_begin(&s, call(argument[0], argument[1]), secret, size))
-                fail("%s does not answer as a follower does that waits for a copy", argument[0]);
+                fail("the program that listens at %s is not a replica waiting for a copy of the data",
+                     argument[0]);
         int from = run(program, STDOUT_FILENO, &pid);
         pump_out(&s, from);
         expect_success(program[0], await(pid));
         if (!stream_send(&s, "", 0, true))
-                fail("the follower went away: %s", strerror(errno));
+                fail("lost the connection to the replica: %s", strerror(errno));
 }
 
 /* --- receiving --- */
@@ -213,7 +214,7 @@ static int listen_at(const char *address, const char *port)
         if (fd != -1)
                 setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
         if (fd == -1 || bind(fd, (struct sockaddr *)&at, size) == -1 || listen(fd, 8) == -1)
-                fail("cannot wait for the copy at %s port %s: %s", address, port, strerror(errno));
+                fail("cannot listen on %s port %s to receive the data: %s", address, port, strerror(errno));
         return fd;
 }
 
@@ -260,7 +261,7 @@ static void accept_owner(int listening, const char *secret, struct stream *s, ui
                 for (size_t i = 0; i < CALLERS; i++)
                         fds[i + 1] = (struct pollfd){.fd = callers[i].fd, .events = POLLIN};
                 if (poll(fds, COUNT(fds), COMES_MS) <= 0)
-                        fail("the owner has not come to bring it");
+                        fail("the primary did not connect to send the data");
                 for (size_t i = 0; i < CALLERS && owner == NULL; i++) {
                         if (fds[i + 1].revents == 0)
                                 continue;
@@ -288,7 +289,7 @@ struct places {
 static void make_directory(const char *path)
 {
         if (mkdir(path, 0700) == -1 && errno != EEXIST)
-                fail("%s: %s", path, strerror(errno));
+                fail("cannot create the directory %s: %s", path, strerror(errno));
 }
 
 static void remove_old(const char *data)
@@ -304,7 +305,7 @@ static void remove_old(const char *data)
                 if (e->d_type == DT_DIR)
                         empty(path);
                 if (remove(path) == -1 && errno != EBUSY)
-                        fail("%s: %s", path, strerror(errno));
+                        fail("cannot delete %s: %s", path, strerror(errno));
         }
         if (dir != NULL)
                 closedir(dir);
@@ -318,16 +319,15 @@ static void make_room(const struct places *p, uint64_t size, bool may_remove)
         empty(p->new);
         if (room_in(p->data) >= size + LEAVE_FREE)
                 return;
-        empty(p->before);
+        empty(p->before); /* haven-data has renamed it unless it is redundant (keep.c) */
         if (room_in(p->data) >= size + LEAVE_FREE)
                 return;
         old = files_size(p->data, OWN);
         if (!may_remove || room_in(p->data) + old < size + LEAVE_FREE)
-                fail("%s: the owner's data needs %llu MB, and there are %llu MB free beside %llu MB of old "
-                     "data",
+                fail("not enough space in %s: the primary's data needs %llu MB, %llu MB are free, and the old data takes %llu MB; free some space, for example by moving preserved data out of its subdirectory .haven",
                      p->data, (unsigned long long)(size + LEAVE_FREE) / MEGA,
                      (unsigned long long)room_in(p->data) / MEGA, (unsigned long long)old / MEGA);
-        say("there is no room for both: the old copy is removed");
+        say("deleting the old data to make room; the primary has all of its transactions");
         remove_old(p->data);
 }
 
@@ -340,13 +340,13 @@ static void pump_in(struct stream *s, int to)
 
         while (!last) {
                 if (!stream_receive(s, bytes, &n, &last))
-                        fail("the copy broke off after %llu MB: %s", (unsigned long long)got / MEGA,
+                        fail("the transfer was interrupted after %llu MB: %s", (unsigned long long)got / MEGA,
                              strerror(errno));
                 for (size_t done = 0; done < n;) {
                         ssize_t w = write(to, bytes + done, n - done);
 
                         if (w == -1 && errno != EINTR)
-                                fail("the copy cannot be written: %s", strerror(errno));
+                                fail("cannot pass the received data to mbstream: %s", strerror(errno));
                         done += w > 0 ? (size_t)w : 0;
                 }
                 got += n;
@@ -417,7 +417,7 @@ static void prepare(const char *directory, char *program)
                 unsigned here = release_of_program(program, ours);
                 if (here != 0 && release_of_copy(directory, theirs) > here) {
                         empty(directory);
-                        say("MariaDB %s cannot read data of MariaDB %s: install the newer release here, too",
+                        say("MariaDB %s cannot read data of MariaDB %s; install the newer release on this node as well",
                             ours, theirs);
                         exit(COPY_TOO_NEW);
                 }
@@ -441,7 +441,7 @@ static void receive_copy(char **argument)
         make_directory(p.before);
         make_directory(p.new);
         int listening = listen_at(argument[0], argument[1]);
-        say("waits for the owner");
+        say("waiting for the primary to connect");
         accept_owner(listening, secret, &s, &size);
         close(listening);
         make_room(&p, size, strcmp(argument[3], "may-remove") == 0);
@@ -449,11 +449,11 @@ static void receive_copy(char **argument)
         pump_in(&s, to);
         close(to);
         expect_success(unpack[0], await(pid));
-        say("makes it ready");
+        say("running mariabackup --prepare");
         prepare(p.new, argument[5]);
         int fd = open(p.new, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (fd == -1 || syncfs(fd) == -1)
-                fail("%s: %s", p.new, strerror(errno));
+                fail("cannot sync %s: %s", p.new, strerror(errno));
         empty(p.before); /* what was kept there is older than what comes there now */
 }
 
@@ -461,12 +461,12 @@ int main(int argc, char **argv)
 {
         signal(SIGPIPE, SIG_IGN);
         if (sodium_init() < 0)
-                fail("libsodium cannot be used");
+                fail("cannot initialize libsodium");
         if (argc > 6 && strcmp(argv[1], "send") == 0)
                 send_copy(argv + 2);
         else if (argc == 8 && strcmp(argv[1], "receive") == 0)
                 receive_copy(argv + 2);
         else
-                fail("haven-data-copy is started by haven-data, not by hand");
+                fail("haven-data-copy is an internal program of haven-data; do not run it directly");
         return EXIT_SUCCESS;
 }

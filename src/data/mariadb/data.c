@@ -41,8 +41,9 @@ static bool has_tables(const char *directory, const char *name)
         DIR *dir = opendir(path);
         for (struct dirent *e; dir != NULL && !any && (e = readdir(dir)) != NULL;)
                 any = e->d_name[0] != '.' && strcmp(e->d_name, "db.opt") != 0;
-        if (dir != NULL)
-                closedir(dir);
+        if (dir == NULL)
+                return true; /* unknown */
+        closedir(dir);
         return any;
 }
 
@@ -54,14 +55,15 @@ enum maria_data maria_data_is(const struct data_settings *s, char why[static DAT
         char stranger[256] = "";
         /* where its user may make it, it need not be there */
         if (mkdir(s->data, 0700) == -1 && errno != EEXIST) {
-                text_format(why, DATA_TEXT, "%s: %s: make this directory, and give it to user %s", s->data,
-                            strerror(errno), s->user);
+                text_format(why, DATA_TEXT,
+                            "cannot create the data directory %s: %s; create it and make user %s its owner",
+                            s->data, strerror(errno), s->user);
                 return MARIA_UNREADABLE;
         }
         DIR *dir = opendir(s->data);
         if (dir == NULL) {
-                text_format(why, DATA_TEXT, "%s: %s%s%s", s->data, strerror(errno),
-                            errno == EACCES ? ": it must belong to user " : "",
+                text_format(why, DATA_TEXT, "cannot read the data directory %s: %s%s%s", s->data,
+                            strerror(errno), errno == EACCES ? "; it must be owned by user " : "",
                             errno == EACCES ? s->user : "");
                 return MARIA_UNREADABLE;
         }
@@ -82,8 +84,10 @@ enum maria_data maria_data_is(const struct data_settings *s, char why[static DAT
                 return MARIA_NONE;
         if (system)
                 return databases ? MARIA_DATA : MARIA_FRESH;
-        text_format(why, DATA_TEXT, "%s is neither empty nor a database's directory: there is %s in it",
-                    s->data, text_clean(stranger));
+        text_format(
+                why, DATA_TEXT,
+                "%s is not a MariaDB data directory and is not empty (it contains %s); empty it or correct the setting 'data'",
+                s->data, text_clean(stranger));
         return MARIA_FOREIGN;
 }
 
@@ -113,6 +117,21 @@ int maria_data_belongs_now(const struct data_settings *s)
         identity(s, mine);
         text_format(path, sizeof(path), "%s/" MARIA_OWN "/group", s->data);
         return file_replace(path, mine, strlen(mine), 0600);
+}
+
+const char *maria_own(const struct data_settings *s, const char *name, char path[static MARIA_PATH])
+{
+        text_format(path, MARIA_PATH, "%s/" MARIA_OWN "/%s", s->data, name);
+        return path;
+}
+
+bool maria_invalidate(struct data *d)
+{
+        int r = data_copy_void(d);
+
+        if (r != 0)
+                data_text(d, "cannot write %s: %s", d->settings.memory, strerror(-r));
+        return r == 0;
 }
 
 /* A server that starts deletes all temporary tables that lie there: also those of another that runs. On the disk of
@@ -156,7 +175,7 @@ static enum data_step start_creating(struct data *d)
         }
         int r = prepare_new(&d->settings, new);
         if (r != 0) {
-                data_text(d, "%s: %s", new, strerror(-r));
+                data_text(d, "cannot prepare the directory %s: %s", new, strerror(-r));
                 return DATA_FAILED;
         }
         if (m->config.file[0] != '\0')
@@ -168,10 +187,10 @@ static enum data_step start_creating(struct data *d)
         char *environment[] = {maria_tmpdir(&d->settings, tmpdir), NULL};
         r = data_job_start(d, "create", argv, environment);
         if (r != 0) {
-                data_text(d, "%s: %s", program, strerror(-r));
+                data_text(d, "cannot run %s: %s", program, strerror(-r));
                 return DATA_FAILED;
         }
-        data_text(d, "makes a new, empty database");
+        data_text(d, "creating an empty database");
         return DATA_AGAIN;
 }
 
@@ -185,10 +204,10 @@ enum data_step maria_create(struct data *d)
         }
         bool made = d->job.status == 0;
         if (!made)
-                data_text(d, "a new database cannot be made in %s: %s", d->settings.data, d->job.said);
+                data_text(d, "cannot create a database in %s: %s", d->settings.data, d->job.said);
         data_job_clear(d);
         if (!made || maria_take_new(d, "before") != 0)
                 return DATA_FAILED;
-        data_event(d, "a new, empty database was made in %s", d->settings.data);
+        data_event(d, "created an empty database in %s", d->settings.data);
         return DATA_AGAIN;
 }

@@ -11,24 +11,6 @@
 
 #define NAME_MOST 256 /* twice the 64 characters of a name, of up to 4 bytes, would be more than any has */
 
-/* Within `quote`, which is doubled. False: too long. */
-static bool quote_name(const char *name, char quote, char *to, size_t size)
-{
-        size_t n = 0;
-
-        to[n++] = quote;
-        for (; *name != '\0'; name++) {
-                if (n + 4 > size)
-                        return false;
-                if (*name == quote || (quote == '\'' && *name == '\\'))
-                        to[n++] = *name;
-                to[n++] = *name;
-        }
-        to[n++] = quote;
-        to[n] = '\0';
-        return true;
-}
-
 void maria_events_take(struct data *d, MYSQL_RES *result)
 {
         struct maria *m = maria_of(d);
@@ -37,8 +19,8 @@ void maria_events_take(struct data *d, MYSQL_RES *result)
         for (MYSQL_ROW row; m->sql != NULL && (row = mysql_fetch_row(result)) != NULL;) {
                 const char *status = strcmp(row[2], "ENABLED") == 0 ? "ENABLED" : "DISABLED";
 
-                if (quote_name(row[0], '\'', database, sizeof(database)) &&
-                    quote_name(row[1], '\'', name, sizeof(name)))
+                if (maria_quote(row[0], '\'', database, sizeof(database)) &&
+                    maria_quote(row[1], '\'', name, sizeof(name)))
                         maria_do(m,
                                  "update mysql.event set status = '%s' where db = %s and name = %s"
                                  " and status <> '%s'",
@@ -55,7 +37,8 @@ static bool quote_account(const char *account, char *to, size_t size)
         if (at == NULL || (size_t)(at - account) >= sizeof(user))
                 return false;
         text_format(user, sizeof(user), "%.*s", (int)(at - account), account);
-        return quote_name(user, '`', quoted, sizeof(quoted)) && quote_name(at + 1, '`', host, sizeof(host)) &&
+        return maria_quote(user, '`', quoted, sizeof(quoted)) &&
+               maria_quote(at + 1, '`', host, sizeof(host)) &&
                text_format(to, size, "%s@%s", quoted, host) < size - 1;
 }
 
@@ -70,14 +53,15 @@ void maria_events_begin(struct data *d)
         MYSQL_RES *result =
                 maria_ask(m, "select db, name, definer from mysql.event where status <> 'DISABLED'");
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;) {
-                bool done = quote_name(row[0], '`', database, sizeof(database)) &&
-                            quote_name(row[1], '`', name, sizeof(name)) &&
+                bool done = maria_quote(row[0], '`', database, sizeof(database)) &&
+                            maria_quote(row[1], '`', name, sizeof(name)) &&
                             quote_account(row[2], account, sizeof(account)) &&
                             maria_do(m, "alter definer = %s event %s.%s enable", account, database, name);
                 if (!done)
-                        data_event(d, "event %s.%s does not run here: %s", row[0], row[1], m->sql_error);
+                        data_event(d, "cannot enable the scheduled event %s.%s on the new primary: %s",
+                                   row[0], row[1], m->sql_error);
         }
         mysql_free_result(result);
         if (!maria_do(m, "set global event_scheduler = on"))
-                data_event(d, "the server's events do not run: %s", m->sql_error);
+                data_event(d, "cannot start the event scheduler: %s", m->sql_error);
 }

@@ -1,9 +1,11 @@
 #include "data/mariadb/files.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <ftw.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #define DEPTH 16 /* directories held open at once */
 
@@ -39,4 +41,22 @@ uint64_t files_size(const char *directory, const char *but)
         left_out = but;
         nftw(directory, count_one, DEPTH, FTW_PHYS | FTW_MOUNT | FTW_ACTIONRETVAL);
         return counted;
+}
+
+int files_sync_directory(const char *path)
+{
+        int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        int r = fd == -1 || fsync(fd) == -1 ? -errno : 0;
+
+        if (fd != -1)
+                close(fd);
+        return r;
+}
+
+const char *files_split(const char *path, char *ret_directory, size_t size)
+{
+        const char *name = strrchr(path, '/') + 1;
+
+        snprintf(ret_directory, size, "%.*s", (int)(name - path), path);
+        return name;
 }

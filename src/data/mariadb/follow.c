@@ -52,6 +52,12 @@ static bool set_position(struct maria *m)
         return good;
 }
 
+enum data_step maria_wait_for_promotion(struct data *d)
+{
+        data_text(d, "waiting for %s to become the primary", d->settings.node[d->want.owner].name);
+        return DATA_AGAIN;
+}
+
 /* One thread alone waits for the disk after each transaction, and falls behind clients who write together. From 11.4 on a
  * follower would insist on a certificate, which an older owner has not: both are there while one after the other is upgraded. */
 static enum data_step begin_to_follow(struct data *d, const char *user)
@@ -60,8 +66,18 @@ static enum data_step begin_to_follow(struct data *d, const char *user)
         const struct data_node *owner = &d->settings.node[d->want.owner];
         uint32_t number = maria_number();
 
+        /* until then, the relay log may be the only copy of its transactions */
+        if ((m->relay_lost || m->relay_pending) && !m->peer[d->want.owner].leads)
+                return maria_wait_for_promotion(d);
+        if (!maria_relay_may_discard(d))
+                return DATA_FAILED;
+        int r = maria_note_follows(d);
+        if (r != 0) {
+                data_text(d, "cannot write %s: %s", d->settings.memory, strerror(-r));
+                return DATA_FAILED;
+        }
         if ((!m->now.slave.io_runs || maria_stop_receiving(m)) && maria_do(m, "stop slave") &&
-            maria_leave_nothing_out(m) &&
+            (!m->relay_lost || maria_do(m, "reset slave all")) && maria_leave_nothing_out(m) &&
             maria_do(m, "set global rpl_semi_sync_slave_enabled = %d", m->confirm) && set_position(m) &&
             maria_do(m, "set global server_id = %u", number) &&
             maria_do(m, "set global slave_parallel_threads = %u", m->config.workers) &&
@@ -72,13 +88,16 @@ static enum data_step begin_to_follow(struct data *d, const char *user)
                      owner->address, port_of(d, d->want.owner), user, m->password) &&
             maria_do(m, "start slave")) {
                 m->sql_tries = 0;
+                m->relay_lost = m->relay_pending = m->tail_saved = false;
                 m->began = data_now_ms();
                 m->owner_led = false;
                 m->follows_as = number;
-                data_text(d, "begins to follow %s", owner->name);
+                data_text(d, "starting replication from %s", owner->name);
                 return DATA_AGAIN;
         }
-        data_text(d, "cannot follow %s: %s", owner->name, m->sql_error);
+        if (m->sql_code == MARIA_NO_MASTER_INFO || m->sql_code == MARIA_RELAY_LOG_INIT)
+                m->relay_lost = true;
+        data_text(d, "cannot replicate from %s: %s", owner->name, m->sql_error);
         return DATA_FAILED;
 }
 
@@ -100,10 +119,20 @@ static enum data_step try_to_execute(struct data *d)
         const struct maria_slave *s = &m->now.slave;
         char why[DATA_TEXT];
 
+        if (s->sql_error == 0 || maria_relay_tolerate(d)) {
+                if (maria_do(m, "start slave sql_thread"))
+                        return DATA_AGAIN;
+                data_text(d, "cannot start the replication SQL thread: %s", m->sql_error);
+                return DATA_FAILED;
+        }
+        if (data_now_ms() > m->sql_tried + SOON_MS)
+                m->sql_tries = 0;
         if (m->sql_tries >= (s->sql_error == OUT_OF_ORDER ? 1 : TRIES) && s->sql_error != 1021 &&
             s->sql_error != 1114) {
-                text_format(why, sizeof(why), "what comes from %s does not fit the data here: %s",
+                text_format(why, sizeof(why),
+                            "a transaction from %s conflicts with the data on this replica: %s",
                             d->settings.node[d->want.owner].name, s->sql_text);
+                m->conflicts = s->sql_error != OUT_OF_ORDER;
                 return maria_clone(d, why);
         }
         if (data_now_ms() >= m->sql_tried + TRY_AGAIN_MS) {
@@ -111,7 +140,7 @@ static enum data_step try_to_execute(struct data *d)
                 m->sql_tries++;
                 maria_do(m, "start slave sql_thread");
         }
-        data_text(d, "cannot execute what comes from %s: %s", d->settings.node[d->want.owner].name,
+        data_text(d, "cannot apply a transaction from %s: %s", d->settings.node[d->want.owner].name,
                   s->sql_text);
         return DATA_AGAIN;
 }
@@ -122,7 +151,8 @@ static void describe_surplus(const struct data *d, char why[static DATA_TEXT])
         const struct maria *m = d->own;
         char here[GTID_TEXT];
 
-        text_format(why, DATA_TEXT, "the data here ends with %s, which %s does not have (%s)",
+        text_format(why, DATA_TEXT,
+                    "replication cannot continue from GTID %s, which is not in the binary log of %s (%s)",
                     gtid_set_write(&m->now.all, here, 200), d->settings.node[d->want.owner].name,
                     m->now.slave.io_text);
 }
@@ -134,16 +164,10 @@ static enum data_step connected(struct data *d)
         const struct maria_slave *s = &m->now.slave;
 
         m->owner_led = false;
-        if (maria_clone_is_doubtful(&d->settings))
-                data_text(
-                        d,
-                        "follows %s, but an earlier haven made this copy, and rows may be in it twice: stop havend here, "
-                        "empty %s, start havend",
-                        owner, d->settings.data);
-        else if (s->behind_seconds > 1)
-                data_text(d, "follows %s, %u s behind", owner, s->behind_seconds);
+        if (s->behind_seconds > 1)
+                data_text(d, "replicating from %s, %u s behind", owner, s->behind_seconds);
         else
-                data_text(d, "follows %s", owner);
+                data_text(d, "replicating from %s", owner);
         return maria_peer_is_awaited(d, d->want.owner) ? DATA_AGAIN : DATA_DONE;
 }
 
@@ -160,8 +184,7 @@ static enum data_step see_to_surplus(struct data *d)
         }
         m->owner_led = m->peer[d->want.owner].leads;
         maria_do(m, "start slave io_thread");
-        data_text(d, "waits for %s, which does not lead yet", d->settings.node[d->want.owner].name);
-        return DATA_AGAIN;
+        return maria_wait_for_promotion(d);
 }
 
 static enum data_step see_to_receiving(struct data *d)
@@ -181,15 +204,43 @@ static enum data_step see_to_receiving(struct data *d)
                 if (!maria_do(m, "set global server_id = %u", maria_number()))
                         return DATA_FAILED;
                 break;
-        default: data_text(d, "waits for %s: %s", owner, s->io_text); break;
+        default: data_text(d, "cannot connect to %s for replication: %s", owner, s->io_text); break;
         }
         if (!s->io_runs && !maria_do(m, "start slave io_thread")) {
-                data_text(d, "cannot follow %s: %s", owner, m->sql_error);
+                data_text(d, "cannot replicate from %s: %s", owner, m->sql_error);
                 return DATA_FAILED;
         }
         if (s->io_error == 0 && !s->io_connected)
-                data_text(d, "waits for %s", owner);
+                data_text(d, "connecting to %s", owner);
         return s->io_runs ? DATA_DONE : DATA_AGAIN;
+}
+
+/* Reasons why the tables may differ from the primary's even if the GTID positions are equal. Sets m->differs. */
+static void find_difference(struct data *d)
+{
+        struct maria *m = maria_of(d);
+        const struct maria_slave *s = &m->now.slave;
+
+        m->primary_recovered = m->peer[d->want.owner].leads && strcmp(m->primary.recovery, m->recovery) != 0;
+        if (m->primary_recovered && strcmp(m->primary.recovery, m->cloned_for) != 0) {
+                text_copy(m->cloned_for, sizeof(m->cloned_for), m->primary.recovery);
+                m->clones = 0; /* a crash does not show that the earlier copies were faulty */
+        }
+        if (m->primary_recovered)
+                text_format(
+                        m->differs, sizeof(m->differs),
+                        "non-transactional tables may differ from those on %s after a crash of the primary",
+                        d->settings.node[d->want.owner].name);
+        else if (maria_tables_crashed(&d->settings))
+                text_copy(
+                        m->differs, sizeof(m->differs),
+                        "the server crashed, so its non-transactional tables may differ from the primary's");
+        else if (maria_clone_is_doubtful(&d->settings))
+                text_copy(m->differs, sizeof(m->differs),
+                          "an earlier haven release made this copy, and it may contain duplicate rows");
+        else if (s->filter != NULL && s->sql_runs)
+                text_format(m->differs, sizeof(m->differs),
+                            "the replication filter %s was set on this replica", s->filter);
 }
 
 static enum data_step follow_owner(struct data *d)
@@ -202,21 +253,26 @@ static enum data_step follow_owner(struct data *d)
         if (m->owner != d->want.owner || m->peer[d->want.owner].lets_confirm)
                 m->confirm = true;
         m->owner = d->want.owner;
+        find_difference(d);
+        if (m->differs[0] != '\0' && m->peer[d->want.owner].leads)
+                return maria_clone(d, m->differs);
+        if (m->differs[0] != '\0' &&
+            !s->io_runs) /* without a primary, this data may still be the best there is */
+                return maria_wait_for_promotion(d);
         account_to_use(d, user);
         bool same = s->set && strcmp(s->host, d->settings.node[d->want.owner].address) == 0 &&
                     s->port == port_of(d, d->want.owner);
         /* the server forgets what it has received when it begins anew. The owner would send it again; but
          * until then it would be nowhere else, and it has been confirmed */
-        if (same && !s->io_runs && (!s->sql_runs || !s->by_gtid) && s->sql_error == 0) {
+        if (same && !s->io_runs && (!s->sql_runs || !s->by_gtid)) {
                 enum data_step step = maria_execute_received(d);
 
                 return step == DATA_DONE ? begin_to_follow(d, user) : step;
         }
-        if (same && s->by_gtid && !asks_rightly(m, user) && s->sql_runs &&
-            !gtid_set_reaches(&m->now.all, &s->received)) {
+        if (same && s->by_gtid && !asks_rightly(m, user) && s->sql_runs && !maria_relay_is_applied(m)) {
                 if (s->io_runs && !maria_stop_receiving(m))
                         return DATA_FAILED;
-                data_text(d, "executes what it has received");
+                data_text(d, "applying the relay log");
                 return DATA_AGAIN;
         }
         if (!same || !s->by_gtid || !asks_rightly(m, user))
@@ -232,17 +288,17 @@ static enum data_step follow_nobody(struct data *d)
 
         m->owner = DATA_NOBODY;
         if (m->now.slave.io_runs && !maria_stop_receiving(m)) {
-                data_text(d, "cannot stop to follow: %s", m->sql_error);
+                data_text(d, "cannot stop replication: %s", m->sql_error);
                 return DATA_FAILED;
         }
-        data_text(d, "runs read-only, and follows nobody yet");
+        data_text(d, "read-only; waiting for a primary");
         return DATA_DONE;
 }
 
 /* After a crash it matters whom it follows: what it had not committed to its tables goes when another node
- * leads, and stays when this one does. So it is not started before that is known. Of an owner's data, what
- * goes may have been confirmed, and the new owner alone has it then: this copy counts again once it is
- * complete. */
+ * leads, and stays when this one does. So it is not started before that is known. A former primary may roll
+ * back acknowledged transactions. It therefore waits until its successor has applied them, and counts again
+ * once it has caught up. */
 static enum data_step start_to_follow(struct data *d, bool somebody)
 {
         struct maria *m = maria_of(d);
@@ -257,14 +313,16 @@ static enum data_step start_to_follow(struct data *d, bool somebody)
         if (!somebody) {
                 data_text(
                         d,
-                        "the server did not end by itself; it is started as soon as the group has an owner");
+                        "the server did not shut down cleanly; it will be started when the cluster has chosen a primary");
                 return DATA_DONE;
         }
-        int r = maria_note_led(d) && m->since == 0 ? data_copy_void(d) : 0;
-        if (r == 0)
-                return maria_start(d, false);
-        data_text(d, "%s cannot be written: %s", d->settings.memory, strerror(-r));
-        return DATA_FAILED;
+        if (maria_note_led(d) && m->since == 0) {
+                if (!m->peer[d->want.owner].leads)
+                        return maria_wait_for_promotion(d);
+                if (!maria_keep_tail(d) || !maria_invalidate(d))
+                        return DATA_FAILED;
+        }
+        return maria_start(d, false);
 }
 
 /* Data that never belonged to this group has a history of its own, even if its numbers seem to fit. */
@@ -287,9 +345,10 @@ static enum data_step see_to_data(struct data *d, bool somebody)
         if (maria_data_belongs(&d->settings) && is != MARIA_NONE)
                 return DATA_DONE;
         if (somebody)
-                return maria_clone(d, is == MARIA_DATA ? "the data here was never that of this group" : NULL);
+                return maria_clone(d, is == MARIA_DATA ? "the data on this node does not belong to this group"
+                                                       : NULL);
         if (is == MARIA_NONE) {
-                data_text(d, "has no data yet");
+                data_text(d, "no data yet; waiting for a primary");
                 return DATA_AGAIN;
         }
         return DATA_DONE;

@@ -33,7 +33,7 @@ bool maria_starts_asleep(struct data *d)
 
         if (data_room_is_full(d->settings.data, NULL, false)) {
                 m->starts_full = true;
-                data_text(d, "the server does not start: the disk is full");
+                data_text(d, "the server cannot start: the disk is full");
         } else if (m->starts_full) {
                 m->starts_full = false;
                 maria_kill(d);
@@ -47,8 +47,9 @@ bool maria_wake(struct data *d)
 {
         if (!maria_of(d)->now.oversleeps)
                 return false;
-        data_event(d,
-                   "the disk has room again: the server is started anew, for it would sleep up to a minute");
+        data_event(
+                d,
+                "disk space is available again; restarting the server, which would otherwise wait up to a minute before it retries");
         maria_kill(d);
         return true;
 }

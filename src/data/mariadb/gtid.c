@@ -126,3 +126,20 @@ uint64_t gtid_set_sum(const struct gtid_set *s)
                 sum += s->at[i].sequence;
         return sum;
 }
+
+bool gtid_history_has(const char *history, struct gtid g)
+{
+        struct gtid last;
+
+        for (const char *at = skip_blanks(history); read_one(&at, &last); at = skip_blanks(at + (*at == ',')))
+                if (last.domain == g.domain && last.server == g.server)
+                        return last.sequence >= g.sequence;
+        return false;
+}
+
+bool gtid_set_ends_with(const struct gtid_set *s, struct gtid g)
+{
+        const struct gtid *last = find(s, g.domain);
+
+        return last != NULL && last->server == g.server && last->sequence == g.sequence;
+}

@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #define GTID_DOMAINS_MAX 16
-#define GTID_TEXT        512 /* a whole set as text */
+#define GTID_TEXT        704 /* a whole set as text */
 
 struct gtid {
         uint32_t domain, server;
@@ -31,3 +31,8 @@ void gtid_set_join(struct gtid_set *s, const struct gtid_set *other);
 bool gtid_set_reaches(const struct gtid_set *s, const struct gtid_set *other);
 /* One number that grows with each transaction. */
 uint64_t gtid_set_sum(const struct gtid_set *s);
+/* Whether a server has executed the transaction. `history` is its gtid_binlog_state: the last transaction of
+ * each pair of domain and server ID, in the format of a set but without a limit. */
+bool gtid_history_has(const char *history, struct gtid g);
+/* Whether the set ends with exactly this transaction in its domain. */
+bool gtid_set_ends_with(const struct gtid_set *s, struct gtid g);

@@ -112,36 +112,71 @@ static enum data_step see_to_waiting(struct data *d)
         }
         if (good)
                 return DATA_DONE;
-        data_text(d, "cannot change whom the server waits for: %s", m->sql_error);
+        data_text(d, "cannot change the synchronous replica: %s", m->sql_error);
         return DATA_FAILED;
+}
+
+/* MariaDB accepts the acknowledgement of any semi-synchronous replica, so the group's own replica may lack a commit
+ * while an external one is connected. Writes pause until the cluster has recorded that it is not synchronous. Returns
+ * whether they do. */
+static bool pause_for_external_replica(struct data *d)
+{
+        struct maria *m = maria_of(d);
+
+        if (!m->now.foreign_confirms || (d->want.wait & ~d->want.may_join & ~bit_of(d->settings.self)) == 0) {
+                if (m->pauses_writes)
+                        maria_lock_end(m);
+                return false;
+        }
+        m->pauses_writes = maria_lock(d);
+        return true;
+}
+
+static void describe_primary(struct data *d)
+{
+        struct maria *m = maria_of(d);
+        char filter[DATA_TEXT] = "", tables[DATA_TEXT] = "";
+
+        maria_scan_tables(d, false);
+        if (m->config.unlogged[0] != '\0')
+                text_format(
+                        filter, sizeof(filter),
+                        m->now.unfiltered
+                                ? "; haven ignores %s in %s, because all changes must be replicated"
+                                : "; %s in %s excludes changes from replication until the server is restarted",
+                        m->config.unlogged, m->config.file);
+        if (m->table_names[0] != '\0')
+                text_format(tables, sizeof(tables),
+                            "; non-transactional tables can lose rows in a crash or failover: %s",
+                            m->table_names);
+        if (m->now.foreign_confirms)
+                data_text(
+                        d,
+                        "primary; no replica can be synchronous while an external replica acknowledges commits; set "
+                        "rpl_semi_sync_slave_enabled = 0 there and restart its replication");
+        else if (m->now.sleeping > 0)
+                data_text(d, "primary; the disk is full: writes are waiting for free space");
+        else if (m->now.waiting > 0 && (m->now.confirms & m->waits) == 0)
+                data_text(d, "primary; %u commits are waiting for a replica that is not connected",
+                          m->now.waiting);
+        else
+                data_text(d, "primary%s%s", filter, tables);
 }
 
 static enum data_step lead_on(struct data *d)
 {
-        struct maria *m = maria_of(d);
-        enum data_step step = see_to_waiting(d);
+        /* the lock would block the changes of accounts in see_to_waiting() */
+        enum data_step step = pause_for_external_replica(d) ? DATA_DONE : see_to_waiting(d);
 
         if (step != DATA_DONE)
                 return step;
         if (epoch_compare(d->want.epoch, d->is.epoch) > 0 && data_lead_begin(d) != 0) {
-                data_text(d, "%s cannot be written: the new epoch is not entered", d->settings.memory);
+                data_text(d, "cannot continue as the primary: cannot record the new epoch in %s",
+                          d->settings.memory);
                 return DATA_FAILED;
         }
         maria_give_copies(d);
-        if (m->now.enabled && m->now.confirming_clients > 0 && m->waits == 0)
-                data_text(d, "leads; a replica that is not of this group confirms, too: set "
-                             "rpl_semi_sync_slave_enabled = 0 there");
-        else if (m->now.sleeping > 0)
-                data_text(d, "leads; its disk is full: writes wait for room");
-        else if (m->now.waiting > 0 && (m->now.confirms & m->waits) == 0)
-                data_text(d, "leads; %u writes wait for a copy that does not answer", m->now.waiting);
-        else if (m->config.unlogged[0] != '\0')
-                data_text(
-                        d,
-                        "leads; %s in %s: what that leaves out of the binary log is on this node alone, and can be lost",
-                        m->config.unlogged, m->config.file);
-        else
-                data_text(d, "leads");
+        describe_primary(d);
         for (uint8_t node = 0; node < DATA_NODES_MAX; node++)
                 if (maria_peer_is_awaited(d, node))
                         return DATA_AGAIN;
@@ -154,11 +189,11 @@ static enum data_step finish_following(struct data *d)
         struct maria *m = maria_of(d);
         const struct maria_slave *s = &m->now.slave;
 
-        if (!s->set)
+        if (!s->set && !m->relay_lost)
                 return DATA_DONE;
         if (s->io_runs) {
                 if (!maria_stop_receiving(m)) {
-                        data_text(d, "cannot stop to follow: %s", m->sql_error);
+                        data_text(d, "cannot stop replication: %s", m->sql_error);
                         return DATA_FAILED;
                 }
                 return DATA_AGAIN;
@@ -168,13 +203,17 @@ static enum data_step finish_following(struct data *d)
 
                 if (step != DATA_DONE)
                         return step;
-        } else if (!gtid_set_reaches(&m->now.all, &s->received)) {
-                data_text(d, "executes what it has received");
+        } else if (!maria_relay_is_applied(m)) {
+                data_text(d, "applying the relay log");
                 return DATA_AGAIN;
         }
-        if (maria_do(m, "stop slave") && maria_do(m, "reset slave all"))
+        if (m->relay_lost && !maria_keep_relay_log(d))
+                return DATA_FAILED;
+        if (maria_do(m, "stop slave") && maria_do(m, "reset slave all")) {
+                m->relay_lost = m->relay_pending = false;
                 return DATA_DONE;
-        data_text(d, "cannot stop to follow: %s", m->sql_error);
+        }
+        data_text(d, "cannot stop replication: %s", m->sql_error);
         return DATA_FAILED;
 }
 
@@ -185,9 +224,9 @@ static enum data_step promote(struct data *d)
 
         if (step != DATA_DONE)
                 return step;
-        if (!maria_do(m, "set global rpl_semi_sync_slave_enabled = 0") ||
+        if (!maria_crash_announce(d) || !maria_do(m, "set global rpl_semi_sync_slave_enabled = 0") ||
             !maria_do(m, "set global server_id = %u", maria_number()) || !prepare_to_wait(d)) {
-                data_text(d, "cannot lead: %s", m->sql_error);
+                data_text(d, "cannot promote the server: %s", m->sql_error);
                 return DATA_FAILED;
         }
         int r = maria_data_belongs_now(&d->settings);
@@ -196,16 +235,19 @@ static enum data_step promote(struct data *d)
         if (r == 0)
                 r = data_lead_begin(d);
         if (r != 0) {
-                data_text(d, "cannot lead, for it could not remember that: %s", strerror(-r));
+                data_text(d, "cannot promote the server: cannot record the promotion in %s or %s: %s",
+                          d->settings.data, d->settings.memory, strerror(-r));
                 return DATA_FAILED;
         }
         if (!maria_do(m, "set global read_only = 0")) {
                 data_lead_failed(d);
-                data_text(d, "cannot lead: %s", m->sql_error);
+                data_text(d, "cannot promote the server: %s", m->sql_error);
                 return DATA_FAILED;
         }
         maria_events_begin(d);
-        data_text(d, "leads");
+        m->differs[0] = '\0';
+        m->primary_recovered = m->tail_saved = false;
+        describe_primary(d);
         return DATA_AGAIN;
 }
 
@@ -231,7 +273,7 @@ enum data_step maria_lead(struct data *d)
                 return maria_await(d);
         if (!m->now.ours)
                 return maria_end(d);
-        if (maria_wake(d) || !maria_unlock(d))
+        if (maria_wake(d) || (!(m->pauses_writes && m->now.leads) && !maria_unlock(d)))
                 return DATA_AGAIN;
         enum data_step step = maria_settle(d);
         if (step != DATA_DONE)

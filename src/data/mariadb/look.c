@@ -2,7 +2,6 @@
 #include "data/mariadb/mariadb.h"
 
 #include "base/text.h"
-#include "data/mariadb/binlog.h"
 #include "data/mariadb/note.h"
 
 #include <errno.h>
@@ -39,8 +38,7 @@ static pid_t find_holder(const char *data, bool *ret_hidden)
         return 0;
 }
 
-/* By what server.c puts on each command line. */
-static bool is_ours(pid_t pid)
+static bool has_argument(pid_t pid, const char *argument)
 {
         char path[64], text[8192];
 
@@ -53,7 +51,7 @@ static bool is_ours(pid_t pid)
                 return false;
         text[n] = '\0';
         for (const char *at = text; at < text + n; at += strlen(at) + 1)
-                if (strcmp(at, "--relay-log=haven-relay") == 0)
+                if (strcmp(at, argument) == 0)
                         return true;
         return false;
 }
@@ -68,18 +66,26 @@ static uint8_t node_of_account(const struct data_settings *s, const char *user, 
 static bool look_at_settings(struct maria *m)
 {
         struct maria_server *now = &m->now;
-        MYSQL_RES *result =
-                maria_ask(m, "select @@global.read_only as read_only, @@global.server_id as number,"
-                             " @@global.gtid_binlog_pos as written, @@global.gtid_slave_pos as applied,"
-                             " @@global.rpl_semi_sync_master_enabled as enabled,"
-                             " @@global.rpl_semi_sync_master_wait_no_slave = 1 and"
-                             " @@global.rpl_semi_sync_master_wait_point = 'AFTER_SYNC' and"
-                             " @@global.rpl_semi_sync_master_timeout > 1000000000000 as endless");
+        MYSQL_RES *result = maria_ask(
+                m,
+                "select @@global.read_only as read_only, @@global.server_id as number,"
+                " @@global.gtid_binlog_pos as written, @@global.gtid_slave_pos as applied,"
+                " @@global.rpl_semi_sync_master_enabled as enabled,"
+                " @@global.rpl_semi_sync_master_wait_no_slave = 1 and"
+                " @@global.rpl_semi_sync_master_wait_point = 'AFTER_SYNC' and"
+                " @@global.rpl_semi_sync_master_timeout > 1000000000000 as endless,"
+                " case when @@global.binlog_format <> 'ROW' then 'binlog_format'"
+                " when @@global.sync_binlog <> 1 then 'sync_binlog'"
+                " when @@global.innodb_flush_log_at_trx_commit not in (1, 3) then 'innodb_flush_log_at_trx_commit'"
+                " when not @@global.gtid_strict_mode then 'gtid_strict_mode'"
+                " when @@global.slave_exec_mode <> 'STRICT' and not %d then 'slave_exec_mode' end as changed",
+                m->idempotent);
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
 
         if (row != NULL) {
                 now->read_only = atoi(maria_column(result, row, "read_only")) != 0;
                 now->number = (uint32_t)strtoul(maria_column(result, row, "number"), NULL, 10);
+                text_copy(now->changed, sizeof(now->changed), maria_column(result, row, "changed"));
                 now->leads = !now->read_only;
                 now->enabled = atoi(maria_column(result, row, "enabled")) != 0;
                 now->holds = atoi(maria_column(result, row, "endless")) != 0;
@@ -135,13 +141,15 @@ static bool look_at_followers(struct data *d, uint32_t *ret_confirm_threads)
                              "'" MARIA_CONFIRM
                              "%%' and coalesce(json_value(priv, '$.account_locked'), '0') in ('0', 'false')"
                              " union all select 'runs', user, id from information_schema.processlist"
-                             " where command like 'Binlog Dump%%' and user like 'haven:%%'");
+                             " where command like 'Binlog Dump%%'");
+        uint32_t dump_threads = 0;
         uint8_t node;
 
         *ret_confirm_threads = 0;
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;) {
                 bool runs = strcmp(row[0], "runs") == 0;
 
+                dump_threads += runs;
                 if ((node = node_of_account(&d->settings, row[1], MARIA_CONFIRM)) != DATA_NOBODY) {
                         *(runs ? &m->now.confirms : &m->now.allowed) |= UINT64_C(1) << node;
                         *ret_confirm_threads += runs;
@@ -153,6 +161,8 @@ static bool look_at_followers(struct data *d, uint32_t *ret_confirm_threads)
                 }
         }
         mysql_free_result(result);
+        m->now.foreign_confirms =
+                m->now.confirming_clients > *ret_confirm_threads && dump_threads > *ret_confirm_threads;
         for (node = 0; result != NULL && node < DATA_NODES_MAX; node++) {
                 if (d->settings.node[node].name[0] == '\0' || node == d->settings.self)
                         continue;
@@ -164,6 +174,20 @@ static bool look_at_followers(struct data *d, uint32_t *ret_confirm_threads)
                 mysql_free_result(asks);
         }
         return result != NULL;
+}
+
+static const char *find_filter(MYSQL_RES *result, MYSQL_ROW row)
+{
+        static const char *const filters[] = {"replicate_do_db",         "replicate_ignore_db",
+                                              "replicate_do_table",      "replicate_ignore_table",
+                                              "replicate_wild_do_table", "replicate_wild_ignore_table",
+                                              "replicate_rewrite_db",    "replicate_ignore_server_ids",
+                                              "replicate_do_domain_ids", "replicate_ignore_domain_ids"};
+
+        for (size_t i = 0; i < COUNT(filters); i++)
+                if (maria_column(result, row, filters[i])[0] != '\0')
+                        return filters[i];
+        return NULL;
 }
 
 static void read_slave(MYSQL_RES *result, MYSQL_ROW row, struct maria_slave *s)
@@ -188,7 +212,8 @@ static void read_slave(MYSQL_RES *result, MYSQL_ROW row, struct maria_slave *s)
         text_clean(s->sql_text);
         text_copy(s->relay_file, sizeof(s->relay_file), maria_column(result, row, "Relay_Log_File"));
         s->relay_at = strtoull(maria_column(result, row, "Relay_Log_Pos"), NULL, 10);
-        gtid_set_read(maria_column(result, row, "Gtid_IO_Pos"), &s->received);
+        s->received_unknown = !gtid_set_read(maria_column(result, row, "Gtid_IO_Pos"), &s->received);
+        s->filter = find_filter(result, row);
         s->drained = strncmp(maria_column(result, row, "Slave_SQL_Running_State"),
                              "Slave has read all relay log", strlen("Slave has read all relay log")) == 0;
         s->behind_seconds = (uint32_t)atoi(behind);
@@ -244,25 +269,30 @@ static void tell_follower(struct data *d, uint8_t node)
         d->is.follower[node].stream =
                 heard && gtid_set_reaches(&p->received, &m->waits_from) ? DATA_STREAMING : DATA_CATCHING_UP;
         d->is.follower[node].behind_seconds = p->behind_seconds;
-        if (heard && p->receives && !stuck)
-                d->is.answers |= bit;
         if ((m->waits & m->now.confirms & bit) != 0 && heard && p->receives &&
             gtid_set_reaches(&p->received, &m->waits_from))
                 d->is.complete |= bit;
+        /* A synchronous replica that may lack an acknowledged transaction does not count as answering, so that the
+         * cluster removes it from the set unless it catches up in time. */
+        bool synchronous = (d->want.wait & ~d->want.may_join & bit) != 0;
+        if (heard && p->receives && !stuck && (!synchronous || (d->is.complete & bit) != 0))
+                d->is.answers |= bit;
 }
 
 static void tell_leader(struct data *d, uint32_t confirm_threads)
 {
         struct maria *m = maria_of(d);
         uint64_t waits = who_is_waited_for(&m->now, confirm_threads);
+        bool bypassed = m->now.alone > m->alone && waits != 0 && waits == m->waits;
 
-        if (waits != m->waits || waits == 0)
+        if (bypassed)
+                data_event(
+                        d,
+                        "%llu commits completed without the replica's acknowledgement, because KILL interrupted "
+                        "them while they were waiting",
+                        (unsigned long long)(m->now.alone - m->alone));
+        if (waits != m->waits || waits == 0 || bypassed)
                 note_begin_of_waiting(m, waits);
-        if (m->now.alone > m->alone && m->waits != 0)
-                data_event(d,
-                           "%llu commits were acknowledged without the other copy, because somebody ended "
-                           "them while they waited (KILL)",
-                           (unsigned long long)(m->now.alone - m->alone));
         m->alone = m->now.alone;
         if (m->now.waiting == 0 || m->now.confirmed != m->confirmed)
                 m->confirmed_at = data_now_ms();
@@ -276,15 +306,12 @@ static void tell_leader(struct data *d, uint32_t confirm_threads)
 static void look_at_files(struct data *d)
 {
         struct maria *m = maria_of(d);
-        struct binlog_end end;
 
         if (m->on_disk_read)
                 return;
         m->on_disk_read = true;
-        /* one that cannot be read tells nothing of the position: the server will */
-        m->on_disk_known = binlog_read_end(m->config.log_bin, &end) == 0 && end.there;
-        m->on_disk = end.end;
-        m->unclean = end.unclean;
+        maria_read_files(d);
+        maria_crash_after_stop(d);
 }
 
 /* A server that does not answer is still what it was. One that was here before us, and does not let us in,
@@ -310,15 +337,18 @@ static void tell_stray_write(struct data *d)
         for (uint8_t i = 0; i < m->now.written.n; i++) {
                 const struct gtid *g = &m->now.written.at[i];
 
-                if (g->server != m->follows_as || g->server != m->now.number ||
-                    g->sequence == m->stray.sequence)
+                if (g->server != m->now.number || (g->server != m->follows_as && !m->now.slave.set) ||
+                    (g->server == m->stray.server && g->sequence == m->stray.sequence))
                         continue;
                 m->stray = *g;
                 gtid_set_write(&(struct gtid_set){.n = 1, .at = {*g}}, text, sizeof(text));
-                data_event(d,
-                           "somebody has written here, where only the owner's writes belong: transaction %s. "
-                           "It may be lost: write to the group's address",
-                           text);
+                data_event(
+                        d,
+                        "a client wrote directly to this replica (transaction %s), and the primary does not have that "
+                        "change; send writes to the group's virtual IP",
+                        text);
+                text_format(m->differs, sizeof(m->differs),
+                            "transaction %s was written directly to this replica", text);
         }
 }
 
@@ -348,9 +378,12 @@ static bool ask_server(struct data *d)
 static void look_at_server(struct data *d)
 {
         struct maria *m = maria_of(d);
+        char option[DATA_PATH + 32];
 
         m->on_disk_read = false;
-        m->now.ours = m->now.pid == d->server.pid || is_ours(m->now.pid);
+        m->now.ours = m->now.pid == d->server.pid || has_argument(m->now.pid, "--relay-log=" MARIA_RELAY);
+        text_format(option, sizeof(option), "--defaults-file=%s", m->options);
+        m->now.unfiltered = m->config.unlogged[0] != '\0' && has_argument(m->now.pid, option);
         if (m->settled != m->now.pid)
                 m->settled = 0;
         m->now.answers = ask_server(d);
@@ -424,8 +457,10 @@ void maria_look(struct data *d)
                 look_at_server(d);
         } else if (m->now.hidden) {
                 d->is.role = DATA_ROLE_LEADER;
-                data_text(d, "%s is in use by a server that cannot be seen from here (a container?)",
-                          d->settings.data);
+                data_text(
+                        d,
+                        "%s is in use by a server in another PID namespace, such as a container; stop that server",
+                        d->settings.data);
         } else {
                 maria_disconnect(m);
                 m->settled = 0;

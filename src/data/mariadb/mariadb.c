@@ -1,6 +1,5 @@
 /* mariadb.c - the engine for MariaDB 10.5 and later (engine.h, mariadb.h). */
 #include "data/mariadb/mariadb.h"
-#include "data/mariadb/binlog.h"
 #include "data/mariadb/note.h"
 
 #include "base/text.h"
@@ -25,12 +24,11 @@ static int begin(struct data *d)
 {
         static const char *const names[] = {"mariadbd", "mysqld", NULL};
         static struct maria maria = {.owner = DATA_NOBODY};
-        struct binlog_end end;
         char why[DATA_TEXT];
 
         d->own = &maria;
         if (sodium_init() < 0 || mysql_library_init(0, NULL, NULL) != 0) {
-                data_text(d, "MariaDB's client library cannot be used");
+                data_text(d, "cannot initialize the MariaDB client library or libsodium");
                 return -ENOTSUP;
         }
         if (!maria_program(&d->settings, names, maria.server, why) ||
@@ -43,10 +41,11 @@ static int begin(struct data *d)
         char *slash = strrchr(maria.log, '/');
         size_t at = slash == NULL ? 0 : (size_t)(slash + 1 - maria.log);
         text_copy(maria.log + at, sizeof(maria.log) - at, "mariadb.log");
-        (void)binlog_read_end(maria.config.log_bin, &end); /* of an encrypted one that much can be read */
-        maria.unclean = end.unclean;
+        text_format(maria.options, sizeof(maria.options), "%.*smariadb.cnf", (int)at, maria.log);
+        int r = maria_clone_resume(d);
+        maria_read_files(d);
         maria_note_judge_crash(d);
-        return maria_clone_resume(d);
+        return r;
 }
 
 static enum data_step down(struct data *d)
@@ -61,13 +60,13 @@ static enum data_step down(struct data *d)
         m->want_clone = false;
         if (m->now.pid <= 0) {
                 m->since = 0;
-                data_text(d, "is down");
+                data_text(d, "the server is stopped");
                 return DATA_DONE;
         }
         /* what waits in vain must not be written as if it had been confirmed */
         if (m->now.ours && m->now.answers && d->is.role == DATA_ROLE_LEADER)
                 return maria_demote(d) == DATA_FAILED ? DATA_FAILED : DATA_AGAIN;
-        data_text(d, "the server ends");
+        data_text(d, "the server is shutting down");
         return maria_end(d);
 }
 

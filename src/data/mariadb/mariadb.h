@@ -13,6 +13,7 @@
 #include "data/engine.h"
 #include "data/mariadb/config.h"
 #include "data/mariadb/gtid.h"
+#include "data/mariadb/tables.h"
 
 #include <mysql.h>
 
@@ -20,6 +21,18 @@
 #define MARIA_CONFIRM "haven:confirm:"
 #define MARIA_FOLLOW  "haven:follow:"
 #define MARIA_CLONE   "haven:clone:"
+#define MARIA_RELAY   "haven-relay" /* name of the relay log */
+#define MARIA_PATH    (DATA_PATH + 300)
+
+/* The recovery ID of a server's data (crash.c); "" if it has none. */
+#define MARIA_RECOVERY 32
+#define MARIA_RECOVERY_SQL                                                                                   \
+        "ifnull((select table_comment from information_schema.tables"                                        \
+        " where table_schema = 'mysql' and table_name = 'haven_recovery'), '')"
+
+/* Errors of a server that cannot use its replication state. */
+#define MARIA_NO_MASTER_INFO 1201
+#define MARIA_RELAY_LOG_INIT 1380
 
 /* The replication threads of this server; `set` is false when it follows nobody. */
 struct maria_slave {
@@ -33,6 +46,8 @@ struct maria_slave {
         char relay_file[256];
         uint64_t relay_at;
         struct gtid_set received;
+        bool received_unknown; /* the position has more domains than a set can hold */
+        const char *filter;    /* name of a replication filter that is in effect; NULL: none */
         uint32_t behind_seconds;
 };
 
@@ -41,7 +56,9 @@ struct maria_server {
         pid_t pid;   /* who has the data open; 0: nobody */
         bool hidden; /* somebody whose number cannot be seen from here */
         bool answers;
-        bool ours; /* runs with the options that we start it with */
+        bool ours;        /* runs with the options that we start it with */
+        bool unfiltered;  /* was started with the copy of the option file that has no filters */
+        char changed[32]; /* a variable that no longer has the value that haven requires; "": none */
         bool read_only;
         bool leads; /* takes writes, or has not let go yet of those that it took */
         uint32_t number;
@@ -50,6 +67,7 @@ struct maria_server {
         bool enabled, holds;         /* it waits; nothing but a confirmation, or a person, ends the waiting */
         bool gave_up;                /* enabled, and waits for nothing since a timeout was over */
         uint32_t confirming_clients; /* whoever they are */
+        bool foreign_confirms;       /* one of them is not the synchronous replica */
         uint32_t waiting;            /* commits that wait */
         uint64_t confirmed, alone;   /* commits, since it was enabled */
         uint64_t allowed;            /* nodes whose account for confirmations is open */
@@ -82,6 +100,7 @@ struct maria {
         struct maria_config config;
         char server[DATA_PATH];    /* program */
         char log[DATA_PATH];       /* what a server says that we start */
+        char options[DATA_PATH];   /* for maria_config_filter() */
         char account[64];          /* by which we look at other servers */
         char password[33];         /* of all accounts */
         MYSQL *sql;                /* to our own server */
@@ -92,6 +111,7 @@ struct maria {
 
         /* our own server, as long as it is the same process */
         MYSQL *lock; /* a connection that keeps all clients from writing, whatever they may; NULL: none does */
+        bool pauses_writes; /* the primary holds `lock` because of `foreign_confirms` */
         uint64_t unlocking; /* since when it is to let go; 0: it is not */
         pid_t watched;      /* whose end wakes the loop */
         pid_t settled;      /* accounts and position were seen to */
@@ -114,10 +134,25 @@ struct maria {
         /* following */
         uint8_t owner; /* whom we have been told to follow when `confirm` was tried */
         bool confirm;
-        bool owner_led;      /* when it was last asked for what comes after our data */
-        uint64_t began;      /* when it was last told whom to follow */
-        uint32_t follows_as; /* number of this server since it follows; 0: not known */
-        struct gtid stray;   /* the last write of somebody else here */
+        bool owner_led;        /* when it was last asked for what comes after our data */
+        uint64_t began;        /* when it was last told whom to follow */
+        uint32_t follows_as;   /* number of this server since it follows; 0: not known */
+        struct gtid stray;     /* the last write of somebody else here */
+        struct {               /* the primary's last answer; valid while its peer has `leads` */
+                char *history; /* gtid_binlog_state */
+                char recovery[MARIA_RECOVERY];
+        } primary;
+        char recovery[MARIA_RECOVERY];    /* of the data here */
+        char cloned_for[MARIA_RECOVERY];  /* the primary's recovery ID that last caused a copy */
+        bool primary_recovered;           /* the two IDs differ */
+        char differs[DATA_TEXT];          /* why the data must be replaced; "": no reason is known */
+        bool conflicts;                   /* the tables differ in a way that the binary log does not show */
+        bool relay_pending;               /* the relay log has transactions that could not be applied */
+        bool relay_lost;                  /* the relay log is unusable */
+        bool idempotent;                  /* slave_exec_mode is IDEMPOTENT, */
+        struct gtid_set idempotent_until; /* until these transactions are applied */
+        bool tail_saved; /* keep.c has saved the transactions that the primary lacks since the last crash */
+        bool redundant;  /* the data that the current copy replaces also exists on the primary */
         bool want_clone;
         struct { /* of a copy that has come; clone.c asks, peer.c takes the answer */
                 uint8_t owner;
@@ -140,6 +175,11 @@ struct maria {
         bool on_disk_read, on_disk_known, unclean;
         struct gtid_set note_next; /* note.c */
         uint64_t noted_at;
+
+        struct maria_tables tables; /* non-transactional ones */
+        char table_names[240];
+        bool tables_unknown;
+        uint64_t scan_next;
 };
 
 static inline struct maria *maria_of(struct data *d)
@@ -163,6 +203,12 @@ MYSQL_RES *maria_ask(struct maria *m, const char *format, ...) __attribute__((fo
  * freed.
  */
 MYSQL_RES *maria_read(struct maria *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Frees the result of maria_read(), which may be NULL. False if an error ended it. */
+bool maria_read_end(struct maria *m, MYSQL_RES *result);
+/* The first column of the first row; "" for NULL. False if there is no row. */
+bool maria_ask_text(struct maria *m, const char *question, char *ret_text, size_t size);
+/* Quotes a string (') or an identifier (`). False if it is too long. */
+bool maria_quote(const char *name, char quote, char *to, size_t size);
 /* A column of the row by name; "" for NULL and for what is not there. */
 const char *maria_column(MYSQL_RES *result, MYSQL_ROW row, const char *name);
 
@@ -202,9 +248,50 @@ bool maria_stop_receiving(struct maria *m);
  * nothing. */
 bool maria_leave_nothing_out(struct maria *m);
 
+bool maria_make_accounts(struct data *d);
+
+/* relay.c */
+/* Whether the replica has applied every transaction that it is known to have received. */
+bool maria_relay_is_applied(const struct maria *m);
+/* To be called before a statement that deletes the relay log. Invalidates the data if acknowledged transactions would
+ * be lost. False, with data_text(), if that fails. */
+bool maria_relay_may_discard(struct data *d);
+/* Whether the error of the SQL thread concerns a table that is expected to differ: a MEMORY table, or a table that a
+ * crash has affected. The thread then overlooks missing and duplicate rows until maria_relay_end_tolerance() finds that
+ * it has caught up. */
+bool maria_relay_tolerate(struct data *d);
+void maria_relay_end_tolerance(struct maria *m);
 /* What it has received and confirmed, and not executed: DATA_DONE when nothing is left. To be asked while it
  * receives nothing; it follows nobody afterwards, though it looks so. */
 enum data_step maria_execute_received(struct data *d);
+
+/* crash.c */
+/* Sets on_disk, on_disk_known and unclean. */
+void maria_read_files(struct data *d);
+/* Updates `tables`; unless `now` is set, only if the last scan is old enough. */
+void maria_scan_tables(struct data *d, bool now);
+/* 0, or a negative errno: then the server must not be started. */
+int maria_crash_before_start(struct data *d);
+void maria_crash_after_stop(struct data *d);
+/* Whether a crash may have damaged non-transactional tables. */
+bool maria_tables_crashed(const struct data_settings *s);
+void maria_crash_forget(const struct data_settings *s);
+/* Before promotion: if tables may be damaged, makes all replicas take a new copy. False, with sql_error. */
+bool maria_crash_announce(struct data *d);
+
+/* keep.c. The functions that return bool set data_text() when they fail. */
+/* Before crash recovery truncates the binary log: saves the transactions that the primary does not have. */
+bool maria_keep_tail(struct data *d);
+/* Whether each change in the data is on the primary or was saved by maria_keep_tail(). The server must be stopped. */
+bool maria_data_is_redundant(struct data *d);
+/* Records that result for MARIA_OWN/before. */
+void maria_keep_mark_redundant(const struct data_settings *s);
+/* Before a copy is received: renames MARIA_OWN/before unless it is marked as redundant. */
+bool maria_keep_earlier(struct data *d);
+/* After the data has moved to `kept`: sets aside binary logs outside the data directory. 0 or a negative errno. */
+int maria_keep_outside_logs(const struct maria_config *c, const char *kept);
+bool maria_keep_relay_log(struct data *d);
+bool maria_is_relay_file(const char *file);
 
 /* events.c */
 /* Rows of database, name, status at the owner. */
@@ -216,6 +303,8 @@ void maria_events_begin(struct data *d);
 enum data_step maria_lead(struct data *d);
 /* follow.c */
 enum data_step maria_follow(struct data *d);
+/* The step while d->want.owner has not been seen to accept writes. */
+enum data_step maria_wait_for_promotion(struct data *d);
 
 /* data.c */
 enum maria_data { MARIA_NONE, MARIA_FRESH, MARIA_DATA, MARIA_FOREIGN, MARIA_UNREADABLE };
@@ -225,6 +314,10 @@ enum maria_data maria_data_is(const struct data_settings *s, char why[static DAT
 /* Whether it was made as a copy of this group's data, or led it once. */
 bool maria_data_belongs(const struct data_settings *s);
 int maria_data_belongs_now(const struct data_settings *s);
+/* The path of `name` in MARIA_OWN. Returns `path`. */
+const char *maria_own(const struct data_settings *s, const char *name, char path[static MARIA_PATH]);
+/* data_copy_void(). False, with data_text(). */
+bool maria_invalidate(struct data *d);
 #define MARIA_TMPDIR (DATA_PATH + 48)
 /* For the environment of a server: a directory of its own for temporary files, which is made. NULL: there is
  * none, and it takes the machine's. Files of options may name another. */
@@ -239,8 +332,10 @@ int maria_clone_resume(struct data *d);
 /* MARIA_OWN/new becomes the data; what was there is moved to MARIA_OWN/`name`. 0, or a negative errno and
  * data_text(). */
 int maria_take_new(struct data *d, const char *name);
-/* The position of a fresh copy; empty: none is waiting to be set. */
-void maria_clone_position(const struct data_settings *s, struct gtid_set *ret_position);
+/* Whether the data is a copy whose position has not been set in the server yet. */
+bool maria_clone_is_fresh(const struct data_settings *s);
+/* That position. False if it cannot be read. */
+bool maria_clone_position(const struct data_settings *s, struct gtid_set *ret_position);
 void maria_clone_settled(const struct data_settings *s);
 
 /* Whether an earlier haven made it by MariaDB 11.1 or later, and did not find where it ends: what the owner had written before

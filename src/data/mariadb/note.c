@@ -11,11 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BOOT     9
+#define UNKNOWN  "unknown"
 #define EVERY_MS 2000
 
 struct note {
-        char boot[BOOT], role;
+        char boot[MARIA_BOOT], role;
         struct gtid_set end;
 };
 
@@ -30,13 +30,13 @@ static struct note read_note(const struct data_memory *memory)
         return n;
 }
 
-static void read_boot(char boot[static BOOT])
+void maria_boot_id(char boot[static MARIA_BOOT])
 {
         char text[64] = "";
 
-        if (file_read("/proc/sys/kernel/random/boot_id", text, sizeof(text) - 1) < BOOT)
-                text_copy(text, sizeof(text), "unknown");
-        text_copy(boot, BOOT, text);
+        if (file_read("/proc/sys/kernel/random/boot_id", text, sizeof(text) - 1) < MARIA_BOOT)
+                text_copy(text, sizeof(text), UNKNOWN);
+        text_copy(boot, MARIA_BOOT, text);
 }
 
 bool maria_note_is_older(struct data *d, const struct gtid_set *position)
@@ -48,16 +48,19 @@ bool maria_note_is_older(struct data *d, const struct gtid_set *position)
 
 static int write_note(struct data *d, const struct note *n)
 {
-        char end[DATA_NOTE - BOOT - 4], text[DATA_NOTE];
+        char end[DATA_NOTE - MARIA_BOOT - 4], text[DATA_NOTE];
 
         text_format(text, sizeof(text), "%s %c %s", n->boot, n->role,
                     gtid_set_write(&n->end, end, sizeof(end)));
         if (strcmp(text, d->memory.note) == 0)
                 return 0;
-        text_copy(d->memory.note, sizeof(d->memory.note), text);
-        int r = data_memory_save(&d->settings, &d->memory);
+        struct data_memory memory = d->memory;
+        text_copy(memory.note, sizeof(memory.note), text);
+        int r = data_memory_save(&d->settings, &memory);
         if (r != 0)
-                log_error("%s cannot be written: %s", d->settings.memory, strerror(-r));
+                log_error("cannot write %s: %s", d->settings.memory, strerror(-r));
+        else
+                d->memory = memory;
         return r;
 }
 
@@ -109,7 +112,7 @@ void maria_note_keep(struct data *d)
         if (!m->now.answers || !m->now.ours || m->settled == 0 || m->now.waiting > 0 || m->now.sleeping > 0 ||
             d->was.full)
                 return;
-        read_boot(new.boot);
+        maria_boot_id(new.boot);
         bool changed = strcmp(new.boot, old.boot) != 0 || (old.role == 'l') != is_owner(m);
         if (!changed && data_now_ms() < m->noted_at + EVERY_MS)
                 return;
@@ -126,7 +129,16 @@ int maria_note_leads(struct data *d)
         struct note n = {.role = 'l', .end = maria_of(d)->now.all};
 
         maria_of(d)->note_next = n.end;
-        read_boot(n.boot);
+        maria_boot_id(n.boot);
+        return write_note(d, &n);
+}
+
+int maria_note_follows(struct data *d)
+{
+        struct note n = read_note(&d->memory);
+
+        n.role = role_now(maria_of(d)) == 's' ? 's' : 'f';
+        maria_boot_id(n.boot);
         return write_note(d, &n);
 }
 
@@ -140,7 +152,7 @@ int maria_note_forget(struct data *d)
         struct note n = {.role = 'f'};
 
         maria_of(d)->note_next = n.end;
-        read_boot(n.boot);
+        maria_boot_id(n.boot);
         return write_note(d, &n);
 }
 
@@ -148,12 +160,14 @@ void maria_note_judge_crash(struct data *d)
 {
         struct maria *m = maria_of(d);
         struct note n = read_note(&d->memory);
-        char boot[BOOT];
+        char boot[MARIA_BOOT];
 
-        read_boot(boot);
-        if (n.role != 'f' || !m->unclean || strcmp(n.boot, boot) == 0)
+        maria_boot_id(boot);
+        bool may_have_replicated = n.role == 'f' || (n.role == '\0' && data_memory_knows(&d->memory));
+        if (!may_have_replicated || !m->unclean || (strcmp(n.boot, boot) == 0 && strcmp(boot, UNKNOWN) != 0))
                 return;
-        log_warning("%s: the machine ended while this copy received: it counts again once it is complete",
-                    d->settings.data);
+        log_warning(
+                "%s: the machine crashed while it was a replica, so its relay log may be incomplete; it cannot be promoted until it has caught up",
+                d->settings.data);
         data_copy_void(d);
 }

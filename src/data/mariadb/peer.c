@@ -63,7 +63,7 @@ static void ask(struct data *d, struct maria_peer *p, bool owner)
 {
         struct maria *m = maria_of(d);
         const char *self = d->settings.node[d->settings.self].name;
-        char question[512];
+        char question[1024];
         bool listens = m->want_clone && data_job_runs(d); /* clone.c */
         int failed = 0;
 
@@ -79,12 +79,14 @@ static void ask(struct data *d, struct maria_peer *p, bool owner)
                             (unsigned long long)m->end.at);
         else if (owner)
                 /* locks are counted: one that is ours is not taken again */
-                text_format(question, sizeof(question),
-                            "select not @@global.read_only as leads, is_used_lock('" MARIA_CONFIRM
-                            "%s') is not null as lets_confirm,"
-                            " if(%d = (is_used_lock('" MARIA_CLONE
-                            "%s') <=> connection_id()), 1, %s_lock('" MARIA_CLONE "%s'%s))",
-                            self, listens, self, listens ? "get" : "release", self, listens ? ", 0" : "");
+                text_format(
+                        question, sizeof(question),
+                        "select not @@global.read_only as leads, @@global.gtid_binlog_state as history, " MARIA_RECOVERY_SQL
+                        " as recovery,"
+                        " is_used_lock('" MARIA_CONFIRM "%s') is not null as lets_confirm,"
+                        " if(%d = (is_used_lock('" MARIA_CLONE
+                        "%s') <=> connection_id()), 1, %s_lock('" MARIA_CLONE "%s'%s))",
+                        self, listens, self, listens ? "get" : "release", self, listens ? ", 0" : "");
         else
                 text_copy(question, sizeof(question), "show slave status");
         p->began = data_now_ms();
@@ -93,6 +95,20 @@ static void ask(struct data *d, struct maria_peer *p, bool owner)
         p->wanted = mysql_real_query_start(&failed, p->sql, question, strlen(question));
         if (p->wanted == 0 && failed != 0)
                 hang_up(p);
+}
+
+/* False for a late answer of a former primary. */
+static bool take_primary(struct data *d, const struct maria_peer *p, MYSQL_RES *result, MYSQL_ROW row)
+{
+        struct maria *m = maria_of(d);
+        char *history = p - m->peer == d->want.owner ? strdup(maria_column(result, row, "history")) : NULL;
+
+        if (history == NULL)
+                return false;
+        free(m->primary.history);
+        m->primary.history = history;
+        text_copy(m->primary.recovery, sizeof(m->primary.recovery), maria_column(result, row, "recovery"));
+        return true;
 }
 
 static void take(struct data *d, struct maria_peer *p, MYSQL_RES *result, bool owner)
@@ -112,16 +128,17 @@ static void take(struct data *d, struct maria_peer *p, MYSQL_RES *result, bool o
                 /* another copy is on its way by now */
         } else if (p->asked_end) {
                 m->end.answered = true;
-                m->end.known = row != NULL && strcmp(maria_column(result, row, "position"), "unknown") != 0;
-                if (m->end.known && gtid_set_read(maria_column(result, row, "position"), &position))
+                m->end.known = row != NULL && gtid_set_read(maria_column(result, row, "position"), &position);
+                if (m->end.known)
                         gtid_set_join(&m->end.position, &position);
         } else if (owner) {
-                p->leads = row != NULL && atoi(maria_column(result, row, "leads")) != 0;
+                p->leads = row != NULL && atoi(maria_column(result, row, "leads")) != 0 &&
+                           take_primary(d, p, result, row);
                 p->lets_confirm = row != NULL && atoi(maria_column(result, row, "lets_confirm")) != 0;
         } else if (row != NULL) {
-                gtid_set_read(maria_column(result, row, "Gtid_IO_Pos"), &p->received);
+                bool known = gtid_set_read(maria_column(result, row, "Gtid_IO_Pos"), &p->received);
                 p->behind_seconds = (uint32_t)atoi(maria_column(result, row, "Seconds_Behind_Master"));
-                p->receives = strcasecmp(maria_column(result, row, "Slave_IO_Running"), "Yes") == 0;
+                p->receives = known && strcasecmp(maria_column(result, row, "Slave_IO_Running"), "Yes") == 0;
         } else {
                 p->receives = false;
         }
@@ -136,7 +153,7 @@ bool maria_peer_is_awaited(const struct data *d, uint8_t node)
         uint64_t bit = UINT64_C(1) << node;
 
         if (d->is.role != DATA_ROLE_LEADER)
-                return node == d->want.owner && !m->confirm;
+                return node == d->want.owner && (!m->confirm || !m->peer[node].leads);
         return (d->want.wait & ~d->is.complete & (m->now.confirms | m->now.follows) & bit) != 0;
 }
 
@@ -211,6 +228,7 @@ void maria_peers(struct data *d, uint64_t peers)
                 struct maria_peer *p = &m->peer[node];
                 bool wanted = (peers >> node & 1) != 0 && d->settings.node[node].name[0] != '\0';
 
+                p->leads = p->leads && wanted && d->is.role != DATA_ROLE_LEADER;
                 if (!wanted && p->sql != NULL && p->state == PEER_READY)
                         hang_up(p);
                 if (wanted && p->sql == NULL && data_now_ms() >= p->next)

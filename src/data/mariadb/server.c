@@ -1,4 +1,5 @@
 /* server.c - starts our server, lets it come to itself, makes it read-only, ends it. */
+#include "data/mariadb/files.h"
 #include "data/mariadb/mariadb.h"
 
 #include "base/text.h"
@@ -21,7 +22,7 @@
 #define UNLOCK_MS      200
 #define UNLOCK_MOST_MS 5000
 #define LOG_MOST       (10 << 20)
-#define OPTIONS_MAX    48
+#define OPTIONS_MAX    64
 
 /* what a server says that does not know us, the last one where anybody is let in for nothing */
 #define DENIED                  1045
@@ -67,14 +68,14 @@ static bool keeps_out(const char *address)
 
 /* What is on the command line counts more than what stands in files: there, and in tables, nothing needs to
  * be changed. It starts as a follower that nobody can write to, whatever it was. */
-static void make_options(struct data *d, struct options *o, bool keep_tail)
+static void make_options(struct data *d, struct options *o, bool keep_tail, bool filtered)
 {
         const struct maria *m = maria_of(d);
         const struct maria_config *c = &m->config;
 
         add(o, "%s", m->server);
         if (c->file[0] != '\0')
-                add(o, "--defaults-file=%s", c->file);
+                add(o, "--defaults-file=%s", filtered ? m->options : c->file);
         else
                 add(o, "--no-defaults");
         add(o, "--datadir=%s", d->settings.data);
@@ -92,19 +93,28 @@ static void make_options(struct data *d, struct options *o, bool keep_tail)
         add(o, "--init-rpl-role=%s", keep_tail ? "MASTER" : "SLAVE");
         add(o, "--server-id=%u", maria_number());
         add(o, "--log-bin=%s", c->log_bin);
+        add(o, "--log-bin-index=%s", c->log_index);
         if (!c->expires)
                 add(o, "--binlog-expire-logs-seconds=259200");
         add(o, "--slave-parallel-threads=0"); /* begin_to_follow() */
-        add(o, "--relay-log=haven-relay");
+        add(o, "--relay-log=" MARIA_RELAY);
+        add(o, "--relay-log-index=" MARIA_RELAY ".index");
+        add(o, "--relay-log-info-file=relay-log.info");
+        add(o, "--master-info-file=master.info");
+        add(o, "--relay-log-recovery=0"); /* it would discard acknowledged transactions */
         add(o, "--log-slave-updates=1");
         add(o, "--gtid-strict-mode=1");
         /* what does not fit is no copy */
         add(o, "--slave-skip-errors=OFF");
         add(o, "--slave-exec-mode=STRICT");
-        if (c->statements)
-                add(o, "--binlog-format=MIXED");
+        add(o, "--slave-run-triggers-for-rbr=NO");
+        add(o, "--replicate-events-marked-for-skip=REPLICATE");
+        /* a statement can have another result on a replica, and nothing would show it */
+        add(o, "--binlog-format=ROW");
+        add(o, "--loose-debug-no-sync=0");
         add(o, "--sync-binlog=1");
         add(o, "--innodb-flush-log-at-trx-commit=1");
+        add(o, "--flush=1"); /* syncs MyISAM tables after each statement */
         add(o, "--slave-net-timeout=5");
         add(o, "--rpl-semi-sync-master-enabled=0");
         add(o, "--rpl-semi-sync-slave-enabled=0");
@@ -137,11 +147,36 @@ static off_t log_size(const struct maria *m)
         return stat(m->log, &st) == 0 ? st.st_size : 0;
 }
 
+/* A new copy of the data does not contain a subdirectory for the binary log. */
+static bool prepare_start(struct data *d, bool *ret_filtered)
+{
+        struct maria *m = maria_of(d);
+        char directory[DATA_PATH], why[DATA_TEXT];
+        int r = maria_config_filter(&d->settings, &m->config, m->options, why);
+
+        *ret_filtered = r == 1;
+        if (r < 0) {
+                data_text(d, "cannot start the server: %s", why);
+                return false;
+        }
+        files_split(m->config.log_bin, directory, sizeof(directory));
+        (void)mkdir(directory, 0700);
+        files_split(m->config.log_index, directory, sizeof(directory));
+        (void)mkdir(directory, 0700);
+        r = maria_crash_before_start(d);
+        if (r != 0)
+                data_text(d, "cannot start the server: cannot write to %s/" MARIA_OWN ": %s",
+                          d->settings.data, strerror(-r));
+        m->idempotent = m->relay_pending = m->relay_lost = false;
+        return r == 0;
+}
+
 enum data_step maria_start(struct data *d, bool keep_tail)
 {
         struct maria *m = maria_of(d);
         static struct options o;
         char account[DATA_PATH + 32], tmpdir[MARIA_TMPDIR];
+        bool filtered;
 
         if (d->server.ended && m->since != 0) {
                 char why[DATA_TEXT];
@@ -151,14 +186,16 @@ enum data_step maria_start(struct data *d, bool keep_tail)
                 m->failed_at = data_now_ms();
                 d->server.ended = false;
                 maria_why_ended(d, why);
-                data_text(d, "the server does not start: %s", why);
+                data_text(d, "the server failed to start: %s", why);
                 return DATA_FAILED;
         }
         /* until then people can read why */
         if (m->failed > 1 && data_now_ms() < m->failed_at + START_AGAIN_MS)
                 return DATA_FAILED;
+        if (!prepare_start(d, &filtered))
+                return DATA_FAILED;
         o = (struct options){0};
-        make_options(d, &o, keep_tail || m->keep_tail);
+        make_options(d, &o, keep_tail || m->keep_tail, filtered);
         if (m->account_lacks && write_account(d, account) == 0)
                 add(&o, "--init-file=%s", account);
         if (log_size(m) > LOG_MOST)
@@ -168,12 +205,12 @@ enum data_step maria_start(struct data *d, bool keep_tail)
         char *environment[] = {maria_tmpdir(&d->settings, tmpdir), NULL};
         int r = data_server_start(d, o.argv, environment, m->log);
         if (r != 0) {
-                data_text(d, "%s: %s", m->server, strerror(-r));
+                data_text(d, "cannot run %s: %s", m->server, strerror(-r));
                 return DATA_FAILED;
         }
         m->since = data_now_ms();
         m->starts_full = false;
-        data_text(d, "the server starts");
+        data_text(d, "the server is starting");
         return DATA_AGAIN;
 }
 
@@ -191,7 +228,7 @@ enum data_step maria_await(struct data *d)
                 m->since = now;
         if (m->sql_code == DENIED || m->sql_code == DENIED_WITHOUT_PASSWORD || m->sql_code == NO_RIGHT) {
                 m->account_lacks = true;
-                data_text(d, "the server does not know user %s: it is started anew, and makes the account",
+                data_text(d, "the server denies access to user %s; restarting it to create that account",
                           d->settings.user);
                 return maria_end(d);
         }
@@ -199,11 +236,12 @@ enum data_step maria_await(struct data *d)
                 return DATA_AGAIN;
         if (now < m->since + seconds_or(d->settings.start_timeout, START_SECONDS) * UINT64_C(1000)) {
                 if (now > m->since + 3000)
-                        data_text(d, "the server (process %d) does not answer yet, for %llu s: %s",
+                        data_text(d, "the server (process %d) has not responded for %llu s: %s",
                                   (int)m->now.pid, (unsigned long long)(now - m->since) / 1000, m->sql_error);
                 return DATA_AGAIN;
         }
-        data_text(d, "the server (process %d) does not answer: %s", (int)m->now.pid, m->sql_error);
+        data_text(d, "killed the server (process %d), because it did not respond within start-timeout: %s",
+                  (int)m->now.pid, m->sql_error);
         maria_kill(d);
         return DATA_FAILED;
 }
@@ -237,11 +275,11 @@ enum data_step maria_end(struct data *d)
                 return DATA_DONE;
         if (told != m->now.pid && !is_ready(m)) {
                 m->since = m->since == 0 ? now : m->since;
-                data_text(d, "the server has to start before it can end");
+                data_text(d, "waiting for the server to finish starting before shutting it down");
         } else if (told != m->now.pid) {
                 maria_disconnect(m);
                 if (kill(m->now.pid, SIGTERM) == -1) {
-                        data_text(d, "the server (process %d) cannot be ended: %s", (int)m->now.pid,
+                        data_text(d, "cannot stop the server (process %d): %s", (int)m->now.pid,
                                   strerror(errno));
                         return DATA_FAILED;
                 }
@@ -342,7 +380,7 @@ bool maria_unlock(struct data *d)
                 maria_lock_end(m);
                 return true;
         }
-        data_text(d, "ends those who want to write here");
+        data_text(d, "disconnecting clients that are waiting to write to this replica");
         if (begin > m->unlocking + UNLOCK_MOST_MS)
                 maria_kill(d);
         return false;
@@ -356,10 +394,11 @@ static bool lock_out(struct data *d)
 
         if (!maria_connect(d))
                 return false;
-        if (m->lock == NULL) {
+        if (m->lock == NULL || m->pauses_writes) {
                 end_long_statements(m);
                 if (!maria_do(m, "set global read_only = 1") || !maria_lock(d))
                         return false;
+                m->pauses_writes = false;
         }
         return !somebody_waits(m);
 }
@@ -380,11 +419,13 @@ enum data_step maria_demote(struct data *d)
                 maria_do(m, "set global rpl_semi_sync_master_enabled = 0");
                 m->since = 0;
                 d->is.answers = 0;
-                data_text(d, "takes no more writes");
+                data_text(d, "no longer accepts writes");
                 return DATA_DONE;
         }
         if (data_now_ms() > m->since + DEMOTE_MS) {
-                data_event(d, "the server is ended at once: commits wait in it that nobody confirms");
+                data_event(
+                        d,
+                        "killing the server, because commits that no replica has acknowledged prevent it from becoming read-only");
                 maria_kill(d);
         }
         return DATA_AGAIN;

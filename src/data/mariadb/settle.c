@@ -1,15 +1,9 @@
-/* settle.c - once for each run of our server, before it follows or leads: accounts, the position of a
- * fresh copy, and what it had received before it ended.
- *
- * That last part has been confirmed to the owner, and a server that follows by GTID throws it away when it
- * starts to follow, for the owner has it, too. If the owner is gone, it is all there is: so it is executed
- * first, by place in the relay log. */
+/* settle.c - prepares each run of the server before it replicates or accepts writes: accounts, the position of a
+ * new copy, and the relay log. Afterwards, it restores the variables that replication depends on. */
 #include "data/mariadb/mariadb.h"
 
 #include "base/text.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 static bool make_account(struct data *d, const char *kind, const char *node, const char *may,
@@ -41,14 +35,21 @@ static void drop_old_accounts(struct data *d)
         mysql_free_result(result);
 }
 
-static bool make_accounts(struct data *d)
+bool maria_make_accounts(struct data *d)
 {
+        struct maria *m = maria_of(d);
+
+        if (!maria_ask_text(m, "select " MARIA_RECOVERY_SQL, m->recovery, sizeof(m->recovery)))
+                return false;
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++) {
                 const char *node = d->settings.node[i].name;
 
                 if (node[0] != '\0' &&
                     (!make_account(d, MARIA_CONFIRM, node, "replication slave", " account lock") ||
-                     !make_account(d, MARIA_FOLLOW, node, "replication slave, slave monitor", "")))
+                     !make_account(d, MARIA_FOLLOW, node, "replication slave, slave monitor", "") ||
+                     (m->recovery[0] != '\0' &&
+                      !maria_do(m, "grant select on mysql.haven_recovery to '" MARIA_FOLLOW "%s'@'%%'",
+                                node))))
                         return false;
         }
         drop_old_accounts(d);
@@ -62,9 +63,17 @@ static bool take_position(struct data *d)
         struct gtid_set position;
         char text[GTID_TEXT];
 
-        maria_clone_position(&d->settings, &position);
-        if (position.n == 0)
+        if (!maria_clone_is_fresh(&d->settings))
                 return true;
+        if (!maria_clone_position(&d->settings, &position)) {
+                text_copy(m->sql_error, sizeof(m->sql_error),
+                          "cannot read the GTID position of the copy from xtrabackup_binlog_info");
+                return false;
+        }
+        if (position.n == 0) { /* the primary had not logged any transaction yet */
+                maria_clone_settled(&d->settings);
+                return true;
+        }
         if (!maria_do(m, "stop slave") || !maria_do(m, "reset slave all") || !maria_do(m, "reset master") ||
             !maria_do(m, "set global gtid_slave_pos = '%s'", gtid_set_write(&position, text, sizeof(text))) ||
             /* who follows this server one day may begin where the copy ends */
@@ -74,107 +83,6 @@ static bool take_position(struct data *d)
         return true;
 }
 
-/* The search for the first transaction that is whole and not executed yet. */
-struct search {
-        char file[256]; /* of the transaction that is being looked at */
-        uint64_t at;    /* 0: none that is not executed */
-        bool one_event; /* it has no end of its own */
-        bool found;
-};
-
-/* "BEGIN GTID 0-7-12", or without BEGIN for a statement that stands alone. */
-static void look_at_begin(const struct maria *m, const char *file, MYSQL_ROW row, struct search *s)
-{
-        const char *at = strstr(row[5], "GTID ");
-        char text[64];
-        struct gtid_set one;
-
-        if (at == NULL)
-                return;
-        text_copy(text, sizeof(text), at + strlen("GTID "));
-        text[strspn(text, "0123456789-")] = '\0';
-        if (!gtid_set_read(text, &one) || one.n != 1 || gtid_set_reaches(&m->now.all, &one))
-                return;
-        text_copy(s->file, sizeof(s->file), file);
-        s->at = strtoull(row[1], NULL, 10);
-        s->one_event = strncmp(row[5], "BEGIN", 5) != 0;
-}
-
-/* What came last may have come in half: the owner was told of no such transaction. Nor is the last event
- * whole that was being written when the server was killed; then the list ends with an error, after all that
- * is good. */
-static void search_file(struct maria *m, const char *file, uint64_t from, struct search *s)
-{
-        MYSQL_RES *result;
-
-        if (strchr(file, '\'') != NULL || strchr(file, '\\') != NULL)
-                return;
-        result = maria_read(m, "show relaylog events in '%s' from %llu", file, (unsigned long long)from);
-        for (MYSQL_ROW row; !s->found && result != NULL && (row = mysql_fetch_row(result)) != NULL;) {
-                bool query = strcmp(row[2], "Query") == 0;
-
-                if (s->at == 0 && strcmp(row[2], "Gtid") == 0)
-                        look_at_begin(m, file, row, s);
-                else if (s->at != 0)
-                        s->found = strcmp(row[2], "Gtid") == 0 || strcmp(row[2], "Xid") == 0 ||
-                                   (query && (s->one_event || strcmp(row[5], "COMMIT") == 0));
-        }
-        mysql_free_result(result);
-}
-
-/* In the relay log's files, from the one where the server had come to. */
-static struct search find_received(struct data *d)
-{
-        struct maria *m = maria_of(d);
-        const struct maria_slave *slave = &m->now.slave;
-        char path[DATA_PATH + 32], line[DATA_PATH];
-        struct search s = {0};
-
-        text_format(path, sizeof(path), "%s/haven-relay.index", d->settings.data);
-        FILE *index = slave->relay_file[0] == '\0' ? NULL : fopen(path, "re");
-        for (bool reached = false; !s.found && index != NULL && fgets(line, sizeof(line), index) != NULL;) {
-                line[strcspn(line, "\r\n")] = '\0';
-                const char *slash = strrchr(line, '/');
-                const char *file = slash == NULL ? line : slash + 1;
-                bool here = strcmp(file, slave->relay_file) == 0;
-                reached = reached || here;
-                if (reached)
-                        search_file(m, file, here && slave->relay_at > 4 ? slave->relay_at : 4, &s);
-        }
-        if (index != NULL)
-                fclose(index);
-        return s;
-}
-
-/* Until nothing is found any more: workers in parallel may have left something. By place in the relay log they make the
- * server crash: here is one alone. */
-enum data_step maria_execute_received(struct data *d)
-{
-        struct maria *m = maria_of(d);
-        const struct maria_slave *slave = &m->now.slave;
-
-        if (slave->sql_runs && slave->drained)
-                maria_do(m, "stop slave");
-        if (slave->sql_runs)
-                return DATA_AGAIN;
-        struct search s = find_received(d);
-        if (!s.found || (slave->sql_error != 0 && d->want.goal != DATA_LEAD)) /* the owner has it */
-                return DATA_DONE;
-        bool begun = maria_do(m, "set global slave_parallel_threads = 0") &&
-                     maria_do(m,
-                              "change master to master_use_gtid = no, relay_log_file = '%s',"
-                              " relay_log_pos = %llu",
-                              s.file, (unsigned long long)s.at) &&
-                     maria_do(m, "start slave sql_thread");
-        if (begun && slave->sql_error == 0) {
-                data_text(d, "executes what it has received");
-                return DATA_AGAIN;
-        }
-        /* some reasons pass: it was begun once more */
-        data_text(d, "cannot execute what it has received: %s", begun ? slave->sql_text : m->sql_error);
-        return DATA_FAILED;
-}
-
 bool maria_leave_nothing_out(struct maria *m)
 {
         return maria_do(m, "set global replicate_do_db = '', global replicate_ignore_db = '',"
@@ -182,24 +90,66 @@ bool maria_leave_nothing_out(struct maria *m)
                            " global replicate_wild_do_table = '', global replicate_wild_ignore_table = ''");
 }
 
+/* The first use of a MEMORY table after a start writes a TRUNCATE to the binary log, unless the session is not
+ * logged. On a replica, that statement would take the GTID of one of the primary's transactions. */
+static void open_memory_tables(struct maria *m)
+{
+        char schema[2 * NAME_LEN], table[2 * NAME_LEN];
+        MYSQL_RES *result = maria_ask(
+                m, "select table_schema, table_name from information_schema.tables where engine = 'MEMORY'"
+                   " and table_schema <> 'information_schema'");
+
+        for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
+                if (maria_quote(row[0], '`', schema, sizeof(schema)) &&
+                    maria_quote(row[1], '`', table, sizeof(table)))
+                        maria_do(m, "select 1 from %s.%s limit 1", schema, table);
+        mysql_free_result(result);
+}
+
+/* SET GLOBAL or an init_file can undo what the command line has set. */
+static enum data_step restore_variables(struct data *d)
+{
+        struct maria *m = maria_of(d);
+
+        maria_relay_end_tolerance(m);
+        if (m->now.changed[0] == '\0')
+                return DATA_DONE;
+        if (!maria_do(
+                    m,
+                    "set global binlog_format = 'ROW', global sync_binlog = 1, global innodb_flush_log_at_trx_commit = 1,"
+                    " global gtid_strict_mode = 1, global slave_exec_mode = '%s'",
+                    m->idempotent ? "IDEMPOTENT" : "STRICT")) {
+                data_text(d, "cannot reset the server variable %s: %s", m->now.changed, m->sql_error);
+                return DATA_FAILED;
+        }
+        data_event(
+                d,
+                "reset the server variable %s, because a failover could lose data with another value; see haven-databases(5)",
+                m->now.changed);
+        return DATA_DONE;
+}
+
 enum data_step maria_settle(struct data *d)
 {
         struct maria *m = maria_of(d);
         const struct maria_slave *s = &m->now.slave;
 
-        if (m->settled == m->now.pid)
-                return DATA_DONE;
         m->since = 0;
+        if (m->settled == m->now.pid)
+                return restore_variables(d);
         m->failed = 0;
         m->damaged = false;
         m->keep_tail = false;
         /* a server that leads is adopted as it is, but for the passwords */
-        if (!make_accounts(d) || (m->now.read_only && !take_position(d)) ||
+        if (!maria_make_accounts(d) || (m->now.read_only && !take_position(d)) ||
             (m->now.read_only && !s->io_runs && !s->sql_runs && !maria_leave_nothing_out(m))) {
-                data_text(d, "the server refuses to be set up: %s", m->sql_error);
+                data_text(d, "cannot prepare the server for replication: %s", m->sql_error);
                 return DATA_FAILED;
         }
-        if (m->now.read_only && s->set && !s->io_runs) {
+        maria_scan_tables(d, false);
+        if (m->now.read_only && m->tables.in_memory > 0 && (s->set || d->want.goal != DATA_LEAD))
+                open_memory_tables(m);
+        if (m->now.read_only && !s->io_runs) {
                 enum data_step step = maria_execute_received(d);
 
                 if (step != DATA_DONE)

@@ -80,6 +80,7 @@ void maria_lock_end(struct maria *m)
                 mysql_close(m->lock);
         m->lock = NULL;
         m->unlocking = 0;
+        m->pauses_writes = false;
 }
 
 static bool __attribute__((format(printf, 2, 0))) say(struct maria *m, const char *format, va_list args)
@@ -89,7 +90,7 @@ static bool __attribute__((format(printf, 2, 0))) say(struct maria *m, const cha
 
         if (m->sql == NULL || n < 0 || (size_t)n >= sizeof(text)) {
                 m->sql_code = CR_SERVER_GONE_ERROR;
-                text_copy(m->sql_error, sizeof(m->sql_error), "no connection to the server");
+                text_copy(m->sql_error, sizeof(m->sql_error), "not connected to the server");
                 return false;
         }
         if (mysql_real_query(m->sql, text, (unsigned long)n) == 0)
@@ -136,6 +137,47 @@ MYSQL_RES *maria_read(struct maria *m, const char *format, ...)
         bool done = say(m, format, args);
         va_end(args);
         return done ? mysql_use_result(m->sql) : NULL;
+}
+
+bool maria_read_end(struct maria *m, MYSQL_RES *result)
+{
+        if (result == NULL)
+                return false;
+        bool complete = mysql_errno(m->sql) == 0;
+        if (!complete)
+                note_error(m, m->sql);
+        mysql_free_result(result);
+        if (!complete && m->sql_code >= CR_MIN_ERROR && m->sql_code <= CR_MAX_ERROR)
+                maria_disconnect(m);
+        return complete;
+}
+
+bool maria_ask_text(struct maria *m, const char *question, char *ret_text, size_t size)
+{
+        MYSQL_RES *result = maria_ask(m, "%s", question);
+        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+
+        if (row != NULL)
+                text_copy(ret_text, size, row[0] == NULL ? "" : row[0]);
+        mysql_free_result(result);
+        return row != NULL;
+}
+
+bool maria_quote(const char *name, char quote, char *to, size_t size)
+{
+        size_t n = 0;
+
+        to[n++] = quote;
+        for (; *name != '\0'; name++) {
+                if (n + 4 > size)
+                        return false;
+                if (*name == quote || (quote == '\'' && *name == '\\'))
+                        to[n++] = *name;
+                to[n++] = *name;
+        }
+        to[n++] = quote;
+        to[n] = '\0';
+        return true;
 }
 
 const char *maria_column(MYSQL_RES *result, MYSQL_ROW row, const char *name)

@@ -20,14 +20,13 @@ struct known {
 };
 
 static const struct known known[] = {
-        {"Address already in use",
-         "another program has port %u of this machine: end it, or write another port"},
+        {"Address already in use", "port %u is in use"},
         {"No space left on device", "the disk is full"},
         {"Disk is full", "the disk is full"},
-        {"Permission denied", "something there does not belong to the user that the server runs as"},
-        {"unknown variable", "the option file has a word that this server does not know"},
-        {"unknown option", "the option file has a word that this server does not know"},
-        {"Can't lock aria control file", "another server has this data open"},
+        {"Permission denied", "the server's user lacks permission for a file or directory"},
+        {"unknown variable", "the option file contains an option that this server version does not support"},
+        {"unknown option", "the option file contains an option that this server version does not support"},
+        {"Can't lock aria control file", "another server is using the data directory"},
 };
 
 static void explain(struct data *d, const char *said, const char *log, char why[static DATA_TEXT])
@@ -40,15 +39,14 @@ static void explain(struct data *d, const char *said, const char *log, char why[
                         if (strstr(known[i].means, "%u") != NULL)
                                 text_format(
                                         means, sizeof(means),
-                                        "another program has port %u of this machine: end it, or give the "
-                                        "server another port",
+                                        "port %u is in use; stop the program that uses it, or configure another port",
                                         m->config.port);
                         else
                                 text_copy(means, sizeof(means), known[i].means);
                 }
         if (means[0] == '\0' && m->damaged)
                 text_copy(means, sizeof(means), "the data is damaged");
-        text_format(why, DATA_TEXT, "%s%s%s (%s)", means, means[0] != '\0' ? ": " : "", said, log);
+        text_format(why, DATA_TEXT, "%s%s%s (see %s)", means, means[0] != '\0' ? ": " : "", said, log);
 }
 
 void maria_why_ended(struct data *d, char why[static DATA_TEXT])
@@ -84,5 +82,9 @@ void maria_why_ended(struct data *d, char why[static DATA_TEXT])
                 }
                 fclose(file);
         }
-        explain(d, first[0] != '\0' ? first : last[0] != '\0' ? last : "it said nothing", log, why);
+        explain(d,
+                first[0] != '\0'  ? first
+                : last[0] != '\0' ? last
+                                  : "the server logged no error",
+                log, why);
 }

@@ -9,6 +9,7 @@ if pq.found()
 endif
 if mariadb.found()
   test('data-mariadb', executable('test-data-mariadb', 'mariadb_test.c', '../../../src/data/mariadb/binlog.c', '../../../src/data/mariadb/gtid.c',
+                                  '../../../src/data/mariadb/files.c', '../../../src/data/mariadb/tables.c',
                                   dependencies: [data_talk, cmocka]))
 endif
 test('data-drbd', executable('test-data-drbd', 'drbd_test.c', '../../../src/data/drbd/file.c', '../../../src/data/drbd/keep.c', '../../../src/data/drbd/plan.c', '../../../src/data/drbd/state.c',
