@@ -17,8 +17,8 @@ group web {
 
 # DESCRIPTION
 
-A *mirror* section replicates a directory asynchronously. Files are changed on the node that runs the group: the primary, which haven's
-messages call the owner. Every other node of the group is a replica and has the changes on its own disk a moment later. When the
+A *mirror* section replicates a directory asynchronously. Files are changed on the node that runs the group: the primary.
+Every other node of the group is a replica and has the changes on its own disk a moment later. When the
 primary fails, a replica takes over with its copy of the files. Neither a shared disk nor fencing is required. Anything that a former
 primary still writes is quarantined when that node returns (see *QUARANTINED FILES*).
 
@@ -28,7 +28,8 @@ with it. Changes to several files are not applied atomically, so databases are e
 The kernel notifies the primary of changes. Some changes cause no notification, such as a write through a hard link outside the
 directory or through a memory mapping of a file that stays open. A periodic full scan finds these changes. The scan runs once a minute,
 and less often in large trees: for a million files, once every half hour. The interval exceeds half an hour only if a scan takes more
-than three minutes.
+than three minutes. The primary also scans the directory before every switchover. Replicas scan it at the same intervals, and receive no
+changes during the scan.
 
 # SECTIONS
 
@@ -40,6 +41,9 @@ and group IDs must be the same on all nodes.
 *loss* = _TIME_
 	The maximum replication lag with which a replica may take over. The lag is measured from the last time the replica was up to date
 	to the last contact with the primary. If the lag is greater, the group waits, and *haven status* shows what it is waiting for.
+
+	Changes that the primary has not been able to read count toward the lag: those to a file that is rewritten faster than it can be
+	read, and those that a read error may hide. Where change notification is unavailable, the lag includes the time since the last scan.
 
 	A new file of one megabyte or more that is still being written counts toward the lag when it is closed, or after ten seconds at
 	the latest.
@@ -62,11 +66,13 @@ and group IDs must be the same on all nodes.
 	The names of up to 16 servers that receive the files but are not cluster nodes. See *haven-mirror*(8). Default: none.
 
 *start-timeout* = _TIME_
-	Timeout for becoming the primary. The start fails if it takes longer. Range: 1s to 1h. Default: 30s.
+	Timeout for becoming the primary. The start fails if it takes longer. The target of a switchover has the same time to catch up, but
+	one minute at most (see *SWITCHOVER*). Range: 1s to 1h. Default: 30s.
 
 *stop-timeout* = _TIME_
-	Timeout for stopping. The stop fails if it takes longer. Before a switchover, the primary waits for up to a third of this time
-	for all reachable nodes to catch up. Range: 1s to 1h. Default: 30s.
+	Timeout for stopping. The stop fails if it makes no progress for this long. A primary that stops waits for up to a third of this
+	time for all connected nodes to catch up. It waits for the next primary until the transfer has stalled for a third of this time.
+	Range: 1s to 1h. Default: 30s.
 
 ## check mirror
 
@@ -156,6 +162,21 @@ GlusterFS traffic is not encrypted. Give the nodes a private network, and block 
 	Timeout for stopping. The stop fails if it takes longer. Stopping havend terminates everything after 90s. If healing takes
 	longer than that, run *haven standby* first. Range: 1s to 1h. Default: 1m.
 
+# SWITCHOVER
+
+A switchover loses no files. This applies to *haven move*, failback, *haven standby*, *haven stop* and stopping havend. When the group
+leaves a node because of a failure, *loss* applies instead.
+
+The primary keeps serving until the target has all changes that were made before the switchover began. If this takes longer than
+*start-timeout*, *haven move* fails, and the group moves later, when the target has caught up. *haven clear* withdraws the request. A node
+that is in standby or is stopping does not wait any longer.
+
+The primary then stops the group, scans the whole directory, and sends the remaining changes. If they do not arrive, no node that is
+missing them takes over. The group returns to the former primary, or waits for that node (see *MANUAL RECOVERY*).
+
+In maintenance mode, stopping havend moves nothing, and *loss* applies when maintenance ends. *haven events* reports changes that were not
+replicated.
+
 # WRITE PROTECTION ON REPLICAS
 
 Only the primary may write to a mirrored directory. While one node runs the group, the directory is read-only on all other nodes, even
@@ -176,7 +197,7 @@ another node has different files at the same paths, those files are quarantined 
 
 # QUARANTINED FILES
 
-haven does not discard conflicting changes. It quarantines them, and its messages call such files "kept aside". This applies to:
+haven does not discard conflicting changes. It quarantines them. This applies to:
 
 - changes made on a node that was not the primary;
 - changes that a former primary had not yet sent when it failed.
@@ -207,6 +228,11 @@ with the files of that node.
 A node that starts alone cannot know whether another node was the primary after it. When all nodes were down, either start all of them, or
 first start the one that ran the group last.
 
+A power failure can destroy files that the primary had not yet synced to disk, even though a replica has them. After a reboot, the last
+primary therefore verifies its most recent changes. If files are missing or incomplete, it waits for the other nodes. The node with the
+newest files on disk then becomes the primary, and changes that only another node has are quarantined there. A last primary that starts
+alone cannot detect the loss of files that were written in the last second before the failure.
+
 # VIRTUAL MACHINES
 
 The disk image of a running virtual machine keeps changing while it is read, so haven does not replicate it until the machine has stopped.
@@ -227,7 +253,10 @@ inside the directory, and the entries _.haven_ and _lost+found_ in the directory
 Databases here means the data directories of PostgreSQL and MariaDB. A database that haven manages (*haven-databases*(5)) must be outside
 the mirrored directory, because that directory is read-only on the replicas.
 
-An SQLite file is replicated like any other file, so it may be copied in the middle of a transaction. Use
+btrfs subvolumes inside the directory are replicated as ordinary directories.
+
+An SQLite file is replicated like any other file, so it may be copied in the middle of a transaction. A large one that is written
+continuously is not replicated until the writes pause, and the replicas lag for that long (see *loss*). Use
 *sqlite3 shop.db ".backup shop-copy.db"* to write a backup from which the next primary can start.
 
 # EXAMPLES

@@ -1,11 +1,15 @@
 #include "mirror/mirror.h"
 
 #include "base/file.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "mirror/content.h"
 #include "mirror/names.h"
 
 #include <errno.h>
 #include <sodium.h>
 #include <string.h>
+#include <unistd.h>
 
 #define BOOT 40
 
@@ -14,6 +18,8 @@
  *   mine      what this copy contains; of an owner, what it contained when it became that: `past`, too
  *   line      the timeline of an owner that has not been settled; 0: none
  *   version   of the newest entry in it; `floor` as the first look ended; `synced`: on the disk for certain
+ *   shared    a replica may have the versions up to this one; `damaged`: the timeline of which a power failure has lost some
+ *   unpublished  1 while changes have been unpublished for seconds
  *   boot      of the machine then, and `epoch` of the owner
  *   opened    the newest timeline that this node began; 0 once it has followed another
  *   seen      the newest timeline that was followed (M10) */
@@ -90,7 +96,7 @@ static bool has_booted_since(struct manifest *m)
 
         read_boot(boot);
         manifest_bytes(m, "boot", then, sizeof(then) - 1);
-        return strcmp(boot, then) != 0;
+        return !boot[0] || strcmp(boot, then) != 0;
 }
 
 /* An owner knows its own run up to its end, or else up to its last sync. Where that is. */
@@ -102,6 +108,72 @@ static struct stamp count_run(struct manifest *m, uint64_t line, bool whole, str
         if (floor > 0 && end.version >= floor)
                 lines_set(mine, end);
         return end;
+}
+
+struct verification {
+        struct look look;
+        uint64_t lost;
+        char first[ITEM_PATH];
+};
+
+/* The file has the published content, or was completely rewritten later. */
+static bool is_intact(struct look *l, int fd, const struct row *r)
+{
+        struct stat st;
+
+        if (fd < 0 || tree_stat(l->tree, fd, r->name, &st) == -1)
+                return false;
+        if (r->is.kind != ITEM_FILE)
+                return r->is.kind == ITEM_LINK ? S_ISLNK(st.st_mode) && item_time(&st.st_mtim) >= r->is.mtime
+                                               : S_ISDIR(st.st_mode);
+        if (!S_ISREG(st.st_mode) || (uint64_t)st.st_size < r->is.size || item_time(&st.st_ctim) < r->ctime)
+                return false;
+        return item_time(&st.st_mtim) > r->is.mtime || content_begins(l, fd, r->name, &r->is);
+}
+
+static bool verify_row(void *user, const char *dir, const struct row *r)
+{
+        struct verification *v = user;
+
+        if (r->is.kind == ITEM_GONE || r->is.kind == ITEM_LEFT || r->missing)
+                return true;
+        int fd = tree_directory(v->look.tree, dir);
+        if (!is_intact(&v->look, fd, r) && v->lost++ == 0)
+                (void)item_path(dir, r->name, v->first);
+        if (fd >= 0)
+                close(fd);
+        return true;
+}
+
+static void verify_run(struct mirror *m, uint64_t line)
+{
+        struct verification v = {.look = {.tree = &m->tree, .hash = m->hash}};
+        uint64_t synced = manifest_number(m->manifest, "synced");
+
+        manifest_changes(m->manifest, (struct stamp){.line = line, .version = synced}, verify_row, &v);
+        if (v.lost == 0) {
+                manifest_set_number(m->manifest, "synced", manifest_number(m->manifest, "version"));
+                return;
+        }
+        log_warning(
+                "%s: %llu files that were not synced before the reboot are missing or incomplete, such as %s",
+                m->tree.path, (unsigned long long)v.lost, text_clean(v.first));
+        if (manifest_number(m->manifest, "shared") > synced)
+                manifest_set_number(m->manifest, "damaged", line);
+}
+
+struct mirror_reboot account_verify(struct mirror *m)
+{
+        struct manifest *k = m->manifest;
+
+        manifest_begin(k);
+        uint64_t line = manifest_number(k, "line"), opened = manifest_number(k, "opened");
+        if (line && m->hash && manifest_number(k, "floor") > 0 && has_booted_since(k))
+                verify_run(m, line);
+        struct mirror_reboot r = {.damaged = opened && manifest_number(k, "damaged") == opened,
+                                  .unpublished = opened && manifest_number(k, "unpublished")};
+        r.damaged |= manifest_commit(k) < 0;
+        return r;
 }
 
 struct stamp account_reach(struct mirror *m)
@@ -196,10 +268,13 @@ int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct li
         manifest_set_number(m->manifest, "version", 1);
         manifest_set_number(m->manifest, "floor", 0);
         manifest_set_number(m->manifest, "synced", 0);
+        manifest_set_number(m->manifest, "shared", 0);
+        manifest_set_number(m->manifest, "unpublished", 0);
         manifest_set_number(m->manifest, "pruned", 0);
         manifest_set_number(m->manifest, "opened", line);
         atomic_store(&m->opened, line);
         *ret_line = line;
         *ret_past = mine;
-        return manifest_commit(m->manifest);
+        int error = manifest_commit(m->manifest);
+        return error ? error : manifest_sync(m->manifest);
 }

@@ -127,8 +127,9 @@ static enum content_read read_busy(struct look *l, int fd, const char *dir, cons
         /* else one that is large, and rewritten in place, would be read all the time */
         busy_took(l->busy, dir, name, now, now - began);
         if (!alike) {
-                text_format(l->left, sizeof(l->left), "%s%s%s changes faster than it can be read", dir,
-                            dir[0] ? "/" : "", name);
+                text_format(l->left, sizeof(l->left),
+                            "%s%s%s changes faster than it can be read, so its changes are not replicated",
+                            dir, dir[0] ? "/" : "", name);
                 return CONTENT_LATER;
         }
         i->size = n;
@@ -162,7 +163,7 @@ static enum content_read read_calm(struct look *l, int fd, uint64_t seen, struct
         struct stat before, after;
         uint64_t n = 0;
 
-        if (fstat(fd, &before) == -1)
+        if (tree_stat(l->tree, fd, "", &before) == -1)
                 return CONTENT_ERROR;
         if (before.st_ino != seen)
                 return CONTENT_LATER;
@@ -272,7 +273,7 @@ enum content_read content_of(struct look *l, int fd, const char *dir, const char
                 return CONTENT_FOREIGN;
         }
         enum content_read r = is_half(l, file, dir, name, now)
-                                      ? CONTENT_LATER
+                                      ? CONTENT_PARTIAL
                                       : read_calm(l, file, seen, ret_item, ret_ctime);
         int64_t took = now_ns(CLOCK_MONOTONIC) - now;
         if (r == CONTENT_READ && *ret_ctime == 0 && took > LARGE)

@@ -5,7 +5,8 @@
 
 enum content_read {
         CONTENT_READ,
-        CONTENT_LATER, /* it has changed a moment ago, or while it was read */
+        CONTENT_LATER,   /* it has changed a moment ago, or while it was read */
+        CONTENT_PARTIAL, /* a large new file that is still being written; it does not count as lag yet */
         CONTENT_GONE,
         CONTENT_FOREIGN, /* a virtual machine runs from it */
         CONTENT_ERROR    /* `errno` of it is in look->why */

@@ -172,7 +172,7 @@ static int open_known(const struct copy *c, const char *dir, const struct row *r
                 return at;
         int fd = openat(at, r->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         close(at);
-        if (fd != -1 && fstat(fd, &st) == 0 && copy_is_known(r, &st))
+        if (fd != -1 && tree_stat(c->tree, fd, "", &st) == 0 && copy_is_known(r, &st))
                 return fd;
         if (fd != -1)
                 close(fd);

@@ -81,8 +81,8 @@ void copy_keep_aside(struct copy *c, enum tree_part part, const char *file, cons
         if (error)
                 error = move_aside(c, part, file, file);
         if (error)
-                log_error("%s: %s/%s/%s stays where it is, and should be kept aside as %s: %s", c->tree->path,
-                          c->tree->work, tree_part_names[part], file, path, strerror(-error));
+                log_error("%s: cannot move %s/%s/%s into quarantine as %s: %s; the file is left in place",
+                          c->tree->path, c->tree->work, tree_part_names[part], file, path, strerror(-error));
         else
                 c->kept_aside++;
 }
@@ -105,7 +105,7 @@ static bool is_as_known(const struct row *r, const struct stat *before, const st
 static bool is_written(int at, const char *file)
 {
         int fd = openat(at, file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        bool written = fd != -1 && content_is_written(fd);
+        bool written = fd == -1 ? errno != ELOOP : content_is_written(fd); /* unknown counts as written */
 
         if (fd != -1)
                 close(fd);
@@ -178,7 +178,7 @@ static void put_away(struct copy *c, const char *file, uint64_t number, const ch
         int at = c->tree->part[TREE_SWAP];
         struct stat after;
 
-        if (fstatat(at, file, &after, AT_SYMLINK_NOFOLLOW) == -1)
+        if (tree_stat(c->tree, at, file, &after) == -1)
                 return;
         if (S_ISDIR(after.st_mode)) {
                 if (!remove_all(c, at, file, path, told))
@@ -223,11 +223,11 @@ void copy_note(struct copy *c, const struct wanted *w, const struct placed *s)
         manifest_put(c->manifest, w->dir, &r);
 }
 
-static struct placed see(int fd, const char *name)
+static struct placed see(const struct copy *c, int fd, const char *name)
 {
         struct stat st;
 
-        if (fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == -1)
+        if (tree_stat(c->tree, fd, name, &st) == -1)
                 return (struct placed){0};
         return (struct placed){.inode = st.st_ino, .ctime = item_time(&st.st_ctim)};
 }
@@ -288,7 +288,7 @@ static int exchange(struct copy *c, int fd, const struct wanted *w, uint64_t num
         copy_file(number, file);
         if (!item_path(w->dir, w->name, path))
                 return -ENAMETOOLONG;
-        if (fstatat(fd, w->name, &before, AT_SYMLINK_NOFOLLOW) == -1)
+        if (tree_stat(c->tree, fd, w->name, &before) == -1)
                 return -errno;
         if (S_ISDIR(before.st_mode) && has_own(c, path))
                 return -EBUSY;
@@ -323,7 +323,7 @@ int copy_place(struct copy *c, const struct wanted *w, uint64_t number, int file
                         row_done(&old);
         }
         if (!error)
-                *ret_placed = see(fd, w->name);
+                *ret_placed = see(c, fd, w->name);
         else
                 unlinkat(c->tree->part[TREE_NEW], copy_file(number, name),
                          w->is.kind == ITEM_DIRECTORY ? AT_REMOVEDIR : 0);
@@ -358,7 +358,7 @@ static int remove_file(struct copy *c, int fd, const char *name, const char *pat
         struct stat before;
 
         copy_file(number, file);
-        if (fstatat(fd, name, &before, AT_SYMLINK_NOFOLLOW) == -1 ||
+        if (tree_stat(c->tree, fd, name, &before) == -1 ||
             renameat2(fd, name, c->tree->part[TREE_SWAP], file, RENAME_NOREPLACE) == -1)
                 return -errno;
         put_away(c, file, number, path, old, &before, NULL, told);

@@ -20,10 +20,11 @@
 #define WORD          1000      /* ms without an owner until that is believed */
 #define OLDER         60000 /* ms until a server that is no node gives up a timeline that no owner knows */
 #define HOLD          60000 /* ms that an unfinished file holds back what was replaced: some are never finished */
-#define NAMES         10000 /* former ones, after which the oldest are forgotten */
-#define WHOLE                                                                                                \
-        60000    /* ms at least between looks at everything, where the kernel does not tell what changes, */
-#define SHARE 10 /* and so many times what the last one took */
+#define NAMES         10000   /* former ones, after which the oldest are forgotten */
+#define WHOLE         60000   /* ms at least between two full scans, */
+#define SHARE         10      /* and so many times what the last one took; */
+#define SHARE_TOLD    500     /* with change notification so many times, */
+#define LONGEST       1800000 /* up to this many ms */
 
 /* --- its own tree --- */
 
@@ -31,8 +32,10 @@ static bool look_at_all(struct follow *f)
 {
         int64_t began = mirror_now_ms();
         bool whole = look_whole(&f->look, NULL, NULL) && f->look.errors == 0;
-        int64_t now = mirror_now_ms(), pause = SHARE * (now - began);
+        int64_t now = mirror_now_ms(), pause = SHARE * (now - began), told = SHARE_TOLD * (now - began);
 
+        if (f->m->watch && pause < LONGEST)
+                pause = told < LONGEST ? told : LONGEST;
         f->look_at = now + (pause > WHOLE ? pause : WHOLE);
         return whole;
 }
@@ -48,13 +51,13 @@ bool follow_look(struct follow *f)
                 watch_read(m->watch, &m->marks);
         k->hash = f->copy.hash = m->hash;
         k->changes = k->put_off = k->errors = 0;
-        if (m->marks.whole || k->again.whole || (!m->watch && mirror_now_ms() >= f->look_at))
+        if (m->marks.whole || k->again.whole || mirror_now_ms() >= f->look_at)
                 m->looked = false;
         if (!m->looked) {
                 marks_clear(&m->marks);
                 marks_clear(&k->again);
                 if (!f->wire)
-                        mirror_say(m, "looks at its files before it follows");
+                        mirror_say(m, "scanning the local files before replication starts");
                 m->looked = look_at_all(f);
                 if (!m->looked) {
                         mirror_say(m, "%s", k->why);
@@ -215,7 +218,8 @@ static int follow_line(struct follow *f, const struct say_welcome *w)
         manifest_set_number(f->m->manifest, "seen", w->line);
         manifest_set_number(f->m->manifest, "opened", 0); /* somebody was the owner after this node */
         atomic_store(&f->m->opened, 0);
-        return manifest_commit(f->m->manifest);
+        int error = manifest_commit(f->m->manifest);
+        return error ? error : manifest_sync(f->m->manifest);
 }
 
 /* M10, but for a server that is no node: the owner of its timeline may be gone for good, and nobody is to begin a new one
@@ -230,7 +234,9 @@ static int hear_older(struct follow *f, bool older)
                 return older ? -EBADMSG : 0;
         }
         f->older_ms = f->older_ms ? f->older_ms : now;
-        mirror_say(m, "the owner has older files than this server has seen");
+        mirror_say(
+                m,
+                "the primary has older files than this server; waiting for a newer primary before resynchronizing");
         if (now - f->older_ms < OLDER)
                 return -EHOSTDOWN;
         f->copy.mine = (struct lines){0};
@@ -272,11 +278,11 @@ static int greet(struct follow *f)
                 hear_text(&r, why, sizeof(why));
                 prepare(f, &r);
                 if (m->node_count == 0) {
-                        mirror_say(m, "the owner %s", why);
+                        mirror_say(m, "the primary %s", why);
                         return -EAGAIN;
                 }
                 if (f->node + 1 == m->node_count)
-                        mirror_say(m, "waits for a node that has the group");
+                        mirror_say(m, "waiting for a node to become the primary");
                 return -EHOSTDOWN;
         }
         if (tag != SAY_WELCOME)
@@ -319,7 +325,7 @@ static void show(struct follow *f)
                                .kept_aside = c->kept_aside};
 
         text_copy(is.text, sizeof(is.text), c->why);
-        text_copy(is.lacks, sizeof(is.lacks), c->unfinished > 0 ? c->why : "");
+        text_copy(is.lacks, sizeof(is.lacks), c->unfinished > 0 && c->why[0] ? c->why : f->unpublished);
         text_copy(is.left, sizeof(is.left), f->look.left);
         mirror_set(f->m, &is);
 }
@@ -410,7 +416,9 @@ static void dress_root(struct follow *f)
         is->mtime = item_time(&st.st_mtim);
         int error = copy_dress(root, is);
         if (error)
-                text_format(f->copy.why, sizeof(f->copy.why), "its mode and owner: %s", strerror(-error));
+                text_format(f->copy.why, sizeof(f->copy.why),
+                            "cannot set the permissions and owner of %s: %s", f->m->tree.path,
+                            strerror(-error));
         f->root_is_new = error != 0;
 }
 
@@ -418,19 +426,42 @@ static bool has(const struct follow *f, const struct due *d)
 {
         struct stamp newest = lines_newest(&f->copy.mine);
 
-        return d->ms && newest.line == f->copy.line && newest.version >= d->version;
+        return d->ms > 0 && newest.line == f->copy.line && newest.version >= d->version;
 }
 
 /* No clocks are compared: it had all that there was when it asked. Where a sync takes many turns, it reaches an older one. */
 static void note_level(struct follow *f)
 {
+        int64_t level = 0;
+
         if (has(f, &f->newest)) {
-                f->level_ms = f->newest.ms;
+                level = f->newest.ms;
                 f->oldest = f->newest = (struct due){0};
         } else if (has(f, &f->oldest)) {
-                f->level_ms = f->oldest.ms;
+                level = f->oldest.ms;
                 f->oldest = f->newest;
         }
+        if (level > f->level_ms)
+                f->level_ms = level;
+}
+
+/* M17: a position is reported only when it would survive a power failure. */
+static int save_position(struct follow *f)
+{
+        struct stamp newest = lines_newest(&f->copy.mine);
+        struct mirror *m = f->m;
+
+        if (stamp_compare(newest, f->durable) == 0)
+                return 0;
+        int error = manifest_sync(m->manifest);
+        if (error)
+                return error;
+        f->durable = newest;
+        pthread_mutex_lock(&m->lock);
+        m->is.reach = newest;
+        pthread_mutex_unlock(&m->lock);
+        mirror_ring(m);
+        return 0;
 }
 
 /* Its position, for whoever compares copies when the owner is gone. */
@@ -441,13 +472,15 @@ static int settle(struct follow *f)
         if (!copy_owes(&f->copy))
                 return 0;
         int error = copy_settle(&f->copy);
+        error = error ? error : save_position(f);
+        if (error)
+                return error;
         note_level(f);
         pthread_mutex_lock(&m->lock);
-        m->is.reach = lines_newest(&f->copy.mine);
         m->is.level_ms = f->level_ms;
         pthread_mutex_unlock(&m->lock);
         mirror_ring(m);
-        return error;
+        return 0;
 }
 
 /* It may be on its way for long. */
@@ -493,6 +526,7 @@ int follow_turn(struct follow *f)
         small_end(&f->copy.small);
         if (f->along)
                 along_clear(f->along);
+        error = error ? error : save_position(f);
         if (error)
                 return error;
         if (f->copy.unfinished == 0)
@@ -509,8 +543,9 @@ int follow_turn(struct follow *f)
         f->all = false;
         dress_root(f);
         note_level(f); /* by the sync of this batch */
-        f->newest = (struct due){.version = told.version, .ms = now};
-        if (!f->oldest.ms)
+        f->newest = (struct due){.version = told.version, .ms = now - told.unpublished_ms}; /* M20 */
+        text_copy(f->unpublished, sizeof(f->unpublished), told.why);
+        if (f->oldest.ms <= 0)
                 f->oldest = f->newest;
         note_level(f);
         show(f);
@@ -536,11 +571,15 @@ int follow_connect(struct follow *f, int fd)
         int error = greet(f);
         if (error)
                 follow_disconnect(f);
+        else
+                atomic_store(&f->m->connected, true);
         return error;
 }
 
 void follow_disconnect(struct follow *f)
 {
+        if (atomic_exchange(&f->m->connected, false))
+                mirror_ring(f->m);
         mirror_hang_on(f->m, -1);
         wire_close(f->wire);
         f->wire = NULL;
@@ -552,6 +591,7 @@ void follow_prepare(struct follow *f, struct mirror *m)
                 .m = m,
                 .patience = PATIENCE,
                 .done_ms = mirror_now_ms(),
+                .look_at = mirror_now_ms() + WHOLE,
                 .copy = {.tree = &m->tree,
                          .manifest = m->manifest,
                          .hash = m->hash,
@@ -566,6 +606,7 @@ void follow_prepare(struct follow *f, struct mirror *m)
                 .look = {.tree = &m->tree, .manifest = m->manifest, .stop = &m->stop, .busy = m->busy}};
         f->along = along_new();
         account_settle(m, &f->copy.mine);
+        (void)save_position(f);
         copy_recover(&f->copy);
 }
 
@@ -609,15 +650,19 @@ static void tell_error(const struct follow *f, int error)
         case -EAGAIN:
         case -EHOSTDOWN:
         case -ECANCELED: return;
-        case -EACCES: mirror_say(m, "the owner has another key"); return;
+        case -EACCES: mirror_say(m, "authentication with the primary failed: the keys differ"); return;
         case -ENOSPC: manifest_spare(m->manifest_path, false); __attribute__((fallthrough));
         case -EDQUOT:
         case -EIO:
         case -ENOMEM:
-        case -EROFS: mirror_say(m, "it cannot write down what it does: %s", strerror(-error)); return;
+        case -EROFS:
+                mirror_say(m, "cannot write the files or the manifest %s: %s", m->manifest_path,
+                           strerror(-error));
+                return;
         default:
                 if (f->node == 0) /* the last of those that were asked speaks, or the log has each for ever */
-                        mirror_say(m, "the owner does not answer: %s", strerror(-error));
+                        mirror_say(m, "the primary does not answer on TCP port %u: %s", m->port,
+                                   strerror(-error));
         }
 }
 

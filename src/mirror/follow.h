@@ -24,6 +24,8 @@ struct follow {
         unsigned names;            /* former ones, heard since the oldest were forgotten */
         bool cuts;                 /* the owner knows CHUNKS */
         int64_t level_ms;          /* mirror_now_ms() when it had everything */
+        struct stamp durable;      /* the position that the manifest has on disk */
+        char unpublished[SAY_WHY]; /* why the primary has not published its latest changes; may be "" */
         struct due oldest, newest; /* of those that it has not reached */
         struct along *along;
         struct item root; /* what the tree's own directory is to be like; kind GONE: not told */
@@ -32,7 +34,7 @@ struct follow {
         uint32_t patience; /* ms that the owner may wait for news with its answer */
         size_t node;       /* of m->nodes: who is called */
         int64_t older_ms;  /* since when only older timelines are heard of; 0: they are not */
-        int64_t look_at;   /* mirror_now_ms() of the next whole look where the kernel tells nothing, */
+        int64_t look_at;   /* mirror_now_ms() of the next full scan, */
         int64_t rest_at;   /* and of the next one at files that rest (busy.h) */
 };
 

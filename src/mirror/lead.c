@@ -21,9 +21,39 @@
 #define SHARE      10      /* and so many times what the last one took, */
 #define SHARE_TOLD 500     /* where all but a little is told; */
 #define LONGEST    1800000 /* but not longer than that: haven-mirror(5) */
-#define SYNC       30000   /* ms between syncs, for a power cut (M7) */
 #define YOUNG      60000   /* ms that making a database may take; */
 #define KEEP       100000  /* names of deleted files: who was away longer is told everything */
+
+#define UNKNOWN_AGE UINT32_MAX /* ms, of a change that the first scan finds */
+
+static int64_t earlier(int64_t a, int64_t b)
+{
+        return a < b ? a : b;
+}
+
+int64_t lead_unpublished(const struct lead *l)
+{
+        const struct pending_file *oldest = pending_oldest(&l->look.pending);
+
+        return earlier(l->unscanned_ms, oldest ? oldest->since_ms : SERVE_NOTHING);
+}
+
+/* M20. `idle`: the next event is noticed at once. Otherwise this thread may be held up while events are waiting. */
+static void tell_unpublished(struct lead *l, bool idle)
+{
+        const struct pending_file *oldest = pending_oldest(&l->look.pending);
+        int64_t since = earlier(lead_unpublished(l), idle ? SERVE_NOTHING : l->events_ms);
+        char why[TREE_WHY];
+
+        if (oldest && oldest->since_ms == since)
+                text_format(why, sizeof(why), "the primary has not read the latest changes to %s",
+                            oldest->path);
+        else if (l->unread[0])
+                text_format(why, sizeof(why), "on the primary: %s", l->unread);
+        else
+                text_copy(why, sizeof(why), "the primary has not scanned for the latest changes");
+        serve_unpublished(l->m->serve, since, why);
+}
 
 static void read_events(struct lead *l)
 {
@@ -38,10 +68,10 @@ static void show(struct lead *l)
                                .kept_aside = l->kept_aside};
 
         if (l->look.errors > 0 && !l->begun)
-                text_format(is.text, sizeof(is.text), "%s: nothing is told until it can be read",
+                text_format(is.text, sizeof(is.text), "%s; replication cannot start until this is resolved",
                             l->look.why);
         else if (!l->begun)
-                text_copy(is.text, sizeof(is.text), "looks at all files before it tells them");
+                text_copy(is.text, sizeof(is.text), "scanning all files before replication starts");
         else
                 text_copy(is.text, sizeof(is.text), l->unread);
         text_copy(is.left, sizeof(is.left), l->look.left);
@@ -61,7 +91,8 @@ static void see_up_to(struct lead *l, uint64_t version)
 /* Only a look at everything comes back to what could not be read, and its old name may be gone from the copies by then. */
 static void look_soon(struct lead *l)
 {
-        int64_t pause = SHARE * l->took, soon = mirror_now_ms() + (pause > WHOLE ? pause : WHOLE);
+        int64_t least = l->unscanned_ms == SERVE_NOTHING ? REST : WHOLE; /* a first error may be transient */
+        int64_t pause = SHARE * l->took, soon = mirror_now_ms() + (pause > least ? pause : least);
 
         if (!l->among && l->whole_at > soon)
                 l->whole_at = soon;
@@ -73,14 +104,19 @@ static bool look_once(struct lead *l)
         struct mirror *m = l->m;
         struct look *k = &l->look;
         uint64_t before = k->version, sight = l->sight;
+        int64_t since = earlier(lead_unpublished(l), l->events_ms), after = k->after_ms;
+        unsigned deferred = l->quick ? 0 : PENDING_AGAIN;
         struct marks marks = {0};
 
+        k->after_ms = l->events_ms;
+        l->events_ms = mirror_now_ms();
         read_events(l);
         if (!l->quick)
                 marks_move(&k->again, &marks);
         marks_move(&m->marks, &marks);
         if (mirror_now_ms() >= l->rest_at) {
                 marks_move(&k->resting, &marks);
+                deferred |= PENDING_RESTING;
                 l->rest_at = mirror_now_ms() + REST;
         }
         if (marks.whole) /* that is another look's */
@@ -90,7 +126,10 @@ static bool look_once(struct lead *l)
         uint64_t put_off = k->put_off, errors = k->errors;
         k->put_off = k->errors = 0;
         manifest_begin(m->manifest);
+        pending_scan_begin(&k->pending, deferred);
         look_at_marked(k, &marks);
+        pending_scan_end(&k->pending);
+        k->after_ms = after;
         if (!l->quick && m->watch && k->put_off == 0 && k->errors == 0 && !k->again.whole &&
             l->whole_at != 0 && !l->among)
                 see_up_to(l, before);
@@ -105,6 +144,9 @@ static bool look_once(struct lead *l)
                 text_copy(l->unread, sizeof(l->unread), k->why);
                 look_soon(l);
         }
+        if (k->errors > 0 || l->whole_at == 0)
+                l->unscanned_ms = earlier(l->unscanned_ms, since);
+        atomic_store(&m->scanned_ms, mirror_now_ms());
         if (l->among) {
                 k->put_off += put_off;
                 k->errors += errors;
@@ -117,6 +159,7 @@ static void tell(struct lead *l)
         if (!l->begun)
                 return;
         serve_news(l->m->serve, l->look.version, l->sight);
+        tell_unpublished(l, false);
         l->told = l->look.version;
 }
 
@@ -146,6 +189,7 @@ static bool between(void *user)
 {
         struct lead *l = user;
 
+        atomic_store(&l->m->scanned_ms, mirror_now_ms());
         if (l->begun) {
                 int64_t due = l->whole_at;
                 l->whole_at = INT64_MAX;
@@ -171,14 +215,16 @@ bool lead_look_whole(struct lead *l)
         struct mirror *m = l->m;
         int64_t began = mirror_now_ms();
         uint64_t before = l->look.version, sight = l->sight;
+        int64_t since = earlier(l->unscanned_ms, l->events_ms);
 
+        l->look.after_ms = since;
         l->look.files = 0;
         read_events(l); /* M3: what is marked from now on is looked at after this */
         l->whole_at = INT64_MAX;
         l->look.errors = l->look.put_off = 0;
         l->among = true;
-        bool whole = look_whole(&l->look, between, l);
-        whole &= l->whole_at != 0; /* else events were lost meanwhile, or what a look found */
+        bool scanned = look_whole(&l->look, between, l);
+        bool whole = scanned && l->whole_at != 0; /* else events were lost meanwhile, or what a look found */
         l->among = false;
         text_copy(l->unread, sizeof(l->unread), l->look.errors > 0 ? l->look.why : "");
         manifest_begin(m->manifest);
@@ -194,10 +240,14 @@ bool lead_look_whole(struct lead *l)
                 manifest_former_prune(m->manifest);
         }
         if (manifest_commit(m->manifest) < 0) {
-                whole = false;
+                whole = scanned = false;
                 l->sight = sight;
         }
         manifest_relax(m->manifest);
+        if (!scanned || l->look.errors > 0)
+                l->unscanned_ms = earlier(l->unscanned_ms, since);
+        else
+                l->unscanned_ms = m->watch && whole ? SERVE_NOTHING : began;
         int64_t now = mirror_now_ms(), each = (int64_t)l->look.files / FILES_A_MS;
         l->took = now - began;
         if (!l->begun && l->took > each) /* it has read them all, and no later one does */
@@ -252,8 +302,11 @@ int lead_open(struct lead *l)
 
         l->look.inherits = !l->before;
         l->look.version = 1;
-        l->begun = false;
-        l->sight = 0;
+        l->begun = l->unpublished = false;
+        l->sight = l->synced = l->checkpoint = 0;
+        l->sync_at = 0;
+        l->events_ms = mirror_now_ms();
+        l->unscanned_ms = l->events_ms - UNKNOWN_AGE;
         if (error)
                 return error;
         serve_prepare(m->serve, m->seed);
@@ -271,26 +324,14 @@ int lead_open(struct lead *l)
         if (error)
                 return error;
         l->sight = l->look.version;
+        l->begun_ms = mirror_now_ms();
+        tell_unpublished(l, false);
         serve_begin(m->serve, &m->tree, m->epoch, m->seed, l->look.line, l->look.version, &l->past,
                     l->before);
         l->begun = l->lacks = true;
         tell(l);
         show(l);
         return 0;
-}
-
-static void sync_now(struct lead *l)
-{
-        struct mirror *m = l->m;
-        uint64_t version = l->look.version;
-
-        l->sync_at = mirror_now_ms() + SYNC;
-        if (version == l->synced || tree_sync(&m->tree) < 0)
-                return;
-        l->synced = version;
-        manifest_begin(m->manifest);
-        manifest_set_number(m->manifest, "synced", version);
-        (void)manifest_commit(m->manifest);
 }
 
 static int pause_of(const struct lead *l)
@@ -302,24 +343,6 @@ static int pause_of(const struct lead *l)
         if (l->look.resting.count > 0 && l->rest_at < next)
                 next = l->rest_at;
         return next > now ? (int)(next - now < 1000 ? next - now : 1000) : 0;
-}
-
-void lead_finish(struct lead *l)
-{
-        struct mirror *m = l->m;
-
-        busy_wake(m->busy);
-        l->rest_at = 0;
-        for (int i = 0; i < 200 && !atomic_load(&m->stop); i++) {
-                if (!m->watch)
-                        lead_look_whole(l);
-                bool any = lead_look(l);
-                if (!any && !marks_any(&l->look.again) && l->sight == l->look.version)
-                        break;
-                mirror_wait(m, SOON);
-        }
-        if (!serve_settle(m->serve, l->look.version, (int)atomic_load(&m->settle_ms)))
-                mirror_say(m, "a copy has not come level in time");
 }
 
 void lead_prepare(struct lead *l, struct mirror *m)
@@ -338,9 +361,10 @@ void lead_end(struct lead *l)
 {
         struct mirror *m = l->m;
 
-        serve_end(m->serve, "is not the owner");
+        serve_end(m->serve, "has stopped sending files");
         marks_move(&l->look.again, &m->marks); /* for whoever looks next */
         marks_move(&l->look.resting, &m->marks);
+        pending_clear(&l->look.pending);
         m->looked = l->begun && m->watch && l->whole_at != 0;
 }
 
@@ -387,6 +411,18 @@ static void look_and_tell(struct lead *l)
         tell(l);
 }
 
+static void wait_for_events(struct lead *l)
+{
+        struct mirror *m = l->m;
+        bool idle = !marks_any(&m->marks) && (!m->watch || watch_pending(m->watch) == 0);
+
+        tell_unpublished(l, idle);
+        mirror_wait(m, pause_of(l));
+        if (idle)
+                l->events_ms = mirror_now_ms();
+        tell_unpublished(l, false);
+}
+
 /* One round. False: its part is over. */
 static bool go_on(struct lead *l)
 {
@@ -394,7 +430,7 @@ static bool go_on(struct lead *l)
         int error = l->begun ? 0 : lead_open(l);
 
         if (error && error != -ECANCELED) {
-                mirror_say(m, "its manifest cannot be written: %s", strerror(-error));
+                mirror_say(m, "cannot write the manifest %s: %s", m->manifest_path, strerror(-error));
                 mirror_wait(m, REST);
         }
         if (error)
@@ -404,7 +440,7 @@ static bool go_on(struct lead *l)
                 return false;
         }
         if (serve_heard(m->serve) > l->look.line) { /* a split has healed, and this side goes on */
-                serve_end(m->serve, "begins a new timeline");
+                serve_end(m->serve, "is restarting replication after a split brain");
                 l->begun = false;
                 return true;
         }
@@ -413,9 +449,8 @@ static bool go_on(struct lead *l)
         look_and_tell(l);
         lack_no_more(l);
         show(l);
-        if (mirror_now_ms() >= l->sync_at)
-                sync_now(l);
-        mirror_wait(m, pause_of(l));
+        lead_sync_when_due(l);
+        wait_for_events(l);
         return true;
 }
 
@@ -424,6 +459,7 @@ void lead_run(struct mirror *m)
         struct lead l;
 
         lead_prepare(&l, m);
+        atomic_store(&m->scanned_ms, mirror_now_ms());
         while (!atomic_load(&m->stop) && go_on(&l))
                 ;
         lead_end(&l);

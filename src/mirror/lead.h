@@ -12,7 +12,15 @@ struct lead {
         uint64_t before;   /* with which it goes on: account_open() */
         int64_t took;      /* ms: the last look at everything */
         uint64_t sight;    /* up to that version nothing is out of sight (M6) */
-        uint64_t told, synced;
+        uint64_t told;
+        int64_t begun_ms;
+        /* M20; all times by mirror_now_ms() */
+        int64_t events_ms;    /* the events up to this time have been processed */
+        int64_t unscanned_ms; /* changes after this time may be found only by a full scan; or SERVE_NOTHING */
+        /* lead_sync.c */
+        uint64_t synced, checkpoint; /* the version that is on disk; that of the manifest on disk */
+        int64_t synced_ms, checkpoint_ms;
+        bool unpublished; /* as recorded in the manifest */
         uint64_t kept_aside;
         char unread[TREE_WHY];              /* what could not be read, since the last whole look */
         int64_t whole_at, sync_at, rest_at; /* by mirror_now_ms() */
@@ -32,7 +40,12 @@ int lead_open(struct lead *l);
 bool lead_look(struct lead *l);
 /* One at everything. False: it has to be done again. */
 bool lead_look_whole(struct lead *l);
-/* Tells what is still to be told, and waits until the copies have it: nobody writes any more. */
+/* The time after which changes may be unpublished, apart from unread events; or SERVE_NOTHING. */
+int64_t lead_unpublished(const struct lead *l);
+/* Makes everything that is published durable on this node. */
+void lead_sync(struct lead *l);
+void lead_sync_when_due(struct lead *l);
+/* Publishes the last changes, waits for the replicas, and sets `m->handover`. */
 void lead_finish(struct lead *l);
 /* Answers nobody any more. */
 void lead_end(struct lead *l);

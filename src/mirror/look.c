@@ -3,12 +3,13 @@
 #include "base/text.h"
 #include "mirror/content.h"
 #include "mirror/foreign.h"
+#include "mirror/listing.h"
 #include "mirror/names.h"
 #include "mirror/young.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -270,9 +271,9 @@ static const char *left_alone(const struct look *l, int fd, const char *dir, con
         if (S_ISREG(st->st_mode) || S_ISLNK(st->st_mode))
                 return NULL;
         if (!S_ISDIR(st->st_mode))
-                return "is no file";
+                return "is a socket, FIFO or device and is not replicated";
         if (tree_is_mount(l->tree, dir, name))
-                return "is mounted there";
+                return "is a mount point and is not replicated";
         return foreign_is_database(fd, name) ? FOREIGN_DATABASE : NULL;
 }
 
@@ -344,6 +345,26 @@ static bool take_back(struct look *l, const char *dir, const char *name, const s
         return true;
 }
 
+static void cannot_stat(struct look *l, const char *dir, const char *name)
+{
+        text_format(l->why, sizeof(l->why), "%s%s%s cannot be read: %s", dir, dir[0] ? "/" : "", name,
+                    strerror(errno));
+        l->errors++;
+}
+
+/* M20: the file has a change that is not published by this scan. */
+static void defer(struct look *l, const char *dir, const char *name, enum pending_kind kind)
+{
+        if (l->line && !pending_add(&l->pending, dir, name, kind, l->after_ms))
+                l->again.whole = true;
+}
+
+/* A file that is open for writing has no recorded ctime, and may nevertheless be as it was published. */
+static bool has_changed(const struct row *r, const struct stat *st)
+{
+        return r->ctime != 0 || r->is.size != (uint64_t)st->st_size || r->is.mtime != item_time(&st->st_mtim);
+}
+
 /* `old` is what the manifest has of the name; NULL: nothing. True: it is a directory that is new here. */
 static bool compare(struct look *l, int fd, const char *dir, const char *name, struct row *old)
 {
@@ -353,9 +374,9 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
         int64_t ctime;
 
         l->files++;
-        if (fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == -1) {
+        if (tree_stat(l->tree, fd, name, &st) == -1) {
                 if (errno != ENOENT)
-                        l->errors++;
+                        cannot_stat(l, dir, name);
                 else if (old)
                         vanish(l, dir, old);
                 return false;
@@ -375,6 +396,8 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
             busy_rests(l->busy, dir, name, item_time(&now))) {
                 if (runs)
                         say_left(l, dir, name, FOREIGN_RUN);
+                else if (has_changed(old, &st))
+                        defer(l, dir, name, PENDING_RESTING);
                 marks_add_name(&l->resting, dir, name);
                 return false;
         }
@@ -384,12 +407,14 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
                 break; /* its end may be told of another name */
         case CONTENT_READ: break;
         case CONTENT_ERROR: l->errors++; return false;
-        case CONTENT_LATER:
+        case CONTENT_LATER: defer(l, dir, name, PENDING_AGAIN); __attribute__((fallthrough));
+        case CONTENT_PARTIAL:
                 l->put_off++;
                 marks_add_name(&l->again, dir, name);
                 return false;
         case CONTENT_GONE: marks_add_name(&l->again, dir, name); return false;
         }
+        pending_remove(&l->pending, dir, name);
         if (is.kind != ITEM_LEFT)
                 forget_left(l, dir, name);
         if (is.kind == ITEM_FILE && ctime == 0 && foreign_is_image(fd, name))
@@ -413,68 +438,6 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
 
 /* --- one directory --- */
 
-struct names {
-        size_t count, room;
-        char **name;
-};
-
-static void names_free(struct names *n)
-{
-        for (size_t i = 0; i < n->count; i++)
-                free(n->name[i]);
-        free(n->name);
-}
-
-static int by_text(const void *a, const void *b)
-{
-        return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
-static int add_name(struct names *n, const char *name)
-{
-        if (n->count == n->room) {
-                size_t room = n->room ? 2 * n->room : 32;
-                char **more = realloc(n->name, room * sizeof(*more));
-                if (!more)
-                        return -ENOMEM;
-                n->name = more;
-                n->room = room;
-        }
-        n->name[n->count] = strdup(name);
-        return n->name[n->count] ? (n->count++, 0) : -ENOMEM;
-}
-
-/* 0 or a negative errno: then nothing is known of what is there (M2). */
-static int read_names(int fd, const char *dir, struct names *ret_names)
-{
-        struct names n = {0};
-        int error = 0, own = dup(fd);
-        DIR *d = own == -1 ? NULL : fdopendir(own);
-
-        if (!d) {
-                error = -errno;
-                if (own != -1)
-                        close(own);
-                return error;
-        }
-        rewinddir(d);
-        for (struct dirent *e; errno = 0, !error && (e = readdir(d));)
-                if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
-                    !tree_passes_over(dir, e->d_name))
-                        error = add_name(&n, e->d_name);
-        if (!error && errno)
-                error = -errno;
-        closedir(d);
-        if (error) {
-                names_free(&n);
-                return error;
-        }
-        if (n.count > 1)
-                qsort(n.name, n.count, sizeof(*n.name), by_text);
-        *ret_names = n;
-        return 0;
-}
-
 static void mark_itself(struct look *l, const char *dir)
 {
         char above[ITEM_PATH];
@@ -496,7 +459,7 @@ static void cannot_visit(struct look *l, const char *dir, int error)
 }
 
 /* Before the file `i` is read, in a directory of which nothing is known yet. */
-static void fetch(int fd, const struct names *n, size_t i)
+static void fetch(int fd, const struct listing *n, size_t i)
 {
         if (i == 0)
                 for (size_t k = 0; k < AHEAD && k < n->count; k++)
@@ -510,9 +473,9 @@ static void visit(struct look *l, const char *dir, bool all, struct marks *below
 {
         char path[ITEM_PATH];
         int fd = tree_directory(l->tree, dir);
-        struct names names = {0};
+        struct listing names = {0};
         struct rows rows;
-        int error = fd < 0 ? fd : read_names(fd, dir, &names);
+        int error = fd < 0 ? fd : listing_read(fd, dir, &names);
 
         if (error) {
                 if (fd >= 0)
@@ -522,7 +485,7 @@ static void visit(struct look *l, const char *dir, bool all, struct marks *below
         }
         if (dir[0] && foreign_is_database(fd, ".")) { /* since this look began */
                 mark_itself(l, dir);
-                names_free(&names);
+                listing_free(&names);
                 close(fd);
                 return;
         }
@@ -545,7 +508,7 @@ static void visit(struct look *l, const char *dir, bool all, struct marks *below
                 i++;
         }
         rows_free(&rows);
-        names_free(&names);
+        listing_free(&names);
         close(fd);
 }
 
@@ -671,8 +634,7 @@ bool look_whole(struct look *l, bool (*between)(void *user), void *user)
         bool whole = true;
 
         if (foreign_is_database(l->tree->root, ".")) {
-                text_format(l->why, sizeof(l->why),
-                            "%s is a database, and is not mirrored: see haven-databases(5)", l->tree->path);
+                text_format(l->why, sizeof(l->why), "%s " FOREIGN_DATABASE, l->tree->path);
                 l->errors++;
                 return false;
         }

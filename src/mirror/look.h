@@ -7,6 +7,7 @@
 #include "mirror/busy.h"
 #include "mirror/manifest.h"
 #include "mirror/marks.h"
+#include "mirror/pending.h"
 #include "mirror/tree.h"
 
 #include <stdatomic.h>
@@ -23,7 +24,10 @@ struct look {
         struct marks again;      /* what the next look has to begin with */
         struct marks resting;    /* has busy files, to be looked at in a second */
         struct busy *busy;
-        int64_t young; /* ns: what is not older belongs to the database that is found beside it */
+        struct pending
+                pending; /* on the primary: the files in `again` and `resting` that have unpublished changes */
+        int64_t after_ms; /* the changes that this scan finds were made after this time */
+        int64_t young;    /* ns: what is not older belongs to the database that is found beside it */
 
         /* of this look, for whoever clears them */
         uint64_t files, changes;

@@ -18,6 +18,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <sodium.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,9 +40,11 @@ static struct {
         pthread_t thread;
         atomic_bool ended; /* its thread has nothing left to do */
         enum mirror_mark mark;
-        bool found;         /* it has files */
-        int64_t chosen_at;  /* when a person said that they are the truth; 0: nobody has */
-        char why[TREE_WHY]; /* no role can be played */
+        bool found;                  /* it has files */
+        int64_t chosen_at;           /* when a person said that they are the truth; 0: nobody has */
+        char why[TREE_WHY];          /* no role can be played */
+        struct mirror_reboot reboot; /* of the timeline `rebooted` */
+        uint64_t rebooted;
         bool shielded;
         int64_t shield_at;
         bool shield_denied, mark_denied; /* the missing privilege has been logged */
@@ -49,8 +52,14 @@ static struct {
         int64_t try_at, said_at;
 } self;
 
-static _Noreturn void give_up(const char *why)
+static _Noreturn __attribute__((format(printf, 1, 2))) void give_up(const char *format, ...)
 {
+        char why[1024];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(why, sizeof(why), format, args);
+        va_end(args);
         log_error("%s", why);
         exit(EXIT_FAILURE);
 }
@@ -92,8 +101,8 @@ static bool judge_mark(void)
                 return false;
         }
         if (error || failed) {
-                text_format(self.why, sizeof(self.why), "%s cannot be marked: %s", m->tree.path,
-                            strerror(error ? -error : -failed));
+                text_format(self.why, sizeof(self.why), "cannot mark %s as a mirrored directory: %s",
+                            m->tree.path, strerror(error ? -error : -failed));
                 return false;
         }
         if (strcmp(mark, known) == 0)
@@ -101,7 +110,7 @@ static bool judge_mark(void)
         self.mark = MIRROR_LOST;
         text_format(
                 self.why, sizeof(self.why),
-                "%s is not the directory that was mirrored: is its disk mounted? If it is a new one: %s --force %s",
+                "%s is not the directory that was mirrored: mount its disk, or run '%s --force %s' if the disk is new",
                 m->tree.path, m->node_count > 0 ? "haven-mirror" : "haven files", m->tree.path);
         return false;
 }
@@ -137,12 +146,14 @@ static bool open_tree_again(void)
                 log_warning("%s: change notification is unavailable, so changes are found by scanning: %s",
                             m->tree.path, privilege_explain(capability, -EPERM, cause));
         } else if (!m->watch)
-                log_info("%s: changes are found by looking, for the kernel does not tell them: %s",
+                log_info("%s: change notification is unavailable, so changes are found by scanning: %s",
                          m->tree.path, strerror(errno));
         (void)content_learn(m->tree.part[TREE_NEW]);
-        m->is.reach = account_reach(m);
         account_seed(m, NULL);
-        atomic_store(&m->opened, manifest_number(m->manifest, "opened"));
+        self.reboot = account_verify(m);
+        self.rebooted = manifest_number(m->manifest, "opened");
+        m->is.reach = account_reach(m);
+        atomic_store(&m->opened, self.rebooted);
         self.found = !tree_is_empty(&m->tree);
         self.why[0] = '\0';
         return true;
@@ -197,8 +208,9 @@ static void begin(enum mirror_goal goal)
 
         self.why[0] = '\0';
         if (goal == MIRROR_LEAD && !m->is.reach.line && !self.want.begin) {
-                text_copy(self.why, sizeof(self.why),
-                          "this node has no whole copy, so it cannot be the owner"); /* M19 */
+                text_copy(
+                        self.why, sizeof(self.why),
+                        "this node cannot become the primary, because its initial synchronization is incomplete"); /* M19 */
                 return;
         }
         if (goal == MIRROR_LEAD && !m->hash) {
@@ -210,6 +222,8 @@ static void begin(enum mirror_goal goal)
         text_copy(m->epoch, sizeof(m->epoch), self.want.epoch);
         if (ip_parse(self.want.owner, &m->owner) < 0)
                 m->owner = (struct ip){0};
+        if (goal == MIRROR_LEAD)
+                m->handover = (struct mirror_handover){0};
         atomic_store(&m->stop, false);
         atomic_store(&m->finish, false);
         atomic_store(&self.ended, false);
@@ -329,7 +343,14 @@ static void say(void)
                 s.order = 0; /* it is on its way there */
         s.line = is.reach.line;
         s.version = is.reach.version;
-        s.own = s.line && s.line == atomic_load(&self.m.opened);
+        s.opened = s.line ? atomic_load(&self.m.opened) : 0;
+        if (s.opened && s.opened == self.rebooted)
+                s.reboot = self.reboot;
+        if (self.runs != MIRROR_LEAD)
+                s.handover = self.m.handover;
+        s.connected = atomic_load(&self.m.connected);
+        s.sent_ms = mirror_now_ms();
+        s.idle_ms = age(atomic_load(&self.m.scanned_ms));
         if (s.line && self.mark != MIRROR_LOST && self.mark != MIRROR_UNKNOWN)
                 s.mark = MIRROR_COPY;
         s.chosen = self.chosen_at != 0;
@@ -379,13 +400,14 @@ static bool take_orders(void)
 
         for (size_t n; (n = hear(text, sizeof(text), MSG_DONTWAIT)) > 0;) {
                 if (!mirror_want_read(text, n, &want)) {
-                        log_error("a message of the core is passed over");
+                        log_error("%s: ignoring an invalid message from haven-core", self.settings.path);
                         continue;
                 }
                 self.want = want;
                 atomic_store(&self.m.settle_ms, want.settle_ms);
                 serve_pace(self.m.serve, want.rate);
                 serve_name_nodes(self.m.serve, want.others);
+                serve_name_heir(self.m.serve, want.heir);
                 any = true;
         }
         return any;
@@ -438,7 +460,8 @@ static void open_door(const struct ip *ip, uint32_t id, door_fn *fn, void *user)
                         usleep(50000);
         }
         if (error)
-                give_up("another haven-mirror keeps this tree");
+                give_up("%s: cannot accept connections: %s%s", self.settings.path, strerror(-error),
+                        error == -EADDRINUSE ? "; another haven-mirror is running for this directory" : "");
 }
 
 static void open_doors(void)
@@ -471,7 +494,7 @@ static void set_up(void)
         struct serve_setup serve = {.manifest = self.settings.manifest};
 
         if (!mirror_settings_read(text, hear(text, sizeof(text), 0), &self.settings))
-                give_up("the first message is no settings");
+                give_up("received invalid settings from the parent process");
         explicit_bzero(text, sizeof(text));
         text_copy(m->node, sizeof(m->node), self.settings.node);
         m->id = text_id(self.settings.name);
@@ -483,19 +506,20 @@ static void set_up(void)
         pthread_mutex_init(&m->lock, NULL);
         if (sodium_hex2bin(m->secret, sizeof(m->secret), self.settings.secret, strlen(self.settings.secret),
                            NULL, NULL, NULL) != 0)
-                give_up("the secret is none");
+                give_up("received an invalid key from the parent process");
         memcpy(serve.secret[0].bytes, m->secret, sizeof(m->secret));
         take_receivers(&serve);
         take_owners();
         make_place();
         m->serve = serve_new(&serve);
         if (!m->serve || !m->busy || m->bell == -1)
-                give_up("no memory");
+                give_up("%s: cannot start: out of memory or file descriptors", self.settings.path);
         open_doors();
         m->manifest_path = self.settings.manifest;
         int error = manifest_open(m->manifest_path, true, &m->manifest);
         if (error)
-                give_up("its manifest cannot be opened");
+                give_up("%s: cannot open the manifest %s: %s", self.settings.path, m->manifest_path,
+                        strerror(-error));
 }
 
 int main(int argc, char **argv)
@@ -512,7 +536,7 @@ int main(int argc, char **argv)
         signal(SIGIO, SIG_IGN); /* of leases that somebody waits for (content.c) */
         umask(077);
         if (sodium_init() < 0)
-                give_up("libsodium cannot be used");
+                give_up("cannot initialize libsodium");
         set_up();
         for (;;) {
                 struct pollfd fds[] = {{.fd = MIRROR_FD, .events = POLLIN},

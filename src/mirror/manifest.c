@@ -178,7 +178,7 @@ bool next(struct manifest *m, sqlite3_stmt *s)
         if (r == SQLITE_ROW)
                 return true;
         if (r != SQLITE_DONE)
-                fail(m, "cannot be used");
+                fail(m, "query failed");
         sqlite3_reset(s);
         return false;
 }
@@ -303,7 +303,8 @@ int manifest_open(const char *path, bool write, struct manifest **ret_manifest)
                 manifest_close(m);
                 if (error != -EUCLEAN || !write || try > 0)
                         return error;
-                log_warning("manifest: %s is damaged, or of another release: it is made anew", path);
+                log_warning("manifest: %s is damaged or has an unknown format; rebuilding it from the files",
+                            path);
                 remove_file(path);
         }
 }
@@ -393,4 +394,15 @@ int manifest_commit(struct manifest *m)
                 execute(m, "ROLLBACK");
         m->error = 0;
         return error;
+}
+
+int manifest_sync(struct manifest *m)
+{
+        sqlite3_file *wal = NULL;
+
+        assert(!m->begun);
+        if (sqlite3_file_control(m->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK || !wal ||
+            !wal->pMethods)
+                return -EIO;
+        return wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY) == SQLITE_OK ? 0 : -EIO;
 }

@@ -41,6 +41,8 @@ bool manifest_has_room(struct manifest *m);
 void manifest_begin(struct manifest *m);
 /* 0, or a negative errno: then nothing of it is there, and the next one may succeed. */
 int manifest_commit(struct manifest *m);
+/* Makes all commits so far survive a power failure. Outside of a transaction. 0 or -EIO. */
+int manifest_sync(struct manifest *m);
 
 /* Gives back the memory that work with all of it has taken. Outside of a transaction. */
 void manifest_relax(struct manifest *m);

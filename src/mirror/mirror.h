@@ -8,6 +8,7 @@
 #include "mirror/manifest.h"
 #include "mirror/marks.h"
 #include "mirror/serve.h"
+#include "mirror/talk.h"
 #include "mirror/tree.h"
 #include "mirror/watch.h"
 
@@ -52,9 +53,12 @@ struct mirror {
         _Atomic uint64_t
                 opened; /* the newest timeline that this node began; 0: none, or another was followed since */
 
-        atomic_bool stop;           /* the role ends as soon as it can, */
-        atomic_bool finish;         /* the owner's in good order: everybody has everything, */
-        _Atomic uint32_t settle_ms; /* or has had so much time for it */
+        atomic_bool stop;                /* the role ends as soon as it can, */
+        atomic_bool finish;              /* the owner's in good order: everybody has everything, */
+        _Atomic uint32_t settle_ms;      /* or has had so much time for it */
+        _Atomic int64_t scanned_ms;      /* when the primary's scans last made progress */
+        atomic_bool connected;           /* the primary has accepted this replica */
+        struct mirror_handover handover; /* written by the primary's thread; valid once that has ended */
 
         pthread_mutex_t lock; /* of what follows */
         int line;             /* another descriptor of the follower's connection; -1: there is none */
@@ -78,6 +82,8 @@ void mirror_set(struct mirror *m, const struct mirror_is *is);
 /* account.c: what this copy contains, over changes of roles and crashes. Each in a transaction of its own. */
 /* The hash that all copies share. `seed` NULL: as it was; false: there was none. */
 bool account_seed(struct mirror *m, const uint8_t *seed);
+/* M22: after a reboot, compares the files that this node published as primary after its last sync with the disk. Needs `m->hash`. */
+struct mirror_reboot account_verify(struct mirror *m);
 /* Where this copy is, with what a run as the owner has left. */
 struct stamp account_reach(struct mirror *m);
 /* That becomes part of what this copy contains (M7, M9), which waits for the disk. */

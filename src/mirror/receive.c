@@ -29,14 +29,14 @@ static const char usage[] =
         "Usage: haven-mirror [-c FILE] [--state-dir DIR]\n"
         "       haven-mirror --force DIRECTORY\n"
         "\n"
-        "Keeps mirrored directories of a cluster on this server, which is none of its nodes.\n"
+        "Replicates a cluster's mirrored directories to a server that is not a cluster node.\n"
         "\n"
-        "  -c, --config FILE      what 'haven files --receiver' prints on a node (" FILE_DEFAULT ")\n"
-        "      --state-dir DIR    what is known of the files (" STATE_DEFAULT ")\n"
-        "      --force DIRECTORY  it is on a new disk: fill it again\n"
-        "  -h, --help             print this and exit\n"
+        "  -c, --config FILE      configuration from 'haven files --receiver' (default: " FILE_DEFAULT ")\n"
+        "      --state-dir DIR    directory for the replication state (default: " STATE_DEFAULT ")\n"
+        "      --force DIRECTORY  declare that DIRECTORY is on a new disk and must be filled again\n"
+        "  -h, --help             print this help and exit\n"
         "\n"
-        "haven-mirror(8)\n";
+        "See haven-mirror(8).\n";
 
 /* One haven-mirror. */
 struct keeper {
@@ -158,9 +158,10 @@ static void describe(const struct mirror_said *s, char *text, size_t size)
         if (s->text[0])
                 text_copy(text, size, s->text);
         else if (s->unfinished > 0)
-                text_format(text, size, "lacks %llu files", (unsigned long long)s->unfinished);
+                text_format(text, size, "%llu file%s pending", (unsigned long long)s->unfinished,
+                            s->unfinished > 1 ? "s" : "");
         else
-                text_copy(text, size, s->behind_ms < 0 ? "is being filled" : "has everything");
+                text_copy(text, size, s->behind_ms < 0 ? "synchronizing" : "up to date");
 }
 
 static void tell_all(void)
@@ -169,7 +170,7 @@ static void tell_all(void)
         size_t n = text_format(text, sizeof(text), "STATUS=");
 
         for (size_t i = 0; i < self.file.count; i++)
-                n += text_format(text + n, sizeof(text) - n, "%s%s %s", i ? "; " : "",
+                n += text_format(text + n, sizeof(text) - n, "%s%s: %s", i ? "; " : "",
                                  self.keeper[i].tree->path, self.keeper[i].text);
         tell_systemd(text);
 }
@@ -189,7 +190,7 @@ static bool hear(struct keeper *k)
         describe(&said, is, sizeof(is));
         if (strcmp(is, k->text) != 0) {
                 text_copy(k->text, sizeof(k->text), is);
-                log_info("%s %s", k->tree->path, is);
+                log_info("%s: %s", k->tree->path, is);
                 tell_all();
         }
         return true;
@@ -219,7 +220,7 @@ static void serve(const sigset_t *waiting)
                         continue;
                 for (size_t i = 0; i < self.file.count; i++)
                         if (p[i].revents && !hear(&self.keeper[i])) {
-                                log_warning("%s: its haven-mirror has ended; starting it again",
+                                log_warning("%s: the replication process has exited; restarting it",
                                             self.keeper[i].tree->path);
                                 stop(&self.keeper[i]);
                         }
@@ -239,7 +240,7 @@ static int force(const char *path)
         int error = apart_order(path, "new");
 
         if (error)
-                fprintf(stderr, "haven-mirror: %s cannot be told: %s\n", path, strerror(-error));
+                fprintf(stderr, "haven-mirror: cannot mark %s as a new disk: %s\n", path, strerror(-error));
         return error ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
@@ -265,13 +266,14 @@ int receive_main(int argc, char **argv)
                 default: return 2;
                 }
         if (optind < argc) {
-                fprintf(stderr, "haven-mirror: unexpected '%s', see --help\n", argv[optind]);
+                fprintf(stderr, "haven-mirror: unexpected argument '%s'; see 'haven-mirror --help'\n",
+                        argv[optind]);
                 return 2;
         }
         if (receive_file_read(self.config, &self.file, on_mistake, NULL) < 0)
                 return 2;
         if (mkdir(self.state_dir, 0700) == -1 && errno != EEXIST) {
-                log_error("%s: %s", self.state_dir, strerror(errno));
+                log_error("cannot create the state directory %s: %s", self.state_dir, strerror(errno));
                 return EXIT_FAILURE;
         }
         for (size_t i = 0; i < self.file.count; i++)

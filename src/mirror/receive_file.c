@@ -21,7 +21,7 @@ static const char *only_value(struct tree *t, const struct entry *e)
 {
         if (!e->section && e->value_count == 1)
                 return e->value[0].text;
-        tree_mistake(t, e->place, "%s takes one value", e->word);
+        tree_mistake(t, e->place, "%s requires exactly one value", e->word);
         return "";
 }
 
@@ -32,8 +32,10 @@ static void take_owners(struct tree *t, const struct entry *e, struct receive_tr
 
         for (size_t i = 0; i < e->value_count && i < MIRROR_NODES; i++) {
                 if (ip_parse(e->value[i].text, &ip) < 0) {
-                        tree_mistake(t, e->place, "owners: '%s' is no numeric address, such as 10.0.0.1",
-                                     e->value[i].text);
+                        tree_mistake(
+                                t, e->place,
+                                "owners: '%s' is not an IP address; use a numeric address such as 10.0.0.1",
+                                e->value[i].text);
                         return;
                 }
                 char text[IP_TEXT];
@@ -55,19 +57,20 @@ static void take_setting(struct tree *t, const struct entry *e, struct receive_t
                 text_copy(to->name, sizeof(to->name), text);
         } else if (strcmp(e->word, "key") == 0) {
                 if (strlen(text) != 64 || text[strspn(text, "0123456789abcdef")])
-                        tree_mistake(t, e->place,
-                                     "key: 64 hexadecimal digits were expected"); /* not quoted */
+                        tree_mistake(t, e->place, "key: expected 64 hexadecimal digits"); /* not quoted */
                 else
                         text_copy(to->secret, sizeof(to->secret), text);
         } else if (strcmp(e->word, "port") == 0) {
                 char *end;
                 long port = strtol(text, &end, 10);
                 if (*end || port < 1 || port > 65535)
-                        tree_mistake(t, e->place, "port: '%s' is none, 1 to 65535 are", text);
+                        tree_mistake(t, e->place, "port: '%s' is not a valid port; use 1 to 65535", text);
                 to->port = (uint16_t)port;
         } else {
-                tree_mistake(t, e->place, "a mirror has no setting '%s' here: name, owners, port and key",
-                             e->word);
+                tree_mistake(
+                        t, e->place,
+                        "unknown setting '%s' in a mirror; valid settings are name, owners, port and key",
+                        e->word);
         }
 }
 
@@ -77,22 +80,26 @@ static void take_tree(struct tree *t, const struct entry *e, struct receive_file
         const char *path = e->title ? e->title : "";
 
         if (f->count == RECEIVE_TREES) {
-                tree_mistake(t, e->place, "%d mirrors are the most", RECEIVE_TREES);
+                tree_mistake(t, e->place, "too many mirrors; the maximum is %d", RECEIVE_TREES);
                 return;
         }
         *to = (struct receive_tree){.port = 6694};
         if (path[0] != '/' || path[1] == '\0' || !text_copy(to->path, sizeof(to->path), path) ||
             path[strlen(path) - 1] == '/')
-                tree_mistake(t, e->place, "'%s' is no directory: write mirror /srv/www { ... }", path);
+                tree_mistake(
+                        t, e->place,
+                        "'%s' is not a valid directory; use an absolute path without a trailing slash, as in: mirror /srv/www { ... }",
+                        path);
         for (size_t i = 0; i < f->count; i++)
                 if (strcmp(f->tree[i].path, to->path) == 0)
-                        tree_mistake(t, e->place, "mirror %s is there twice", path);
+                        tree_mistake(t, e->place, "mirror %s is defined twice", path);
         for (size_t i = 0; i < e->child_count; i++)
                 take_setting(t, e->child[i], to);
         if (!to->name[0] || !to->owners[0] || !to->secret[0])
-                tree_mistake(t, e->place,
-                             "mirror %s needs name, owners and key: 'haven files --receiver' prints them",
-                             path);
+                tree_mistake(
+                        t, e->place,
+                        "mirror %s requires name, owners and key; generate them with 'haven files --receiver NAME' on a node",
+                        path);
         f->count++;
 }
 
@@ -110,18 +117,18 @@ static void take(struct tree *t, struct receive_file *f)
                 } else if (strcmp(e->word, "address") == 0) {
                         if (ip_parse(only_value(t, e), &ip) < 0)
                                 tree_mistake(t, e->place,
-                                             "address: it is to be one in numbers, such as 10.0.0.3");
+                                             "address: expected a numeric IP address, such as 10.0.0.3");
                         else
                                 ip_format(&ip, f->address);
                 } else {
                         tree_mistake(t, e->place,
-                                     "'%s' is unknown here: there are receiver, address and mirror", e->word);
+                                     "unknown keyword '%s'; expected receiver, address or mirror", e->word);
                 }
         }
         if (t->mistake_count == 0 && (f->count == 0 || !f->receiver[0]))
                 tree_mistake(
                         t, (struct config_place){0},
-                        "it names no receiver, or no mirror: type 'haven files --receiver NAME' on a node");
+                        "the file must define a receiver and at least one mirror; generate it with 'haven files --receiver NAME' on a node");
 }
 
 int receive_file_read(const char *path, struct receive_file *ret_file, config_mistake_fn *on_mistake,
@@ -135,7 +142,8 @@ int receive_file_read(const char *path, struct receive_file *ret_file, config_mi
         read_path(&t, path);
         if (stat(path, &st) == 0 && st.st_mode & 077)
                 tree_mistake(&t, (struct config_place){0},
-                             "it has keys in it, and others may read it: chmod 600 %s", path);
+                             "the file contains keys but is accessible to other users; run 'chmod 600 %s'",
+                             path);
         if (!t.cut_short)
                 take(&t, ret_file);
         tree_report(&t, on_mistake, user);

@@ -202,11 +202,13 @@ void hear_entry(struct reader *r, struct wanted *ret)
 
 void say_told(struct wire *w, const struct say_told *t)
 {
-        struct writer *to = wire_begin(w, SAY_TOLD, 64);
+        struct writer *to = wire_begin(w, SAY_TOLD, 64 + SAY_WHY);
 
         put_u64(to, t->version);
         put_u64(to, t->sight);
         put_u8(to, t->all);
+        put_u32(to, t->unpublished_ms);
+        put_name(to, t->why);
         wire_end(w);
 }
 
@@ -215,6 +217,12 @@ void hear_told(struct reader *r, struct say_told *ret)
         ret->version = get_u64(r);
         ret->sight = get_u64(r);
         ret->all = get_u8(r) != 0;
+        ret->unpublished_ms = 0;
+        ret->why[0] = '\0';
+        if (reader_left(r)) {
+                ret->unpublished_ms = get_u32(r);
+                get_name(r, ret->why, sizeof(ret->why));
+        }
         r->failed |= ret->version > INT64_MAX || ret->sight > INT64_MAX;
 }
 

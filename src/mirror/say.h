@@ -31,7 +31,8 @@ enum say {
 
 #define SAY_PIECE   (1 << 16) /* bytes */
 #define SAY_AT_ONCE 2048      /* hashes in one message */
-#define SAY_SMALL   32768     /* bytes of a file that comes along, at most */
+#define SAY_WHY     256
+#define SAY_SMALL   32768 /* bytes of a file that comes along, at most */
 
 struct say_hello {
         char node[64];
@@ -56,6 +57,9 @@ struct say_ask {
 struct say_told {
         uint64_t version, sight;
         bool all;
+        /* Optional, at the end of the message. Earlier releases neither send nor read them. */
+        uint32_t unpublished_ms; /* age of the oldest change that `version` does not cover (M20) */
+        char why[SAY_WHY];       /* why it is not published; may be "" */
 };
 struct say_get {
         char dir[ITEM_PATH], name[ITEM_NAME];

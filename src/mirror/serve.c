@@ -1,12 +1,10 @@
 #include "mirror/serve.h"
 
 #include "base/text.h"
-#include "mirror/chunk.h"
-#include "mirror/say.h"
+#include "mirror/serve_file.h"
 #include "mirror/talk.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +13,8 @@
 
 #define PATIENCE 2000 /* ms that a question waits for news at most, */
 #define HURRY    5    /* and when all are waited for */
+
+#define WORTH_A_REASON 1000 /* ms for which a change is unpublished */
 
 #define MOMENTS 64
 #define MOMENT  100 /* ms between two at least */
@@ -35,10 +35,13 @@ struct serve {
         struct lines past;
         struct moment { /* which version was the newest then: who has that had everything */
                 uint64_t version;
-                int64_t at_ms;
+                int64_t at_ms, level_ms; /* the latter is earlier if changes were unpublished */
         } moment[MOMENTS];
-        size_t moments; /* so far */
-        char nodes[MIRROR_COPIES];
+        size_t moments;         /* so far */
+        int64_t unpublished_ms; /* serve_unpublished() */
+        char unpublished[SAY_WHY];
+        struct serve_best best;
+        char nodes[MIRROR_COPIES], heir[64];
         size_t whole_count; /* who has had everything, of this timeline */
         char whole[RECEIVERS_MAX][64];
         struct receiver receiver[RECEIVERS_MAX];
@@ -63,7 +66,7 @@ struct serve *serve_new(const struct serve_setup *setup)
                 return NULL;
         s->setup = *setup;
         text_copy(s->manifest, sizeof(s->manifest), setup->manifest);
-        text_copy(s->why, sizeof(s->why), "is not the owner");
+        text_copy(s->why, sizeof(s->why), "is not ready to send files yet");
         pthread_mutex_init(&s->lock, NULL);
         pthread_condattr_init(&clock);
         pthread_condattr_setclock(&clock, CLOCK_MONOTONIC);
@@ -113,8 +116,15 @@ void serve_begin(struct serve *s, const struct tree *t, const char *epoch,
         s->past = *past;
         s->before = before;
         s->whole_count = 0;
+        s->best = (struct serve_best){0};
         s->open = true;
         pthread_mutex_unlock(&s->lock);
+}
+
+/* The published version covers all changes that were made up to the returned time. */
+static int64_t published_until(const struct serve *s, int64_t now)
+{
+        return s->unpublished_ms < now ? s->unpublished_ms : now;
 }
 
 void serve_news(struct serve *s, uint64_t version, uint64_t sight)
@@ -123,14 +133,38 @@ void serve_news(struct serve *s, uint64_t version, uint64_t sight)
         const struct moment *last = &s->moment[(s->moments + MOMENTS - 1) % MOMENTS];
         int64_t now = now_ms();
         if (s->version > last->version && now - last->at_ms >= MOMENT)
-                s->moment[s->moments++ % MOMENTS] = (struct moment){.version = s->version, .at_ms = now};
+                s->moment[s->moments++ % MOMENTS] = (struct moment){
+                        .version = s->version, .at_ms = now, .level_ms = published_until(s, now)};
         s->version = version;
         s->sight = sight;
         pthread_cond_broadcast(&s->news);
         pthread_mutex_unlock(&s->lock);
 }
 
+void serve_unpublished(struct serve *s, int64_t since_ms, const char *why)
+{
+        pthread_mutex_lock(&s->lock);
+        s->unpublished_ms = since_ms;
+        text_copy(s->unpublished, sizeof(s->unpublished), why);
+        pthread_mutex_unlock(&s->lock);
+}
+
 /* --- who has had everything --- */
+
+struct serve_best serve_best(struct serve *s)
+{
+        pthread_mutex_lock(&s->lock);
+        struct serve_best best = s->best;
+        pthread_mutex_unlock(&s->lock);
+        return best;
+}
+
+void serve_name_heir(struct serve *s, const char *node)
+{
+        pthread_mutex_lock(&s->lock);
+        text_copy(s->heir, sizeof(s->heir), node);
+        pthread_mutex_unlock(&s->lock);
+}
 
 static bool was_whole(const struct serve *s, const char *name)
 {
@@ -180,7 +214,7 @@ static bool is_empty(const struct serve *s)
 void serve_end(struct serve *s, const char *why)
 {
         pthread_mutex_lock(&s->lock);
-        s->open = s->prepared = false;
+        s->open = s->prepared = s->settles = false;
         text_copy(s->why, sizeof(s->why), why);
         for (size_t i = 0; i < RECEIVERS_MAX; i++)
                 if (s->wire[i])
@@ -206,28 +240,48 @@ static void wait_ms(struct serve *s, int64_t ms)
         pthread_cond_timedwait(&s->news, &s->lock, &until);
 }
 
-static bool is_settled(const struct serve *s, uint64_t version)
+static struct serve_settled settled(const struct serve *s, uint64_t version, uint64_t sight)
 {
-        for (size_t i = 0; i < RECEIVERS_MAX; i++)
-                if (s->wire[i] && !s->receiver[i].guest &&
-                    (s->receiver[i].reach < version || s->receiver[i].sight < s->sight))
-                        return false;
-        return true;
+        struct serve_settled is = {.connected = true, .heir_named = s->heir[0] != '\0'};
+        bool any = !is.heir_named || strcmp(s->heir, MIRROR_ANY_HEIR) == 0;
+        char have[RECEIVERS_MAX * 64] = "", name[64];
+        size_t used = 0;
+
+        for (size_t i = 0; i < RECEIVERS_MAX; i++) {
+                const struct receiver *r = &s->receiver[i];
+                if (!s->wire[i] || r->guest)
+                        continue;
+                bool heir = any || strcmp(r->node, s->heir) == 0;
+                is.connected &= r->reach >= version && r->sight >= sight;
+                is.heir |= heir && r->reach >= version;
+                if (r->reach >= version)
+                        used += text_format(have + used, sizeof(have) - used, "%s,", r->node);
+                /* retries of a file that never arrives are no progress */
+                if (heir && r->tried < version && r->active_ms > is.heir_active_ms)
+                        is.heir_active_ms = r->active_ms;
+        }
+        is.all = s->nodes[0] != '\0';
+        for (const char *at = s->nodes; *at && is.all; at += strcspn(at, " "), at += *at == ' ') {
+                text_format(name, sizeof(name), "%.*s", (int)strcspn(at, " "), at);
+                is.all = text_has_word(have, name);
+        }
+        return is;
 }
 
-bool serve_settle(struct serve *s, uint64_t version, int ms)
+struct serve_settled serve_settle(struct serve *s, uint64_t version, uint64_t sight, int ms)
 {
         int64_t until = now_ms() + ms;
 
         pthread_mutex_lock(&s->lock);
         s->settles = true;
         pthread_cond_broadcast(&s->news);
-        while (!is_settled(s, version) && now_ms() < until)
+        struct serve_settled is = settled(s, version, sight);
+        while (!(is.connected && is.heir) && now_ms() < until) {
                 wait_ms(s, until - now_ms() + 1);
-        bool settled = is_settled(s, version);
-        s->settles = false;
+                is = settled(s, version, sight);
+        }
         pthread_mutex_unlock(&s->lock);
-        return settled;
+        return is;
 }
 
 uint64_t serve_heard(struct serve *s)
@@ -316,9 +370,12 @@ static int welcome(struct connection *c)
         if (!s->open)
                 text_copy(why, sizeof(why), s->why);
         else if (!c->guest && strcmp(s->epoch, hello.epoch) != 0)
-                text_copy(why, sizeof(why), "is the owner under another epoch");
+                text_copy(
+                        why, sizeof(why),
+                        "runs the group under a different epoch; waiting for the cluster state to be updated");
         else if (!c->guest && hello.newest > s->line)
-                text_copy(why, sizeof(why), "begins a new timeline, after one that it did not know");
+                text_copy(why, sizeof(why),
+                          "is restarting replication, because this node has replicated from a later primary");
         if (!c->guest && hello.newest > s->heard)
                 s->heard = hello.newest;
         text_copy(c->receiver->node, sizeof(c->receiver->node), c->guest ? c->guest->name : hello.node);
@@ -363,38 +420,29 @@ static bool say_moved(void *user, const struct former *f)
 static void note(struct connection *c, const struct say_ask *a)
 {
         struct receiver *r = c->receiver;
+        struct serve_best *best = &c->serve->best;
 
+        if (a->after != r->tried)
+                r->active_ms = now_ms();
+        r->tried = a->after;
         r->reach = a->reach;
         r->sight = c->sight; /* it asks again, so it has done what the last answer said */
         r->unfinished = a->unfinished;
         r->heard_ms = now_ms();
         for (int i = 0; i < MOMENTS; i++) {
                 const struct moment *then = &c->serve->moment[i];
-                if (then->version && then->version <= a->reach && then->at_ms > r->level_ms)
-                        r->level_ms = then->at_ms;
+                if (then->version && then->version <= a->reach && then->level_ms > r->level_ms)
+                        r->level_ms = then->level_ms;
         }
-        if (a->reach >= c->serve->version)
-                r->level_ms = r->heard_ms;
+        if (a->reach >= c->serve->version && published_until(c->serve, r->heard_ms) > r->level_ms)
+                r->level_ms = published_until(c->serve, r->heard_ms);
+        if (!r->guest && r->reach > best->reach)
+                best->reach = r->reach;
+        if (!r->guest && r->level_ms > best->level_ms)
+                best->level_ms = r->level_ms;
         if (a->reach >= c->serve->floor && a->unfinished == 0)
                 note_whole(c->serve, r->node);
         pthread_cond_broadcast(&c->serve->news);
-}
-
-/* -1: it is no file any more, or shorter than it was. */
-static int open_file(const struct connection *c, const struct say_get *g)
-{
-        int dir = tree_directory(c->tree, g->dir);
-        int fd = dir < 0 ? -1
-                         : openat(dir, g->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
-        struct stat st;
-
-        if (dir >= 0)
-                close(dir);
-        if (fd != -1 && (fstat(fd, &st) == -1 || !S_ISREG(st.st_mode) || (uint64_t)st.st_size < g->size)) {
-                close(fd);
-                return -1;
-        }
-        return fd;
 }
 
 /* Only what is new: a copy has the others. If it has changed meanwhile, the receiver finds that out. */
@@ -408,7 +456,7 @@ static void send_along(struct connection *c, const char *dir, const struct row *
                 return;
         text_copy(g.dir, sizeof(g.dir), dir);
         text_copy(g.name, sizeof(g.name), r->name);
-        int fd = open_file(c, &g);
+        int fd = serve_open_file(c->tree, &g);
         if (fd == -1)
                 return;
         if (pread(fd, bytes, g.size, 0) == (ssize_t)g.size) {
@@ -423,6 +471,7 @@ static bool say_row(void *user, const char *dir, const struct row *r)
         struct connection *c = user;
 
         say_entry(c->wire, dir, r);
+        c->receiver->active_ms = now_ms();
         send_along(c, dir, r);
         return true;
 }
@@ -459,6 +508,9 @@ static int answer(struct connection *c, const struct say_ask *a)
                 wait_ms(s, a->patience < most ? a->patience : most);
         /* read before the manifest: what is out of sight there may only have become less */
         told.sight = c->sight = s->sight;
+        int64_t now = now_ms(), age = now - published_until(s, now);
+        told.unpublished_ms = age < UINT32_MAX ? (uint32_t)age : UINT32_MAX;
+        text_copy(told.why, sizeof(told.why), age >= WORTH_A_REASON ? s->unpublished : "");
         bool open = s->open;
         pthread_mutex_unlock(&s->lock);
         if (!open)
@@ -488,107 +540,11 @@ static int answer(struct connection *c, const struct say_ask *a)
         return wire_flush(c->wire);
 }
 
-/* Holes travel as what is left out. */
-static bool send_file(struct connection *c, int fd, uint64_t from, uint64_t size)
-{
-        static _Thread_local uint8_t bytes[40000];
-        uint64_t at = from;
-
-        while (at < size) {
-                off_t data = lseek(fd, (off_t)at, SEEK_DATA);
-                if (data == -1 && errno == ENXIO) /* a hole to its end */
-                        return lseek(fd, 0, SEEK_END) >= (off_t)size;
-                if (data > (off_t)at)
-                        at = (uint64_t)data;
-                if (at >= size)
-                        break;
-                ssize_t n =
-                        pread(fd, bytes, size - at < sizeof(bytes) ? size - at : sizeof(bytes), (off_t)at);
-                if (n <= 0)
-                        return false;
-                say_bytes(c->wire, at, bytes, (size_t)n);
-                at += (uint64_t)n;
-        }
-        return true;
-}
-
-static bool send_sums(struct connection *c, int fd, uint64_t size)
-{
-        static _Thread_local uint8_t bytes[SAY_PIECE], sums[SAY_AT_ONCE * MIRROR_HASH];
-        struct hash *hash = hash_new(c->seed);
-        size_t count = 0;
-
-        for (uint64_t at = 0; hash && at < size; at += SAY_PIECE) {
-                size_t n = size - at < SAY_PIECE ? (size_t)(size - at) : SAY_PIECE;
-                if (pread(fd, bytes, n, (off_t)at) != (ssize_t)n)
-                        break;
-                hash_begin(hash);
-                hash_add(hash, bytes, n);
-                hash_end(hash, sums + count++ * MIRROR_HASH);
-                if (count < SAY_AT_ONCE && at + n < size)
-                        continue;
-                say_sum(c->wire, sums, count);
-                count = 0;
-                if (wire_flush(c->wire) || at + n == size) {
-                        hash_free(hash);
-                        return at + n == size;
-                }
-        }
-        hash_free(hash);
-        return false;
-}
-
-struct cutting {
-        struct connection *c;
-        struct writer to;
-        size_t count;
-        uint8_t bytes[SAY_AT_ONCE * SAY_CHUNK_SIZE];
-};
-
-static bool say_cut(void *user, const struct chunk *k)
-{
-        struct cutting *cut = user;
-
-        put_bytes(&cut->to, k->hash, MIRROR_HASH);
-        put_u32(&cut->to, k->size);
-        if (++cut->count < SAY_AT_ONCE)
-                return true;
-        say_chunk(cut->c->wire, cut->bytes, cut->count);
-        writer_init(&cut->to, cut->bytes, sizeof(cut->bytes));
-        cut->count = 0;
-        return wire_flush(cut->c->wire) == 0;
-}
-
-static bool send_chunks(struct connection *c, int fd, uint64_t size)
-{
-        static _Thread_local struct cutting cut;
-        struct hash *hash = hash_new(c->seed);
-
-        cut.c = c;
-        cut.count = 0;
-        writer_init(&cut.to, cut.bytes, sizeof(cut.bytes));
-        bool whole = hash && chunk_file(fd, size, hash, NULL, say_cut, &cut);
-        hash_free(hash);
-        if (cut.count > 0)
-                say_chunk(c->wire, cut.bytes, cut.count);
-        return whole;
-}
-
-static void give_file(struct connection *c, uint8_t tag, const struct say_get *g)
-{
-        int fd = open_file(c, g);
-        bool whole = fd != -1 && (tag == SAY_SUMS     ? send_sums(c, fd, g->size)
-                                  : tag == SAY_CHUNKS ? send_chunks(c, fd, g->size)
-                                                      : send_file(c, fd, g->offset, g->size));
-
-        if (fd != -1)
-                close(fd);
-        say_got(c->wire, whole);
-}
-
 static int talk(struct connection *c)
 {
         int error = welcome(c);
+        struct serve_sender sender = {
+                .wire = c->wire, .tree = c->tree, .seed = c->seed, .active_ms = &c->receiver->active_ms};
 
         while (!error) {
                 struct say_ask a;
@@ -604,7 +560,7 @@ static int talk(struct connection *c)
                 } else if (tag == SAY_GET || tag == SAY_SUMS || tag == SAY_CHUNKS || tag == SAY_PART) {
                         hear_get(&r, &g);
                         if (!r.failed)
-                                give_file(c, tag, &g);
+                                serve_file(&sender, tag, &g);
                         /* the questions of one frame are answered together */
                         error = r.failed ? -EBADMSG : wire_wait(c->wire, 0) ? 0 : wire_flush(c->wire);
                 }

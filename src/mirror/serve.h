@@ -26,13 +26,31 @@ struct serve_setup {
 
 /* How a receiver is, as it said last. */
 struct receiver {
-        char node[64];       /* "": none has this place */
-        bool guest;          /* a server that is no node: nobody waits for it */
-        uint64_t reach;      /* its copy is whole up to here, */
-        uint64_t sight;      /* and holds nothing back that was replaced up to here */
-        uint64_t unfinished; /* files that it does not have yet, */
-        int64_t heard_ms;    /* by CLOCK_BOOTTIME, when it asked */
-        int64_t level_ms;    /* when it last had everything; 0: not yet */
+        char node[64];             /* "": none has this place */
+        bool guest;                /* a server that is no node: nobody waits for it */
+        uint64_t reach;            /* its copy is whole up to here, */
+        uint64_t sight;            /* and holds nothing back that was replaced up to here */
+        uint64_t unfinished;       /* files that it does not have yet, */
+        int64_t heard_ms;          /* by CLOCK_BOOTTIME, when it asked */
+        int64_t level_ms;          /* when it last had everything; 0: not yet */
+        uint64_t tried;            /* it has tried to fetch everything up to this version */
+        _Atomic int64_t active_ms; /* when it last advanced or was sent data */
+};
+
+#define SERVE_NOTHING INT64_MAX /* the time of the oldest unpublished change if there is none */
+
+/* The best that any node has reported in this timeline. */
+struct serve_best {
+        uint64_t reach;
+        int64_t level_ms;
+};
+
+/* Which nodes have a given version. */
+struct serve_settled {
+        bool connected;        /* all that are connected */
+        bool all;              /* all nodes of the group */
+        bool heir_named, heir; /* the next primary; if none is named, any node */
+        int64_t heir_active_ms; /* during its first attempt to fetch the version, when that last made progress; or 0 */
 };
 
 /* NULL: no memory. */
@@ -58,8 +76,13 @@ void serve_begin(struct serve *s, const struct tree *t, const char *epoch,
 void serve_news(struct serve *s, uint64_t version, uint64_t sight);
 /* Returns when no connection is left; until the next begin `why` is told. */
 void serve_end(struct serve *s, const char *why);
-/* Waits until all receivers that are heard have everything up to that version, or time is up. */
-bool serve_settle(struct serve *s, uint64_t version, int ms);
+/* M20: changes that were made after `since_ms` may be unpublished. To be called after serve_news(). */
+void serve_unpublished(struct serve *s, int64_t since_ms, const char *why);
+struct serve_best serve_best(struct serve *s);
+/* The node that is to be the next primary; MIRROR_ANY_HEIR: any; "": this node keeps the group. */
+void serve_name_heir(struct serve *s, const char *node);
+/* Waits at most `ms` for the replicas to report progress. From the first call until serve_end(), they are answered without delay. */
+struct serve_settled serve_settle(struct serve *s, uint64_t version, uint64_t sight, int ms);
 /* A timeline that a receiver knows and is newer than ours; 0: none. */
 uint64_t serve_heard(struct serve *s);
 /* Copies of those that are there; how many. */

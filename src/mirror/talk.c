@@ -33,9 +33,9 @@ size_t mirror_settings_write(const struct mirror_settings *s, char *text, size_t
 
 size_t mirror_want_write(const struct mirror_want *w, char *text, size_t size)
 {
-        return write_out(json_pack("{s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I}", "want", goals[w->goal],
-                                   "others", w->others, "epoch", w->epoch, "owner", w->owner, "begin",
-                                   (int)w->begin, "settle_ms", (json_int_t)w->settle_ms, "rate",
+        return write_out(json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I}", "want", goals[w->goal],
+                                   "heir", w->heir, "others", w->others, "epoch", w->epoch, "owner", w->owner,
+                                   "begin", (int)w->begin, "settle_ms", (json_int_t)w->settle_ms, "rate",
                                    (json_int_t)w->rate, "order", (json_int_t)w->order),
                          text, size);
 }
@@ -48,14 +48,23 @@ size_t mirror_said_write(const struct mirror_said *s, char *text, size_t size)
                 json_array_append_new(list, json_pack("{s:s, s:I, s:I}", "node", s->receiver[i].node,
                                                       "unfinished", (json_int_t)s->receiver[i].unfinished,
                                                       "behind_ms", (json_int_t)s->receiver[i].behind_ms));
-        return write_out(json_pack("{s:s, s:I, s:s, s:I, s:I, s:b, s:b, s:I, s:I, s:I, s:s, s:s, s:o}",
-                                   "role", roles[s->role], "order", (json_int_t)s->order, "mark",
-                                   marks[s->mark], "line", (json_int_t)s->line, "version",
-                                   (json_int_t)s->version, "own", (int)s->own, "chosen", (int)s->chosen,
-                                   "unfinished", (json_int_t)s->unfinished, "behind_ms",
-                                   (json_int_t)s->behind_ms, "aside", (json_int_t)s->aside, "text", s->text,
-                                   "lacks", s->lacks, "receivers", list),
-                         text, size);
+        json_t *json = json_pack("{s:s, s:I, s:s, s:I, s:I, s:b, s:I, s:I, s:I, s:s, s:s, s:o}", "role",
+                                 roles[s->role], "order", (json_int_t)s->order, "mark", marks[s->mark],
+                                 "line", (json_int_t)s->line, "version", (json_int_t)s->version, "chosen",
+                                 (int)s->chosen, "unfinished", (json_int_t)s->unfinished, "behind_ms",
+                                 (json_int_t)s->behind_ms, "aside", (json_int_t)s->aside, "text", s->text,
+                                 "lacks", s->lacks, "receivers", list);
+        json_object_set_new(json, "opened", json_integer((json_int_t)s->opened));
+        json_object_set_new(json, "damaged", json_boolean(s->reboot.damaged));
+        json_object_set_new(json, "unpublished", json_boolean(s->reboot.unpublished));
+        json_object_set_new(json, "last_line", json_integer((json_int_t)s->handover.line));
+        json_object_set_new(json, "last_version", json_integer((json_int_t)s->handover.version));
+        json_object_set_new(json, "heir_has_last", json_boolean(s->handover.heir));
+        json_object_set_new(json, "all_have_last", json_boolean(s->handover.all));
+        json_object_set_new(json, "connected", json_boolean(s->connected));
+        json_object_set_new(json, "sent_ms", json_integer(s->sent_ms));
+        json_object_set_new(json, "idle_ms", json_integer(s->idle_ms));
+        return write_out(json, text, size);
 }
 
 /* --- reading --- */
@@ -112,6 +121,8 @@ bool mirror_want_read(const char *text, size_t n, struct mirror_want *ret)
                 ret->goal = (enum mirror_goal)goal;
         if (!take(json, "others", ret->others, sizeof(ret->others)))
                 ret->others[0] = '\0';
+        if (!take(json, "heir", ret->heir, sizeof(ret->heir)))
+                ret->heir[0] = '\0';
         ret->begin = json_is_true(json_object_get(json, "begin"));
         ret->settle_ms = (uint32_t)number(json, "settle_ms");
         ret->rate = number(json, "rate");
@@ -150,7 +161,16 @@ bool mirror_said_read(const char *text, size_t n, struct mirror_said *ret)
                 ret->order = number(json, "order");
                 ret->line = number(json, "line");
                 ret->version = number(json, "version");
-                ret->own = json_is_true(json_object_get(json, "own"));
+                ret->opened = number(json, "opened");
+                ret->reboot.damaged = json_is_true(json_object_get(json, "damaged"));
+                ret->reboot.unpublished = json_is_true(json_object_get(json, "unpublished"));
+                ret->handover.line = number(json, "last_line");
+                ret->handover.version = number(json, "last_version");
+                ret->handover.heir = json_is_true(json_object_get(json, "heir_has_last"));
+                ret->handover.all = json_is_true(json_object_get(json, "all_have_last"));
+                ret->connected = json_is_true(json_object_get(json, "connected"));
+                ret->sent_ms = (int64_t)number(json, "sent_ms");
+                ret->idle_ms = (int64_t)number(json, "idle_ms");
                 ret->chosen = json_is_true(json_object_get(json, "chosen"));
                 ret->unfinished = number(json, "unfinished");
                 ret->behind_ms = (int64_t)number(json, "behind_ms");

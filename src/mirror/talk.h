@@ -12,14 +12,16 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define MIRROR_TALK_MAX 32768
-#define MIRROR_SETTINGS 6144 /* bytes that settings take at most, as text */
-#define MIRROR_FD       3
-#define MIRROR_NODES    16
-#define MIRROR_OTHERS   16 /* receivers that are no nodes */
-#define MIRROR_NAMES    ((MIRROR_OTHERS)*64)
-#define MIRROR_COPIES   ((MIRROR_NODES)*64)
-#define MIRROR_NAME     256
+#define MIRROR_TALK_MAX    32768
+#define MIRROR_SETTINGS    6144 /* bytes that settings take at most, as text */
+#define MIRROR_FD          3
+#define MIRROR_NODES       16
+#define MIRROR_OTHERS      16 /* receivers that are no nodes */
+#define MIRROR_NAMES       ((MIRROR_OTHERS)*64)
+#define MIRROR_COPIES      ((MIRROR_NODES)*64)
+#define MIRROR_NAME        256
+#define MIRROR_ANY_HEIR    "*"
+#define MIRROR_UNPUBLISHED INT64_MAX /* a version that no replica reaches */
 
 struct mirror_settings {
         char cluster[64], node[64]; /* this one's */
@@ -43,10 +45,11 @@ struct mirror_want {
         char owner[IP_TEXT]; /* FOLLOW */
         bool begin;          /* LEAD: no node has a copy yet, so what is here is what is told */
         uint32_t settle_ms;  /* from LEAD: so long the others may take to come level */
-        uint64_t rate;       /* bytes a second to each other server at most; 0: no limit */
+        char heir[64]; /* from LEAD: the next primary, or MIRROR_ANY_HEIR; "": this node keeps the group */
+        uint64_t rate; /* bytes a second to each other server at most; 0: no limit */
         char others
-                [MIRROR_COPIES]; /* LEAD: the other nodes that are to have the tree; a blank after each. "": not known */
-        uint64_t order; /* the core's number of this message; only grows */
+                [MIRROR_COPIES]; /* the other nodes that are to have the tree; a blank after each. "": not known */
+        uint64_t order;          /* the core's number of this message; only grows */
 };
 
 enum mirror_role { MIRROR_IDLE, MIRROR_FOLLOWS, MIRROR_LEADS, MIRROR_FAILED, MIRROR_ROLES };
@@ -67,13 +70,31 @@ struct mirror_receiver {
         int64_t behind_ms; /* since it had everything; -1: it never had */
 };
 
+/* How the last run as primary ended, if it ended in order (M21). */
+struct mirror_handover {
+        uint64_t line, version; /* the position that contains all its changes; line 0: unknown */
+        bool heir, all;         /* the next primary has that position; all other nodes have it */
+};
+
+/* What is known about the last run as primary if the machine has rebooted since (M22). */
+struct mirror_reboot {
+        bool damaged;     /* the disk has lost files that a replica may have */
+        bool unpublished; /* the disk has changes that no position counts */
+};
+
 struct mirror_said {
         enum mirror_role role;
         uint64_t order; /* of the want that it obeys */
         enum mirror_mark mark;
         uint64_t line, version; /* its copy is whole up to here; M19 */
-        bool own;    /* by this node's own doing: nobody was the owner after it, as far as it knows */
-        bool chosen; /* a person has said that this copy is to be the truth */
+        uint64_t
+                opened; /* the timeline that this node began, unless it has replicated from another node since; or 0 */
+        struct mirror_reboot reboot;
+        struct mirror_handover handover;
+        bool connected;  /* FOLLOWS: the primary has accepted the connection */
+        int64_t sent_ms; /* CLOCK_BOOTTIME of this message */
+        int64_t idle_ms; /* LEADS: since the scans last made progress */
+        bool chosen;     /* a person has said that this copy is to be the truth */
         uint64_t unfinished;
         int64_t behind_ms; /* FOLLOWS: since it had everything that the owner had; -1: not since it started */
         uint64_t aside;    /* files kept aside since it started */

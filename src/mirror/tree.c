@@ -7,12 +7,14 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <linux/openat2.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/vfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -83,7 +85,7 @@ int tree_open(const char *path, struct tree *ret_tree, char why[static TREE_WHY]
 
         if (seen == -1) {
                 error = -errno;
-                text_format(why, TREE_WHY, "%s: %s", path, strerror(-error));
+                text_format(why, TREE_WHY, "cannot open %s: %s", path, strerror(-error));
                 return error;
         }
         text_copy(t.path, sizeof(t.path), path);
@@ -95,6 +97,10 @@ int tree_open(const char *path, struct tree *ret_tree, char why[static TREE_WHY]
                 : !is_same(t.root, seen) ? -ESTALE
                 : t.inside               ? make_parts(&t, t.root, NULL)
                                          : make_parts(&t, parent, name);
+        struct stat st = {0};
+        if (!error && fstat(t.root, &st) == -1)
+                error = -errno;
+        t.device = st.st_dev;
         t.ordered = !error && order_is_kept(t.root);
         if (t.inside)
                 text_format(t.work, sizeof(t.work), "%s/%s", path, TREE_WORK);
@@ -104,7 +110,8 @@ int tree_open(const char *path, struct tree *ret_tree, char why[static TREE_WHY]
         if (parent != -1)
                 close(parent);
         if (error) {
-                text_format(why, TREE_WHY, "%s: its work area cannot be made: %s", path, strerror(-error));
+                text_format(why, TREE_WHY, "cannot create the work directory %s: %s", t.work,
+                            strerror(-error));
                 tree_close(&t);
                 return error;
         }
@@ -152,6 +159,44 @@ int tree_directory(const struct tree *t, const char *dir)
         return fd == -1 ? -errno : (int)fd;
 }
 
+/* The device number of a subvolume changes from one mount to the next. Its file system ID does not. */
+static int identify(const struct tree *t, int fd, struct stat *ret_stat)
+{
+        struct statfs fs;
+        uint64_t volume;
+
+        if (fstat(fd, ret_stat) == -1)
+                return -1;
+        if (ret_stat->st_dev == t->device)
+                return 0;
+        if (fstatfs(fd, &fs) == -1)
+                return -1;
+        if ((uint32_t)fs.f_type == BTRFS_SUPER_MAGIC)
+                memcpy(&volume, &fs.f_fsid, sizeof(volume));
+        else
+                volume = ret_stat->st_dev;
+        volume *= 0x9E3779B97F4A7C15ULL;
+        ret_stat->st_ino ^= (volume ^ volume >> 32) * 0x9E3779B97F4A7C15ULL;
+        return 0;
+}
+
+int tree_stat(const struct tree *t, int fd, const char *name, struct stat *ret_stat)
+{
+        if (!name[0])
+                return identify(t, fd, ret_stat);
+        if (fstatat(fd, name, ret_stat, AT_SYMLINK_NOFOLLOW) == -1)
+                return -1;
+        if (ret_stat->st_dev == t->device)
+                return 0;
+        int own = openat(fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        if (own == -1)
+                return -1;
+        int result = identify(t, own, ret_stat), error = errno;
+        close(own);
+        errno = error;
+        return result;
+}
+
 bool tree_passes_over(const char *dir, const char *name)
 {
         static const char *const own[] = {TREE_WORK, "lost+found"};
@@ -168,11 +213,12 @@ bool tree_is_empty(const struct tree *t)
 {
         int own = openat(t->root, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         DIR *d = own == -1 ? NULL : fdopendir(own);
-        bool empty = true;
+        bool empty = d != NULL;
 
-        for (struct dirent *e; d && empty && (e = readdir(d));)
+        for (struct dirent *e; errno = 0, empty && (e = readdir(d));)
                 empty = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 ||
                         tree_passes_over("", e->d_name);
+        empty = empty && errno == 0;
         if (d)
                 closedir(d);
         else if (own != -1)
@@ -201,7 +247,7 @@ int tree_mark(const struct tree *t, char mark[static TREE_MARK])
 
 int tree_set_mark(const struct tree *t, const char *mark)
 {
-        return fsetxattr(t->root, MARK, mark, strlen(mark), 0) == -1 ? -errno : 0;
+        return fsetxattr(t->root, MARK, mark, strlen(mark), 0) == -1 || fsync(t->root) == -1 ? -errno : 0;
 }
 
 enum tree_order tree_take_order(const char *path)

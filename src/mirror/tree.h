@@ -23,6 +23,7 @@ extern const char *const tree_part_names[TREE_PARTS];
 struct tree {
         char path[ITEM_PATH];
         int root;
+        dev_t device; /* of the root */
         int part[TREE_PARTS];
         bool inside;          /* the work area is in the root */
         bool ordered;         /* order.h */
@@ -42,10 +43,14 @@ bool tree_is_replaced(const struct tree *t);
 
 /* A descriptor of the directory "a/b", or a negative errno. The caller closes it. */
 int tree_directory(const struct tree *t, const char *dir);
+/* As fstatat() without following links, or as fstat() if `name` is "". Inode numbers repeat in each btrfs subvolume, so `st_ino` is
+ * replaced by a number that identifies the file in the whole tree (M5). */
+int tree_stat(const struct tree *t, int fd, const char *name, struct stat *ret_stat);
 /* Whether it is in the root's work area, also if this tree has that beside it, or in what is the file system's own:
  * none of that is told, nor taken. */
 bool tree_passes_over(const char *dir, const char *name);
 
+/* False also if the directory cannot be read. */
 bool tree_is_empty(const struct tree *t);
 /* Whether something else is mounted over that directory. */
 bool tree_is_mount(const struct tree *t, const char *dir, const char *name);

@@ -26,6 +26,7 @@
 
 struct watch {
         int fd, root;
+        const struct tree *tree;
         pid_t self;
         char prefix[ITEM_PATH]; /* the root, as the kernel calls it */
         size_t prefix_size;
@@ -67,6 +68,7 @@ struct watch *watch_new(const struct tree *t)
         if (!w)
                 return NULL;
         w->root = t->root;
+        w->tree = t;
         w->self = getpid();
         w->prefix_size = path_of(t->root, w->prefix);
         if (w->prefix_size == 1) /* "/" */
@@ -157,8 +159,10 @@ static void find(struct watch *w, struct file_handle *h, struct marks *marks)
 
         w->inside = false;
         int fd = open_by_handle_at(w->root, h, O_PATH | O_DIRECTORY | O_CLOEXEC);
-        if (fd == -1)
+        if (fd == -1) {
+                marks->whole |= errno == EMFILE || errno == ENFILE || errno == ENOMEM; /* the event is lost */
                 return; /* gone: the one above it tells */
+        }
         if (path_of(fd, path) > 0)
                 enter(w, path, marks);
         close(fd);
@@ -173,7 +177,7 @@ static void find_names(const struct watch *w, struct fanotify_event_info_fid *in
 
         if (fd == -1)
                 return; /* it had no other */
-        if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink >= least)
+        if (tree_stat(w->tree, fd, "", &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink >= least)
                 marks_add_inode(marks, st.st_ino);
         close(fd);
 }

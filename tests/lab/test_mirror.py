@@ -211,7 +211,7 @@ def test_a_server_that_is_no_node_has_the_files(servers, lab):
     install_haven(web3.root)
     c.start(timeout=PATIENCE)
     c.wait_group("site", "alpha", timeout=PATIENCE)
-    wait_for(lambda: "web3 does not ask" in copies(alpha), PATIENCE, "alpha misses web3")
+    wait_for(lambda: "receiver web3 is not connected" in copies(alpha), PATIENCE, "alpha misses web3")
     web3.wait_up()
     os.makedirs(web3.root + "/etc/haven", exist_ok=True)
     web3.write("etc/haven/mirror.conf", alpha.haven("files", "--receiver", "web3").stdout)
@@ -281,7 +281,7 @@ def test_a_full_copy_has_room_again_amid_a_burst(servers):
         done; echo >done) >/dev/null 2>&1 &""" % SITE)
     wait_for(lambda: beta.sh("ls %s | wc -l" % SITE).stdout != "1\n", PATIENCE, "the burst has begun")
     beta.fill_var()
-    wait_for(lambda: "lacks" in copies(alpha) or "No space" in copies(beta), PATIENCE,
+    wait_for(lambda: "is missing" in copies(alpha) or "No space" in copies(beta), PATIENCE,
              lambda: "a word of the full disk: %s; %s" % (copies(alpha), copies(beta)))
     beta.free_var()
     alpha.sh(": >/var/room")
@@ -324,7 +324,7 @@ def test_a_slow_link_has_room_for_heartbeats(servers, lab):
     with slowed(lab, beta.machine, "-d 40+10 -b 300K"):
         start = time.monotonic()
         alpha.sh("cd %s; for i in $(seq 20); do head -c 50000 /dev/urandom >file$i; done" % SITE)
-        wait_for(lambda: re.search(r"lacks \d+ files?, and had everything .* ago", copies(beta)), PATIENCE,
+        wait_for(lambda: re.search(r"is missing \d+ files?, and had everything .* ago", copies(beta)), PATIENCE,
                  lambda: "beta says how far behind it is: " + copies(beta))
         wait_alike(alpha, beta)
         assert time.monotonic() - start > 5, "a megabyte takes ten seconds"

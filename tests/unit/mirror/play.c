@@ -70,6 +70,7 @@ static void turn_off(struct node *n)
                 follow_disconnect(&n->follow);
         marks_clear(&n->lead.look.again);
         marks_clear(&n->lead.look.resting);
+        pending_clear(&n->lead.look.pending);
         marks_clear(&n->follow.look.again);
         marks_clear(&n->follow.look.resting);
         n->leads = n->follows = false;

@@ -109,7 +109,7 @@ static void nobody_leads_without_a_whole_copy(void **state)
 {
         want(MIRROR_LEAD, false);
         wait_for(MIRROR_FAILED, MIRROR_EMPTY);
-        assert_non_null(strstr(self.said.text, "no whole copy"));
+        assert_non_null(strstr(self.said.text, "initial synchronization is incomplete"));
         want(MIRROR_LEAD, true);
         wait_for(MIRROR_LEADS, MIRROR_COPY);
 }
@@ -151,7 +151,7 @@ static void wait_until_told(void)
 {
         do
                 wait_for(MIRROR_LEADS, MIRROR_COPY);
-        while (!self.said.version || !strcmp(self.said.text, "looks at all files before it tells them"));
+        while (!self.said.version || !strcmp(self.said.text, "scanning all files before replication starts"));
 }
 
 static bool is_that(void *user, const struct content *c)
@@ -254,7 +254,7 @@ static void names_that_are_no_text(void **state)
         want(MIRROR_LEAD, true);
         do
                 wait_for(MIRROR_LEADS, MIRROR_COPY);
-        while (!strstr(self.said.text, "caf? is no file"));
+        while (!strstr(self.said.text, "caf? is a socket, FIFO or device"));
 }
 
 int main(int argc, char **argv)

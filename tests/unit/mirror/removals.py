@@ -40,8 +40,8 @@ REMOVALS = [
      "        if (marks.whole) /* that is another look's */\n", "        if (false)\n", "scenarios events_lost_in_mid_look"),
     ("M3", "an owner that is told of changes never looks at everything again", "lead.c",
      "now + (pause > least ? pause : least);", "INT64_MAX;", "scenarios events_lost_in_mid_look"),
-    ("M3", "a copy that is told of nothing never looks again", "follow.c",
-     " || (!m->watch && mirror_now_ms() >= f->look_at)", "", "copies changes_that_no_event_tells"),
+    ("M3", "a replica never scans again", "follow.c",
+     " || mirror_now_ms() >= f->look_at", "", "copies changes_that_no_event_tells"),
     ("M4", "a file is read however young it is", "content.c",
      "        return age < rest && age > -rest;\n", "        return false;\n", "scenarios a_young_file_is_put_off"),
     ("M4", "it counts as read though it changed meanwhile", "content.c",
@@ -171,6 +171,14 @@ REMOVALS = [
     ("M19", "half a copy takes over", "main.c",
      "        if (goal == MIRROR_LEAD && !m->is.reach.line && !self.want.begin) {\n", "        if (false) {\n",
      "program nobody_leads_without_a_whole_copy"),
+    ("M20", "a replica ignores the age of unpublished changes", "follow.c",
+     "now - told.unpublished_ms", "now", "lag a_busy_file_is_unpublished_until_it_is_read"),
+    ("M20", "a scan with read errors counts as complete", "lead.c",
+     "!scanned || l->look.errors > 0", "!scanned", "lag a_read_error_counts_as_lag"),
+    ("M21", "the primary stops without a full scan", "lead_finish.c",
+     "i == 0 || !m->watch || ", "!m->watch || ", "lag a_stop_names_the_position_that_a_replica_needs"),
+    ("M22", "the disk is trusted after a reboot", "account.c",
+     "v.lost == 0", "true", "lag a_primary_that_has_lost_a_file_is_behind"),
 ]
 
 
@@ -274,7 +282,7 @@ def main():
             continue
         known = row[5] or ""
         here = known and not known.startswith(("lab ", "covered "))
-        tests = ["scenarios", "copies", "left", "anew", "names", "judge", "program", RANDOM] if find else [known] if here else []
+        tests = ["scenarios", "copies", "left", "anew", "names", "lag", "judge", "program", RANDOM] if find else [known] if here else []
         with tempfile.TemporaryDirectory(prefix="haven-removals-") as work:
             build = Build(words[0], work)
             objects = remove(build, row)

@@ -25,22 +25,29 @@ static void what_is_said_is_heard(void **state)
                                 .epoch = "7.129",
                                 .owner = "10.0.0.2",
                                 .settle_ms = 10000,
+                                .heir = "beta",
                                 .rate = 2 << 20,
                                 .others = "beta gamma ",
                                 .order = 31},
                            w2 = {0};
-        struct mirror_said is = {.role = MIRROR_LEADS,
-                                 .order = 31,
-                                 .mark = MIRROR_COPY,
-                                 .line = 1ULL << 40,
-                                 .version = 12,
-                                 .own = true,
-                                 .chosen = true,
-                                 .behind_ms = -1,
-                                 .text = "looks",
-                                 .lacks = "a/b: too long",
-                                 .count = 1,
-                                 .receiver = {{.node = "beta", .unfinished = 3, .behind_ms = -1}}};
+        struct mirror_said is = {
+                .role = MIRROR_LEADS,
+                .order = 31,
+                .mark = MIRROR_COPY,
+                .line = 1ULL << 40,
+                .version = 12,
+                .opened = 1ULL << 40,
+                .reboot = {.damaged = true, .unpublished = true},
+                .handover = {.line = 7, .version = MIRROR_UNPUBLISHED, .heir = true, .all = true},
+                .connected = true,
+                .sent_ms = 99,
+                .idle_ms = -1,
+                .chosen = true,
+                .behind_ms = -1,
+                .text = "looks",
+                .lacks = "a/b: too long",
+                .count = 1,
+                .receiver = {{.node = "beta", .unfinished = 3, .behind_ms = -1}}};
         struct mirror_said is2 = {0};
 
         assert_true(mirror_settings_read(text, mirror_settings_write(&s, text, sizeof(text)), &s2));

@@ -1,0 +1,66 @@
+/* The orderly end of a primary: it publishes its last changes and waits for the replicas (M21). */
+#include "mirror/lead.h"
+
+#define PASSES    200  /* scans at most, because programs outside the group may continue to write */
+#define PAUSE     8    /* ms between two of them */
+#define SLICE     50   /* ms between two scans while the replicas catch up */
+#define RECONNECT 2000 /* ms that a replica may need to connect to a new timeline */
+
+/* Whether every change that was made before the call is published. Events do not report all changes, so everything is scanned. */
+static bool publish_all(struct lead *l)
+{
+        struct mirror *m = l->m;
+        int64_t began = mirror_now_ms();
+
+        l->look.awaited = true;
+        for (int i = 0; i < PASSES && !atomic_load(&m->stop); i++) {
+                if (i == 0 || lead_unpublished(l) < began) {
+                        busy_wake(m->busy);
+                        l->rest_at = 0;
+                }
+                if (i == 0 || !m->watch || l->whole_at == 0)
+                        lead_look_whole(l);
+                bool any = lead_look(l);
+                bool calm = !any && !marks_any(&l->look.again) && l->sight == l->look.version;
+                if (calm || l->unread[0] ||
+                    mirror_now_ms() - began > l->took + atomic_load(&m->settle_ms) + RECONNECT)
+                        break;
+                mirror_wait(m, PAUSE);
+        }
+        l->look.awaited = false;
+        return lead_unpublished(l) >= began;
+}
+
+/* Every connected replica gets `settle_ms`. The next primary gets as long as its transfer makes progress. */
+static bool keeps_waiting(const struct lead *l, const struct serve_settled *s, int64_t began)
+{
+        int64_t now = mirror_now_ms(), timeout = atomic_load(&l->m->settle_ms);
+
+        if (!s->connected && now < began + timeout)
+                return true;
+        return s->heir_named && !s->heir &&
+               (now < s->heir_active_ms + timeout || now < l->begun_ms + RECONNECT);
+}
+
+void lead_finish(struct lead *l)
+{
+        struct mirror *m = l->m;
+        bool complete = publish_all(l);
+        uint64_t version = l->look.version, sight = l->sight;
+        int64_t began = mirror_now_ms();
+        struct serve_settled s = serve_settle(m->serve, version, sight, 0);
+
+        while (keeps_waiting(l, &s, began) && !atomic_load(&m->stop) && tree_is_there(&m->tree)) {
+                lead_look(l); /* a file that has changed again can be fetched only in its new version */
+                int64_t active_ms = s.heir_active_ms;
+                s = serve_settle(m->serve, version, sight, SLICE);
+                if (s.heir_active_ms < active_ms)
+                        s.heir_active_ms = active_ms;
+        }
+        m->handover = (struct mirror_handover){.line = l->look.line,
+                                               .version = complete ? version : MIRROR_UNPUBLISHED,
+                                               .heir = complete && s.heir,
+                                               .all = complete && s.all};
+        if (!m->handover.heir)
+                lead_sync(l); /* this node has the only copy of the last changes */
+}

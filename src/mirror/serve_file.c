@@ -1,0 +1,124 @@
+#include "mirror/serve_file.h"
+
+#include "mirror/chunk.h"
+#include "mirror/mirror.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+int serve_open_file(const struct tree *t, const struct say_get *g)
+{
+        int dir = tree_directory(t, g->dir);
+        int fd = dir < 0 ? -1
+                         : openat(dir, g->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
+        struct stat st;
+
+        if (dir >= 0)
+                close(dir);
+        if (fd != -1 && (fstat(fd, &st) == -1 || !S_ISREG(st.st_mode) || (uint64_t)st.st_size < g->size)) {
+                close(fd);
+                return -1;
+        }
+        return fd;
+}
+
+/* Holes travel as what is left out. */
+static bool send_file(const struct serve_sender *c, int fd, uint64_t from, uint64_t size)
+{
+        static _Thread_local uint8_t bytes[40000];
+        uint64_t at = from;
+
+        while (at < size) {
+                off_t data = lseek(fd, (off_t)at, SEEK_DATA);
+                if (data == -1 && errno == ENXIO) /* a hole to its end */
+                        return lseek(fd, 0, SEEK_END) >= (off_t)size;
+                if (data > (off_t)at)
+                        at = (uint64_t)data;
+                if (at >= size)
+                        break;
+                ssize_t n =
+                        pread(fd, bytes, size - at < sizeof(bytes) ? size - at : sizeof(bytes), (off_t)at);
+                if (n <= 0)
+                        return false;
+                say_bytes(c->wire, at, bytes, (size_t)n);
+                *c->active_ms = mirror_now_ms();
+                at += (uint64_t)n;
+        }
+        return true;
+}
+
+static bool send_sums(const struct serve_sender *c, int fd, uint64_t size)
+{
+        static _Thread_local uint8_t bytes[SAY_PIECE], sums[SAY_AT_ONCE * MIRROR_HASH];
+        struct hash *hash = hash_new(c->seed);
+        size_t count = 0;
+
+        for (uint64_t at = 0; hash && at < size; at += SAY_PIECE) {
+                size_t n = size - at < SAY_PIECE ? (size_t)(size - at) : SAY_PIECE;
+                if (pread(fd, bytes, n, (off_t)at) != (ssize_t)n)
+                        break;
+                hash_begin(hash);
+                hash_add(hash, bytes, n);
+                hash_end(hash, sums + count++ * MIRROR_HASH);
+                if (count < SAY_AT_ONCE && at + n < size)
+                        continue;
+                say_sum(c->wire, sums, count);
+                count = 0;
+                if (wire_flush(c->wire) || at + n == size) {
+                        hash_free(hash);
+                        return at + n == size;
+                }
+        }
+        hash_free(hash);
+        return false;
+}
+
+struct cutting {
+        const struct serve_sender *c;
+        struct writer to;
+        size_t count;
+        uint8_t bytes[SAY_AT_ONCE * SAY_CHUNK_SIZE];
+};
+
+static bool say_cut(void *user, const struct chunk *k)
+{
+        struct cutting *cut = user;
+
+        put_bytes(&cut->to, k->hash, MIRROR_HASH);
+        put_u32(&cut->to, k->size);
+        if (++cut->count < SAY_AT_ONCE)
+                return true;
+        say_chunk(cut->c->wire, cut->bytes, cut->count);
+        writer_init(&cut->to, cut->bytes, sizeof(cut->bytes));
+        cut->count = 0;
+        *cut->c->active_ms = mirror_now_ms();
+        return wire_flush(cut->c->wire) == 0;
+}
+
+static bool send_chunks(const struct serve_sender *c, int fd, uint64_t size)
+{
+        static _Thread_local struct cutting cut;
+        struct hash *hash = hash_new(c->seed);
+
+        cut.c = c;
+        cut.count = 0;
+        writer_init(&cut.to, cut.bytes, sizeof(cut.bytes));
+        bool whole = hash && chunk_file(fd, size, hash, NULL, say_cut, &cut);
+        hash_free(hash);
+        if (cut.count > 0)
+                say_chunk(c->wire, cut.bytes, cut.count);
+        return whole;
+}
+
+void serve_file(const struct serve_sender *c, uint8_t tag, const struct say_get *g)
+{
+        int fd = serve_open_file(c->tree, g);
+        bool whole = fd != -1 && (tag == SAY_SUMS     ? send_sums(c, fd, g->size)
+                                  : tag == SAY_CHUNKS ? send_chunks(c, fd, g->size)
+                                                      : send_file(c, fd, g->offset, g->size));
+
+        if (fd != -1)
+                close(fd);
+        say_got(c->wire, whole);
+}

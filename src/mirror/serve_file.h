@@ -1,0 +1,17 @@
+/* serve_file.h - the primary's answers to requests for the contents of files. */
+#pragma once
+
+#include "mirror/say.h"
+#include "mirror/tree.h"
+
+struct serve_sender {
+        struct wire *wire;
+        const struct tree *tree;
+        const uint8_t *seed;        /* of the hashes */
+        _Atomic int64_t *active_ms; /* set whenever data is sent */
+};
+
+/* -1: it is no longer a regular file, or is shorter than requested. */
+int serve_open_file(const struct tree *t, const struct say_get *g);
+/* Answers GET, PART, SUMS or CHUNKS. */
+void serve_file(const struct serve_sender *c, uint8_t tag, const struct say_get *g);

@@ -1,0 +1,359 @@
+/* Whether this node may become the primary of a mirror (M19 to M22 in docs/mirror-rules.md). */
+#include "resource/mirror_inside.h"
+
+#include "base/duration.h"
+#include "base/text.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define TALKS_EVERY span_s(2) /* a copy that is level was so by its last word, which is younger than this */
+#define REPORTS_IN  span_s(5) /* for a node to report its position; earlier releases never do */
+#define OR_ACCEPT   "or run 'haven files --accept-loss %s' to continue with this node's files"
+
+static const char *node_name(const struct mirrored *m, int node)
+{
+        return m->r.world->setup.config->node[node].name;
+}
+
+static bool is_offline(const struct mirrored *m, int node)
+{
+        const struct engine_setup *setup = &m->r.world->setup;
+
+        return setup->is_silent && setup->is_silent(setup->user, node);
+}
+
+bool mirror_has_primary(const struct mirrored *m)
+{
+        return m->owner >= 0 && m->owner != m->r.world->setup.self && !is_offline(m, m->owner);
+}
+
+/* --- what the nodes report to each other --- */
+
+/* "mirror GROUP PATH NODE": what that node has, for those who have none themselves. */
+static void note_name(const struct mirrored *m, int node, char name[static MIRROR_NOTE])
+{
+        text_format(name, 192, "mirror %s %s %s", m->r.group, m->r.config.name, node_name(m, node));
+}
+
+static const char *own_note(const struct mirrored *m)
+{
+        switch (m->said.mark) {
+        case MIRROR_EMPTY: return "empty";
+        case MIRROR_FOUND: return "found";
+        case MIRROR_COPY: return "copy";
+        case MIRROR_UNKNOWN:
+        case MIRROR_LOST:
+        case MIRROR_MARKS: break;
+        }
+        return NULL;
+}
+
+/* A tree that was no copy before begins as what its first owner has, once all others have said that none has one: who
+ * is away may have it. Who has files goes before who has none. */
+bool mirror_may_begin(const struct mirrored *m, char *why, size_t size)
+{
+        const struct engine_setup *setup = &m->r.world->setup;
+        int g = config_find_group(setup->config, m->r.group);
+        char name[MIRROR_NOTE];
+
+        for (size_t i = 0; g >= 0 && i < setup->config->group[g].node_count; i++) {
+                int node = setup->config->group[g].node[i];
+                if (node == setup->self)
+                        continue;
+                note_name(m, node, name);
+                const char *has = setup->notes ? setup->notes->get(setup->user, name) : NULL;
+                if (has && (strcmp(has, "empty") == 0 ||
+                            (strcmp(has, "found") == 0 && m->said.mark == MIRROR_FOUND)))
+                        continue;
+                text_format(
+                        why, size,
+                        has ? "waiting for the initial synchronization from %s"
+                            : "waiting for %s to report whether it has files; all nodes must be online for the first start",
+                        setup->config->node[node].name);
+                return false;
+        }
+        return true;
+}
+
+/* A replica adds "LINE VERSION OPENED UNPUBLISHED" to its note while it has no primary or the primary is late. At other times its
+ * position changes too often, because every node writes each note to disk. */
+static void tell_others(const struct mirrored *m)
+{
+        const struct engine_setup *setup = &m->r.world->setup;
+        const struct mirror_said *s = &m->said;
+        char name[MIRROR_NOTE], now[96];
+
+        if (!m->heard || !setup->notes)
+                return;
+        note_name(m, setup->self, name);
+        const char *said = setup->notes->get(setup->user, name), *has = own_note(m);
+        if (!has && (!said || strncmp(said, "copy ", 5) != 0))
+                return;
+        if (s->mark == MIRROR_COPY && s->role != MIRROR_LEADS && (m->compares || !s->connected))
+                text_format(now, sizeof(now), "copy %llu %llu %llu %d", (unsigned long long)s->line,
+                            (unsigned long long)s->version, (unsigned long long)s->opened,
+                            s->reboot.unpublished);
+        else
+                text_copy(now, sizeof(now), has ? has : "copy");
+        if (!said || strcmp(said, now) != 0)
+                (void)setup->notes->put(setup->user, name, now);
+}
+
+struct report {
+        int node;
+        unsigned long long line, version, opened;
+        int unpublished;
+};
+
+struct reports {
+        size_t count;
+        struct report of[MIRROR_NODES];
+        int offline,
+                unreported; /* a node that is offline, and one that is online but has not reported; -1: none */
+};
+
+static void read_reports(const struct mirrored *m, struct reports *ret_reports)
+{
+        const struct engine_setup *setup = &m->r.world->setup;
+        int g = config_find_group(setup->config, m->r.group);
+        struct reports *all = ret_reports;
+        char name[MIRROR_NOTE];
+
+        *all = (struct reports){.offline = -1, .unreported = -1};
+        for (size_t i = 0; g >= 0 && i < setup->config->group[g].node_count; i++) {
+                struct report r = {.node = setup->config->group[g].node[i]};
+                if (r.node == setup->self)
+                        continue;
+                note_name(m, r.node, name);
+                const char *has = setup->notes ? setup->notes->get(setup->user, name) : NULL;
+                bool reported = has && (strncmp(has, "copy", 4) != 0 ||
+                                        sscanf(has, "copy %llu %llu %llu %d", &r.line, &r.version, &r.opened,
+                                               &r.unpublished) == 4);
+                if (is_offline(m, r.node))
+                        all->offline = r.node;
+                else if (reported && all->count < COUNT(all->of))
+                        all->of[all->count++] = r;
+                else
+                        all->unreported = r.node;
+        }
+}
+
+/* Above zero: the other node is further. */
+static int compare_position(const struct report *r, const struct mirror_said *s)
+{
+        if (r->line != s->line)
+                return r->line > s->line ? 1 : -1;
+        return (r->version > s->version) - (r->version < s->version);
+}
+
+/* --- who is furthest (M19) --- */
+
+static bool is_further(const struct mirrored *m, int node)
+{
+        const struct engine_setup *setup = &m->r.world->setup;
+        unsigned long long line, version;
+        char name[MIRROR_NOTE];
+
+        if (node == setup->self || node == m->owner || setup->is_late(setup->user, node))
+                return false;
+        note_name(m, node, name);
+        const char *has = setup->notes->get(setup->user, name);
+        return has && sscanf(has, "copy %llu %llu", &line, &version) == 2 &&
+               (line != m->said.line ? line > m->said.line : version > m->said.version);
+}
+
+/* Before the others act on the owner's silence: whoever has less gives way, if the other one can take over. */
+static void compare(struct mirrored *m)
+{
+        const struct engine_setup *setup = &m->r.world->setup;
+        int g = config_find_group(setup->config, m->r.group), further = -1;
+        const struct config_group *group = g < 0 ? NULL : &setup->config->group[g];
+        bool late = group && group->node_count > 2 && setup->notes && setup->is_late && m->heard &&
+                    m->said.mark == MIRROR_COPY && !resource_is_to_lead(&m->r) && m->owner >= 0 &&
+                    m->owner != setup->self && setup->is_late(setup->user, m->owner);
+
+        if (late && !m->compares)
+                mirror_ask_position(m); /* what it said last may be a second old */
+        m->compares = late;
+        tell_others(m);
+        for (size_t i = 0; late && i < group->node_count && further < 0; i++)
+                if (is_further(m, group->node[i]))
+                        further = group->node[i];
+        if (m->r.lesser == (further >= 0))
+                return;
+        /* once another one has it, this copy is not fit for the way back before it has come level */
+        if (further < 0 && m->lesser_since.us && !resource_is_to_lead(&m->r) &&
+            !instant_before(m->lesser_since, m->level))
+                return;
+        m->lesser_since = further >= 0 ? instant_now() : INSTANT_LONG_AGO;
+        if (further >= 0)
+                resource_say(&m->r, RESOURCE_EV_LESSER, "has older files than %s",
+                             setup->config->node[further].name);
+        else
+                resource_say(&m->r, RESOURCE_EV_EQUAL, "%s", "is not behind any other node");
+}
+
+/* By how much it was behind when its owner was heard last. */
+static span loss_of(const struct mirrored *m)
+{
+        return m->level.us == INSTANT_LONG_AGO.us ? SPAN_FOREVER
+                                                  : span_max(span_between(m->level, m->owner_was), SPAN_ZERO);
+}
+
+/* --- whether the files are new enough --- */
+
+static bool has_reported(const struct reports *all, int node)
+{
+        for (size_t i = 0; i < all->count; i++)
+                if (all->of[i].node == node)
+                        return true;
+        return false;
+}
+
+/* M22: this node was the last primary as far as it knows. Its disk may nevertheless have less than a replica. */
+static bool former_primary_is_current(struct mirrored *m, const struct reports *all, char *why, size_t size)
+{
+        const struct mirror_said *s = &m->said;
+        int self = m->r.world->setup.self;
+
+        for (size_t i = 0; i < all->count; i++) {
+                const struct report *r = &all->of[i];
+                bool later = r->opened > s->opened || r->line > s->opened;
+                bool further = r->line == s->opened && compare_position(r, s) > 0 && !s->reboot.unpublished &&
+                               mirror_stopped_ahead(m, r->line, r->version) != self;
+                if (later || further) {
+                        text_format(why, size, "%s has newer files", node_name(m, r->node));
+                        return false;
+                }
+        }
+        int missing = all->offline >= 0 ? all->offline : all->unreported;
+        if (s->reboot.damaged && missing >= 0) {
+                text_format(why, size,
+                            "files were lost in a crash, and %s may have them: start it, " OR_ACCEPT,
+                            node_name(m, missing), m->r.config.name);
+                return false;
+        }
+        if (m->has_led || all->unreported < 0)
+                m->asks_since = INSTANT_LONG_AGO;
+        else if (m->asks_since.us == INSTANT_LONG_AGO.us)
+                m->asks_since = instant_now();
+        if (m->asks_since.us == INSTANT_LONG_AGO.us ||
+            span_between(m->asks_since, instant_now()).us > REPORTS_IN.us)
+                return true;
+        text_format(why, size, "waiting for %s to report the state of its files",
+                    node_name(m, all->unreported));
+        return false;
+}
+
+/* M22: the last primary is back, its disk has less than this node, and no other node has more. */
+static bool is_ahead_of_last_primary(const struct mirrored *m, const struct reports *all)
+{
+        const struct report *last = NULL;
+
+        for (size_t i = 0; i < all->count; i++) {
+                if (compare_position(&all->of[i], &m->said) > 0)
+                        return false;
+                if (!last || all->of[i].opened > last->opened)
+                        last = &all->of[i];
+        }
+        return last && last->opened == m->said.line && !last->unpublished &&
+               compare_position(last, &m->said) < 0 && (m->successor < 0 || has_reported(all, m->successor));
+}
+
+static void explain_lag(const struct mirrored *m, bool known, char *why, size_t size)
+{
+        char loss[SPAN_TEXT], most[SPAN_TEXT];
+        size_t n;
+
+        /* what comes first may be all that is shown where the group is said to wait */
+        if (!known)
+                n = text_format(why, size, "files may be outdated");
+        else
+                n = text_format(why, size, "replication lag of %s exceeds loss = %s",
+                                duration_readable(loss_of(m), loss), span_format(m->r.config.loss, most));
+        if (!mirror_has_primary(m))
+                n += text_format(why + n, size - n, ": start the other nodes, " OR_ACCEPT, m->r.config.name);
+        if (m->said.lacks[0])
+                text_format(why + n, size - n, "; %s", m->said.lacks);
+}
+
+bool mirror_is_current(struct mirrored *m, char *why, size_t size)
+{
+        int self = m->r.world->setup.self;
+        struct reports all;
+
+        if (m->said.chosen || m->said.mark != MIRROR_COPY)
+                return true;
+        int ahead = mirror_stopped_ahead(m, m->said.line, m->said.version);
+        if (ahead >= 0 && ahead != self && !(ahead == m->owner && mirror_has_primary(m))) {
+                text_format(why, size,
+                            "%s stopped before its last changes arrived: run the group there, " OR_ACCEPT,
+                            node_name(m, ahead), m->r.config.name);
+                return false;
+        }
+        read_reports(m, &all);
+        if (m->said.opened >= m->said.line && (m->owner < 0 || m->owner == self) &&
+            (m->successor < 0 || has_reported(&all, m->successor)))
+                return former_primary_is_current(m, &all, why, size);
+        /* the lag behind a primary that this node has never heard is unknown */
+        bool known = m->level.us != INSTANT_LONG_AGO.us && (m->successor < 0 || m->successor_heard);
+        /* while the owner is there, a copy is not behind for having said nothing since */
+        span young = m->owner == self || mirror_has_primary(m) ? TALKS_EVERY : SPAN_ZERO;
+        if ((known && span_sub(loss_of(m), young).us <= m->r.config.loss.us) ||
+            is_ahead_of_last_primary(m, &all))
+                return true;
+        explain_lag(m, known, why, size);
+        return false;
+}
+
+static bool is_fit(struct mirrored *m, char *why, size_t size)
+{
+        if ((resource_is_to_lead(&m->r) && m->admitted) || (m->r.state == RESOURCE_STOPPING && m->stop.led))
+                return true;
+        if (!m->heard && m->owner == m->r.world->setup.self)
+                return true; /* it is about to be adopted, or the start waits for haven-mirror */
+        if (!m->heard) {
+                text_copy(why, size, "the directory has not been examined yet");
+                return false;
+        }
+        if (m->said.chosen && m->said.mark != MIRROR_LOST && m->said.mark != MIRROR_UNKNOWN)
+                return true;
+        if (m->said.mark == MIRROR_EMPTY || m->said.mark == MIRROR_FOUND)
+                return mirror_may_begin(m, why, size);
+        if (m->said.mark != MIRROR_COPY || m->said.role == MIRROR_FAILED) {
+                text_copy(why, size, m->said.text);
+                return false;
+        }
+        if (m->catch_up.since.us != INSTANT_LONG_AGO.us)
+                return true; /* the primary serves until this node has caught up */
+        if (m->catch_up.gave_up.us != INSTANT_LONG_AGO.us) {
+                text_format(why, size, "switchover postponed: this node did not catch up with %s in time%s%s",
+                            node_name(m, m->owner), m->said.lacks[0] ? "; " : "", m->said.lacks);
+                return false;
+        }
+        return mirror_is_current(m, why, size);
+}
+
+void mirror_judge(struct mirrored *m)
+{
+        char why[RESOURCE_TEXT / 2] = "";
+
+        if (mirror_has_primary(m)) {
+                m->owner_was = instant_now();
+                m->successor_heard = true;
+        }
+        mirror_catch_up_step(m);
+        compare(m);
+        if (is_fit(m, why, sizeof(why))) {
+                m->lacks[0] = '\0';
+                resource_say(&m->r, RESOURCE_EV_FIT, "%s", "is eligible to become the primary");
+                return;
+        }
+        text_copy(m->text, sizeof(m->text), why);
+        if (strcmp(m->lacks, why) != 0) {
+                text_copy(m->lacks, sizeof(m->lacks), why);
+                m->r.unfit = false; /* the reason is another one, and has to be told */
+                resource_say(&m->r, RESOURCE_EV_UNFIT, "is not ready: %s", why);
+        }
+}

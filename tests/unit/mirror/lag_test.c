@@ -1,0 +1,192 @@
+/* Changes that the primary has not published count as lag (M20), and its last changes are not given up (M21, M22). */
+#include "scene.h"
+
+#include <sys/resource.h>
+#include <unistd.h>
+
+/* Whether the replica counts as having had everything at that time, after it has asked. */
+static bool is_level_since(int node, int64_t ms)
+{
+        play_follow(&p, node);
+        play_follow(&p, node);
+        return p.node[node].follow.level_ms >= ms;
+}
+
+static int64_t a_moment_later(void)
+{
+        usleep(20000);
+        int64_t now = mirror_now_ms();
+        usleep(20000);
+        return now;
+}
+
+static void without_events_a_replica_is_as_old_as_the_last_scan(void **state)
+{
+        int64_t moment = a_moment_later();
+
+        lead_look(&p.node[0].lead);
+        assert_false(is_level_since(1, moment));
+        usleep(1000);
+        play_look(&p);
+        assert_true(lead_unpublished(&p.node[0].lead) >= moment);
+}
+
+static void a_busy_file_is_unpublished_until_it_is_read(void **state)
+{
+        struct lead *l = &p.node[0].lead;
+
+        busy_took(l->m->busy, "a", "x", instant_now().us * 1000, 3600000000000);
+        sh(0, "echo new >a/x");
+        play_look(&p);
+        int64_t moment = a_moment_later();
+        play_look(&p);
+        assert_false(is_level_since(1, moment));
+        assert_string_equal(pending_oldest(&l->look.pending)->path, "a/x");
+        busy_wake(l->m->busy);
+        play_look(&p);
+        assert_true(lead_unpublished(l) >= moment);
+}
+
+static void a_busy_file_that_is_removed_is_no_lag(void **state)
+{
+        struct lead *l = &p.node[0].lead;
+
+        busy_took(l->m->busy, "a", "x", instant_now().us * 1000, 3600000000000);
+        sh(0, "echo new >a/x");
+        play_look(&p);
+        sh(0, "rm -r a");
+        l->rest_at = 0;
+        play_look(&p);
+        assert_null(pending_oldest(&l->look.pending));
+}
+
+/* Leaves descriptors for a directory, but not for a file in it. */
+static void without_descriptors(void (*work)(struct lead *l))
+{
+        struct rlimit files, few;
+        int next = dup(0);
+
+        close(next);
+        assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
+        few = files;
+        few.rlim_cur = (rlim_t)next + 1;
+        assert_int_equal(setrlimit(RLIMIT_NOFILE, &few), 0);
+        work(&p.node[0].lead);
+        assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
+}
+
+static void scan(struct lead *l)
+{
+        lead_look_whole(l);
+        lead_look(l);
+}
+
+static void a_read_error_counts_as_lag(void **state)
+{
+        sh(0, "echo new >a/x");
+        int64_t moment = a_moment_later();
+        without_descriptors(scan);
+        assert_false(is_level_since(1, moment));
+        without_descriptors(lead_finish);
+        assert_int_equal(p.node[0].m.handover.version, MIRROR_UNPUBLISHED);
+}
+
+static void a_stop_names_the_position_that_a_replica_needs(void **state)
+{
+        struct node *n = &p.node[0];
+
+        n->m.watch = watch_new(&n->m.tree);
+        sh(0, "ln a/x ../outside");
+        play_level(&p);
+        sh(0, "echo more >>../outside");
+        lead_finish(&n->lead);
+        assert_false(n->m.handover.heir);
+        assert_true(lines_newest(&p.node[1].follow.copy.mine).version < n->m.handover.version);
+        assert_int_equal(manifest_number(n->m.manifest, "synced"), n->m.handover.version);
+        assert_true(is_level_since(1, 0));
+        assert_true(has(1, "more", true));
+        lead_finish(&n->lead);
+        assert_true(n->m.handover.heir);
+        assert_false(n->m.handover.all);
+}
+
+static void a_replica_with_events_scans_again(void **state)
+{
+        struct follow *f = &p.node[1].follow;
+
+        sh(1, "ln a/x ../outside");
+        play_level(&p);
+        f->m->watch = watch_new(&f->m->tree);
+        sh(1, "echo more >>../outside");
+        usleep(20000);
+        f->look_at = 0;
+        assert_true(follow_look(f));
+        assert_int_equal(follow_turn(f), 0);
+        assert_false(has(1, "more", true));
+        assert_true(is_aside(1, "more"));
+}
+
+/* A replica has a file that the primary has not synced. `damage` is what the power cut does to it. */
+static struct mirror_reboot reboot_after(const char *damage)
+{
+        struct node *n = &p.node[0];
+
+        lead_sync(&n->lead);
+        sh(0, "echo upload >a/new");
+        play_level(&p);
+        play_follow(&p, 1);
+        n->lead.synced_ms = mirror_now_ms() + 3600000; /* no sync comes first, however slow this machine is */
+        n->lead.sync_at = INT64_MAX;
+        lead_sync_when_due(&n->lead);
+        play_power_cut(&p, 0);
+        sh(0, damage);
+        return account_verify(&n->m);
+}
+
+static void a_primary_that_has_lost_a_file_is_behind(void **state)
+{
+        assert_true(reboot_after(": >a/new").damaged);
+        assert_true(stamp_compare(account_reach(&p.node[0].m), lines_newest(&p.node[1].follow.copy.mine)) <
+                    0);
+}
+
+static void a_primary_that_has_lost_nothing_is_not_behind(void **state)
+{
+        assert_false(reboot_after("true").damaged);
+        assert_int_equal(
+                stamp_compare(account_reach(&p.node[0].m), lines_newest(&p.node[1].follow.copy.mine)), 0);
+}
+
+/* TOLD as releases without the age of unpublished changes send it, and with that age. */
+static void both_forms_of_told_are_read(void **state)
+{
+        static const uint8_t told[] = {0, 0, 0, 0, 0, 0, 0,    9,    0, 0, 0,   0,  0,
+                                       0, 0, 8, 1, 0, 0, 0x30, 0x39, 0, 2, 'd', 'b'};
+        struct say_told t;
+        struct reader r;
+
+        reader_init(&r, told, sizeof(told));
+        hear_told(&r, &t);
+        assert_true(!r.failed && t.version == 9 && t.sight == 8 && t.all && t.unpublished_ms == 12345);
+        assert_string_equal(t.why, "db");
+        reader_init(&r, told, 17);
+        hear_told(&r, &t);
+        assert_true(!r.failed && t.version == 9 && t.unpublished_ms == 0 && !t.why[0]);
+}
+
+int main(int argc, char **argv)
+{
+        const struct CMUnitTest tests[] = {
+                TEST(without_events_a_replica_is_as_old_as_the_last_scan),
+                TEST(a_busy_file_is_unpublished_until_it_is_read),
+                TEST(a_busy_file_that_is_removed_is_no_lag),
+                TEST(a_read_error_counts_as_lag),
+                TEST(a_stop_names_the_position_that_a_replica_needs),
+                TEST(a_replica_with_events_scans_again),
+                TEST(a_primary_that_has_lost_a_file_is_behind),
+                TEST(a_primary_that_has_lost_nothing_is_not_behind),
+                cmocka_unit_test(both_forms_of_told_are_read),
+        };
+
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+}
