@@ -1,0 +1,99 @@
+"""A cluster whose group "site" mirrors /mnt/www, on disks that lose unsynced data in a power cut."""
+import contextlib
+import hashlib
+import os
+import re
+import time
+
+from lab import wait_for
+
+PATIENCE = 180  # seconds, of a busy machine
+WWW = "/mnt/www"
+GROUP = "group site {\n    nodes = {%s}\n    failback = manual\n    mirror " + WWW + " { %s }\n    %s\n}\n"
+UNITS = {"us": 1e-6, "ms": 1e-3, "s": 1, "min": 60, "h": 3600}
+
+
+def checksums(root):
+    """{path below root: SHA-256} of the regular files."""
+    found = {}
+    for top, _, names in os.walk(root):
+        for path in (os.path.join(top, name) for name in names):
+            with contextlib.suppress(FileNotFoundError), open(path, "rb") as f:
+                found[os.path.relpath(path, root)] = hashlib.sha256(f.read()).hexdigest()
+    return found
+
+
+class Site:
+    """alpha is the first primary. `fs` None: the caller has mounted something at /mnt."""
+
+    def __init__(self, cluster, names=("alpha", "beta"), fs="ext4", settings="", resources=""):
+        self.names = list(names)
+        self.c = cluster(names, service=None, watch=False, groups=[GROUP % (", ".join(names), settings, resources)])
+        for machine in self.c.machines():
+            if fs:
+                machine.add_disk("/mnt", fs=fs, mib=400)
+            machine.run("sh", "-ec", "mkdir %s; sync -f /mnt" % WWW)
+        self.sh("alpha", "echo page >index.html; sync -f .")
+        self.c.start(timeout=PATIENCE)
+        self.c.wait_group("site", "alpha", timeout=PATIENCE)
+
+    def sh(self, node, script):
+        return self.c.machine(node).run("sh", "-ec", "cd %s\n%s" % (WWW, script)).stdout
+
+    def files(self, node):
+        return checksums(self.c.machine(node).path(WWW))
+
+    def quarantined(self, node):
+        return checksums(self.c.machine(node).path("/mnt/.haven/www/aside"))
+
+    def group(self, node):
+        status = self.c[node].status()
+        return status["groups"][0] if status else {"resources": [], "state": "", "node": ""}
+
+    def text(self, node):
+        """The status of the mirror on that node."""
+        return " ".join(r["text"] for r in self.group(node)["resources"] if r["kind"] == "mirror")
+
+    def texts(self):
+        return "\n".join("%s: %s" % (node.name, self.text(node.name)) for node in self.c.running())
+
+    def wait_text(self, node, words):
+        wait_for(lambda: words in self.text(node), PATIENCE, lambda: "%s says '%s'\n%s" % (node, words, self.texts()), 0.1)
+
+    def lag(self, primary):
+        """The greatest lag of a replica in seconds, as the primary reports it; None if one is unknown."""
+        lags = re.findall(r"had everything ((?:[\d.]+ \w+ )+?)ago", self.text(primary))
+        if len(lags) < len(self.names) - 1:
+            return None
+        return max(sum(float(number) * UNITS[unit] for number, unit in re.findall(r"(\S+) (\w+)", lag)) for lag in lags)
+
+    def wait_alike(self, primary):
+        """Waits until all replicas have the primary's files. Returns their checksums."""
+        seen = {}
+
+        def alike():
+            seen.update({name: self.files(name) for name in self.names})
+            return all(files == seen[primary] for files in seen.values())
+
+        def differences():
+            return "\n".join([self.texts()] + ["%s differs in %s" % (name, sorted(files.items() ^ seen[primary].items())[:10])
+                                               for name, files in seen.items()])
+
+        wait_for(alike, PATIENCE, differences, 0.2)
+        return seen[primary]
+
+    def wait_replicated(self, primary, moment, unless=lambda: False):
+        """Waits until the status says that all replicas have the changes up to `moment` (time.monotonic()).
+
+        Returns False if unless() became true first."""
+        from_report = []
+
+        def replicated():
+            text, lag = self.text(primary), self.lag(primary)
+            if not from_report or from_report[-1][0] != text:
+                from_report.append((text, time.monotonic()))
+            # The first text may be old, and a text takes a moment to arrive: count from the one before. Lags are rounded down.
+            return len(from_report) > 2 and lag is not None and from_report[-2][1] - lag - 0.1 > moment
+
+        wait_for(lambda: unless() or replicated(), PATIENCE, lambda: "the replicas are up to date\n" + self.texts(), 0.1)
+        return not unless()

@@ -1,0 +1,137 @@
+"""Conditions in which a mirror could lose files without saying so."""
+import os
+import shutil
+import signal
+import time
+
+import pytest
+
+from lab.tools import run
+
+from mirror_site import PATIENCE, WWW, Site
+
+# Rewrites the beginning of a large file without pause, as a database does.
+BUSY = """
+import os, sys, time
+fd = os.open(sys.argv[1], os.O_RDWR)
+while True:
+    os.pwrite(fd, os.urandom(16), 0)
+    os.pwrite(fd, os.urandom(16), 30 << 20)
+    time.sleep(0.001)
+"""
+
+
+def settle(s, primary="alpha"):
+    s.wait_alike(primary)
+    s.wait_replicated(primary, time.monotonic())
+
+
+@pytest.mark.skipif(not shutil.which("mkfs.btrfs"), reason="btrfs-progs is not installed")
+def test_files_in_btrfs_subvolumes_keep_their_own_contents(lab, cluster):
+    """Inode numbers repeat in each subvolume, and files that are written together have the same ctime."""
+    for name in ("alpha", "beta"):
+        machine, image = lab.add_node(name, mounts=["tmpfs:/mnt"]), os.path.join(lab.directory, name + ".img")
+        with open(image, "wb") as f:
+            f.truncate(200 << 20)
+        run("mkfs.btrfs", "-q", image)
+        machine.run("mount", "-o", "loop", image, "/mnt")
+    s = Site(cluster, fs=None)
+    s.sh("alpha", """btrfs -q subvolume create a; btrfs -q subvolume create b
+        for i in $(seq 100); do echo of a $i >a/$i; echo of b $i >b/$i; echo of r $i >$i; done
+        ln a/1 a/link; ln b/1 b/link; btrfs -q subvolume snapshot a c
+        for i in $(seq 50 100); do echo in a $i >a/$i; echo in c $i >c/$i; done""")
+    s.wait_alike("alpha")
+    assert s.sh("beta", "stat -c %h a/1 b/1 c/1").split() == ["2"] * 3
+    s.sh("alpha", "mv a old; mv c a")
+    s.wait_alike("alpha")
+
+
+def test_a_file_that_cannot_be_published_counts_as_lag(cluster):
+    s = Site(cluster, settings="loss = 1s")
+    s.sh("alpha", "head -c 32M /dev/zero | tr '\\0' x >shop.db")
+    settle(s)
+    s.c.machine("alpha").start("busy", "/usr/bin/python3", "-c", BUSY, WWW + "/shop.db")
+    s.wait_text("beta", "exceeds loss = 1s; the primary has not read the latest changes to shop.db")
+    assert s.lag("alpha") > 1
+    s.c.power_cut("alpha")
+    s.wait_text("beta", "--accept-loss")
+    assert s.group("beta")["state"] != "started"
+
+
+def test_a_switchover_takes_every_file_with_it(cluster):
+    s = Site(cluster, settings="rate = 200K  loss = 10m  start-timeout = 4s  stop-timeout = 9s")
+    s.sh("alpha", "ln index.html ../outside")
+    settle(s)
+
+    # No event reports a write through a name outside the directory.
+    s.sh("alpha", "echo more >>../outside")
+    s.c.move_when_fit("site", "beta")
+    assert s.sh("beta", "cat index.html") == "page\nmore\n"
+    settle(s, "beta")
+
+    # The backlog outlasts start-timeout. The primary serves without interruption, and the group moves later.
+    s.sh("beta", "head -c 3M /dev/urandom >upload; echo paid >order; sync -f .")
+    before, epoch = s.files("beta"), s.group("beta")["epoch"]
+    assert s.c.haven("move", "site", "alpha", check=False).returncode == 1
+    assert "switchover postponed" in s.c["alpha"].log()
+    assert (s.group("beta")["node"], s.group("beta")["epoch"]) == ("beta", epoch)
+    s.c.wait_group("site", "alpha", timeout=PATIENCE)
+    assert s.files("alpha") == before
+    s.c.haven("clear", "site")
+    settle(s)
+
+    # The backlog also outlasts stop-timeout. havend stops when the replica has it.
+    s.sh("alpha", "head -c 3M /dev/urandom >upload; sync -f .")
+    before = s.files("alpha")
+    s.c["alpha"].stop()
+    s.c.wait_group("site", "beta", timeout=PATIENCE)
+    assert s.files("beta") == before
+    s.c["alpha"].start()
+    settle(s, "beta")
+
+    # The replica receives nothing at all. It does not take over, although its lag is within `loss`.
+    frozen = s.c.machine("alpha").pids("haven-mirror")
+    s.c.machine("alpha").kill(frozen, signal.SIGSTOP)
+    s.sh("beta", "head -c 3M /dev/urandom >upload; sync -f .")
+    before = s.files("beta")
+    s.c["beta"].stop()
+    assert "stopped before its last changes were replicated" in s.c["beta"].log()
+    s.c.machine("alpha").kill(frozen, signal.SIGCONT)
+    s.wait_text("alpha", "beta stopped before its last changes arrived")
+    s.c["beta"].start()
+    s.c.wait_group("site", "beta", timeout=PATIENCE)
+    assert s.files("beta") == before
+
+
+@pytest.mark.parametrize("fs", ["ext4", "xfs"])
+def test_after_a_power_cut_of_all_nodes_the_complete_files_are_served(cluster, fs):
+    s = Site(cluster, fs=fs)
+    settle(s)
+
+    # Nothing is lost, so the last primary starts alone.
+    s.sh("alpha", "echo synced >synced; sync -f .")
+    settle(s)
+    s.c.power_cut_all()
+    s.c.power_on("alpha")
+    s.c.wait_group("site", "alpha", timeout=PATIENCE)
+    s.c.power_on("beta")
+
+    for primary, replica, first in (("alpha", "beta", "alpha"), ("beta", "alpha", "alpha")):
+        # The journal has the names of the new files, but only the replica has their contents on disk.
+        settle(s, primary)
+        before = {}
+        while not before or primary_has_synced(s, primary):
+            s.sh(primary, "for i in $(seq 20); do head -c 9000 /dev/urandom >%s$i; done; echo x >other; sync other ." % primary)
+            settle(s, primary)
+            before = s.files(primary)
+        s.c.power_cut_all()
+        s.c.power_on(first)
+        s.wait_text(first, "files were lost in a crash, and beta may have them" if first == primary else "files may be outdated")
+        s.c.power_on("beta")
+        s.c.wait_group("site", replica, timeout=PATIENCE)
+        assert s.wait_alike(replica) == before
+
+
+def primary_has_synced(s, primary):
+    """Whether the periodic sync has written the new files, so that a power cut would not lose them."""
+    return "delalloc" not in s.sh(primary, "filefrag -v %s20" % primary)

@@ -1,0 +1,159 @@
+"""Random faults under an application that writes to a mirror. HAVEN_STORM_FAULTS sets their number.
+
+A write must be in the live directory if a switchover followed it, or if the status reported it as replicated. Any other synced write
+must be there or in quarantine. The group must recover from every fault without an operator."""
+import collections
+import hashlib
+import os
+import random
+import signal
+import sys
+import time
+
+import mirror_writer
+from lab import wait_for
+from lab.seed import choose_seed
+from mirror_site import PATIENCE, WWW, Site
+
+FAULTS = int(os.environ.get("HAVEN_STORM_FAULTS", "10"))
+SETTINGS = "loss = 30s  port = 7001  rate = 400K  start-timeout = 15s  stop-timeout = 12s"
+
+Write = collections.namedtuple("Write", "epoch name synced at")
+
+
+class MirrorStorm:
+    def __init__(self, lab, cluster, seed):
+        self.lab, self.random = lab, random.Random(seed)
+        self.journal = os.path.join(lab.directory, "journal")
+        self.required = set()  # names that must be in the live directory
+        self.uploads = {}  # name: checksum, of the large files that the test writes itself
+        writer = 'process writer { command = "%s -B %s %s %s" }' % (sys.executable, mirror_writer.__file__, WWW, self.journal)
+        with open(self.journal, "x", encoding="ascii"):
+            pass
+        self.site = Site(cluster, ("alpha", "beta", "gamma")[:2 + seed // 2 % 2], ("ext4", "xfs")[seed % 2], SETTINGS, writer)
+        self.c = self.site.c
+        self.primary = self.epoch = None
+
+    def writes(self):
+        with open(self.journal, encoding="ascii") as f:
+            lines = [line.split() for line in f if line.endswith("\n")]
+        return [Write(epoch, name, synced == "1", float(at)) for epoch, name, synced, at in lines]
+
+    def replica(self):
+        return self.random.choice([name for name in self.site.names if name != self.primary])
+
+    def last_a_while(self):
+        """The duration of a fault: shorter or longer than the failure timeout."""
+        time.sleep(self.random.choice([0, 0.3, 1, 2, 5]))
+
+    def recover(self):
+        """Waits until the application writes and the replicas keep up, and checks the files."""
+        def serves():
+            groups = [self.site.group(name) for name in self.site.names]
+            writes = self.writes()
+            return (all(g["state"] == "started" and g["node"] == groups[0]["node"] for g in groups) and writes and
+                    writes[-1].at > began and writes[-1].epoch == groups[0]["epoch"] and groups[0])
+
+        began = time.monotonic()
+        group = wait_for(serves, PATIENCE, lambda: "the group recovers\n" + self.site.texts(), 0.2)
+        self.primary, self.epoch = group["node"], group["epoch"]
+        moment = time.monotonic()
+        if self.site.wait_replicated(self.primary, moment, unless=lambda: self.site.group(self.primary).get("epoch") != self.epoch):
+            self.required |= {w.name for w in self.writes() if w.epoch == self.epoch and w.at < moment}
+            missing = self.required - set(os.listdir(self.c.machine(self.primary).path(WWW)))
+            assert not missing, "%s is missing %s" % (self.primary, sorted(missing)[:10])
+        else:
+            self.recover()  # the group has moved again
+
+    # the faults
+
+    def power_cut_of_the_primary(self):
+        self.reboot(self.primary)
+
+    def power_cut_of_a_replica(self):
+        self.reboot(self.replica())
+
+    def reboot(self, name):
+        self.c.power_cut(name)
+        self.last_a_while()
+        self.c.power_on(name)
+
+    def power_cut_of_all(self):
+        self.c.power_cut_all()
+        for name in self.random.sample(self.site.names, len(self.site.names)):
+            self.c.power_on(name)
+            self.last_a_while()
+
+    def kill(self):
+        machine = self.c.machine(self.random.choice([self.primary, self.replica()]))
+        machine.kill(machine.pids(self.random.choice(["haven-mirror", "haven-core"])))
+
+    def freeze_of_haven_mirror(self):
+        machine = self.c.machine(self.random.choice([self.primary, self.replica()]))
+        pids = machine.pids("haven-mirror")
+        machine.kill(pids, signal.SIGSTOP)
+        self.last_a_while()
+        machine.kill(pids, signal.SIGCONT)
+
+    def freeze_of_a_node(self):
+        machine = self.c.machine(self.random.choice([self.primary, self.replica()]))
+        machine.stand_still()
+        self.last_a_while()
+        machine.stand_still(False)
+
+    def partition(self):
+        self.lab.cut(self.c.machine(self.random.choice([self.primary, self.replica()])))
+        self.last_a_while()
+        self.lab.heal()
+
+    def make_backlog(self):
+        """A synced file that takes up to five seconds to replicate. Returns its name."""
+        name, data = "upload-%d" % len(self.uploads), self.random.randbytes(self.random.choice([1, 500_000, 2_000_000]))
+        mirror_writer.write(self.c.machine(self.primary).path(WWW), name, data, True)
+        self.uploads[name] = hashlib.sha256(data).hexdigest()
+        return name
+
+    def switched_over(self, upload):
+        self.required |= {upload, *(w.name for w in self.writes() if w.epoch == self.epoch)}
+
+    def switchover(self):
+        upload = self.make_backlog()
+        if self.c.haven("move", "site", self.replica(), check=False).returncode == 0:
+            self.switched_over(upload)
+        self.c.haven("clear", "site")
+
+    def restart_of_havend(self):
+        upload = self.make_backlog()
+        self.c[self.primary].stop()
+        self.switched_over(upload)
+        self.last_a_while()
+        self.c[self.primary].start()
+
+    def run(self, count):
+        faults = [self.power_cut_of_the_primary, self.power_cut_of_a_replica, self.power_cut_of_all, self.power_cut_of_all, self.kill,
+                  self.freeze_of_haven_mirror, self.freeze_of_a_node, self.partition, self.switchover, self.restart_of_havend]
+        schedule = [fault for _ in range(0, count, len(faults)) for fault in self.random.sample(faults, len(faults))]
+        for number, fault in enumerate(schedule[:count]):
+            self.recover()
+            print("%s fault %d: %s; the primary is %s" % (time.strftime("%T"), number + 1, fault.__name__, self.primary), flush=True)
+            fault()
+        self.recover()
+
+    def check(self):
+        with open(self.journal + ".pause", "x", encoding="ascii"):
+            pass
+        live = self.site.wait_alike(self.primary)
+        quarantined = {checksum for name in self.site.names for checksum in self.site.quarantined(name).values()}
+        writes = self.writes()
+        expected = {w.name: hashlib.sha256(mirror_writer.content(w.name)).hexdigest() for w in writes} | self.uploads
+        assert not [name for name in self.required if live.get(name) != expected[name]]
+        elsewhere = [name for name in [*self.uploads, *(w.name for w in writes if w.synced)] if live.get(name) != expected[name]]
+        assert not [name for name in elsewhere if expected[name] not in quarantined]
+        print("%d writes, %d required in the live directory, %d synced ones in quarantine" % (
+            len(expected), len(self.required), len(elsewhere)))
+
+
+def test_no_acknowledged_write_is_lost(lab, cluster):
+    storm = MirrorStorm(lab, cluster, choose_seed())
+    storm.run(FAULTS)
+    storm.check()
