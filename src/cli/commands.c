@@ -239,7 +239,8 @@ const struct command commands[] = {
          "convert the configuration of another program",
          "Reads the configuration of another program and prints an equivalent haven.conf. Settings that are\n"
          "changed, dropped or need manual work are reported on standard error with their file and line.\n"
-         "Exits with status 1 if manual work remains. Does not require havend.\n\n"
+         "Exits with status 1 if manual work remains, or if the result is less safe than the original.\n"
+         "Does not require havend.\n\n"
          "  haven import keepalived web1=/etc/keepalived/keepalived.conf web2=web2.conf -o haven.conf\n"
          "  haven import heartbeat /etc/ha.d\n"
          "  haven import mon /etc/mon/mon.cf\n"
