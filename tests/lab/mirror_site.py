@@ -28,7 +28,8 @@ class Site:
 
     def __init__(self, cluster, names=("alpha", "beta"), fs="ext4", settings="", resources=""):
         self.names = list(names)
-        self.c = cluster(names, service=None, watch=False, groups=[GROUP % (", ".join(names), settings, resources)])
+        self.c = cluster(names, service=None, watch=False, arbiter="ping" if len(names) == 2 else "none",
+                         groups=[GROUP % (", ".join(names), settings, resources)])
         for machine in self.c.machines():
             if fs:
                 machine.add_disk("/mnt", fs=fs, mib=400)
