@@ -139,8 +139,8 @@ When the active node stops responding, another node mounts the disk only after t
 
 With *guard = reservation*, haven uses SCSI-3 persistent reservations, so that the disk accepts writes only from the active node. No
 other proof is needed that an unresponsive node is off, and failover does not wait for one. A machine that hangs and later resumes cannot
-write to the disk. Fibre Channel, SAS and iSCSI arrays can provide these reservations. *haven status* shows this mode as "guarded by the
-disk".
+write to the disk. Fibre Channel, SAS and iSCSI arrays can provide these reservations. *haven status* shows this mode as "protected by
+a SCSI reservation".
 
 - A two-node cluster needs a third vote for this (*arbiter* witness, disk, etcd or fence). With a weak arbiter, the two sides of a
   network partition would keep taking the disk from each other. In that case, an unresponsive node is therefore powered off first, as

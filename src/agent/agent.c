@@ -134,13 +134,13 @@ bool agent_exit_is_hopeless(int status)
 static const char *meaning(int code)
 {
         switch (code) {
-        case AGENT_ARGUMENTS: return "its parameters do not fit this machine";
-        case AGENT_NOT_IMPLEMENTED: return "the agent cannot do that";
-        case AGENT_NOT_PERMITTED: return "not permitted";
-        case AGENT_NOT_INSTALLED: return "something it needs is not installed";
-        case AGENT_NOT_CONFIGURED: return "its parameters are wrong";
+        case AGENT_ARGUMENTS: return "invalid parameters for this node";
+        case AGENT_NOT_IMPLEMENTED: return "action not implemented by the agent";
+        case AGENT_NOT_PERMITTED: return "insufficient privileges";
+        case AGENT_NOT_INSTALLED: return "required software is not installed";
+        case AGENT_NOT_CONFIGURED: return "invalid configuration";
         case AGENT_NOT_RUNNING: return "not running";
-        case AGENT_PROMOTED: return "runs promoted";
+        case AGENT_PROMOTED: return "running as promoted";
         case AGENT_FAILED_PROMOTED: return "failed while promoted";
         case AGENT_DEGRADED:
         case AGENT_DEGRADED_PROMOTED: return "degraded";

@@ -57,6 +57,6 @@ bool directory_make(const char *path)
                 }
         if (mkdir(part, 0755) == 0)
                 return true;
-        fail(AGENT_ARGUMENTS, "cannot make the directory %s: %s", path,
-             errno == EEXIST ? "something else has this name" : strerror(errno));
+        fail(AGENT_ARGUMENTS, "cannot create directory %s: %s", path,
+             errno == EEXIST ? "a file with this name exists" : strerror(errno));
 }

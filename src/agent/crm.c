@@ -45,7 +45,7 @@ static const char *variable(const char *name)
 
 static void __attribute__((noreturn)) give_up(const struct call *c, const char *why)
 {
-        fprintf(stderr, "%s: havend does not answer: %s\n", c->tool, why);
+        fprintf(stderr, "%s: cannot query havend: %s\n", c->tool, why);
         exit(UNKNOWN);
 }
 
@@ -64,7 +64,7 @@ static char *ask(const struct call *c, const char *question)
         ssize_t n = poll(&p, 1, PATIENCE) == 1 ? recv(fd, text, ANSWER, 0) : 0;
         close(fd);
         if (n <= 0)
-                give_up(c, n == 0 ? "no answer in time" : strerror(errno));
+                give_up(c, n == 0 ? "timed out" : strerror(errno));
         text[n] = '\0';
         char *rest = text, *first = strsep(&rest, "\n");
         if (strcmp(first, "none") == 0)
@@ -83,7 +83,7 @@ static int attribute(struct call *c)
         char question[1024];
 
         if (!c->name[0]) {
-                fprintf(stderr, "%s: which attribute?\n", c->tool);
+                fprintf(stderr, "%s: no attribute name given; use --name\n", c->tool);
                 return 64;
         }
         text_format(question, sizeof(question), "%s\n%s\n%s\n%s\n%s", verbs[c->deed], node, c->name,
@@ -94,7 +94,7 @@ static int attribute(struct call *c)
         value = value ? value : c->fallback;
         if (!value) {
                 if (!c->quiet)
-                        fprintf(stderr, "%s: there is no attribute %s of %s\n", c->tool, c->name, node);
+                        fprintf(stderr, "%s: attribute %s is not set for %s\n", c->tool, c->name, node);
                 return NONE;
         }
         if (strcmp(c->tool, "attrd_updater") == 0)
@@ -296,7 +296,9 @@ int main(int argc, char **argv)
                 return 0;
         }
         if (strcmp(tool, "haven-crm") == 0 || !c.directory[0]) {
-                fprintf(stderr, "haven-crm answers agents that havend runs: see haven-agents(5)\n");
+                fprintf(stderr,
+                        "haven-crm is called by OCF agents that havend runs and cannot be used directly; "
+                        "see haven-agents(5)\n");
                 return 64;
         }
         read_options(&c, argc, argv);

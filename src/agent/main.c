@@ -43,9 +43,9 @@ static json_t *describe(const char *agent, char *why)
         if (error)
                 snprintf(why, WHY, "cannot run %s: %s", path, strerror(-error));
         else if (r.status == -1)
-                snprintf(why, WHY, "it does not describe itself within half a minute");
+                snprintf(why, WHY, "the agent's meta-data action timed out after 30 seconds");
         else if (r.status != 0)
-                snprintf(why, WHY, "its meta-data ends with status %d",
+                snprintf(why, WHY, "the agent's meta-data action exited with status %d",
                          WIFEXITED(r.status) ? WEXITSTATUS(r.status) : 128 + WTERMSIG(r.status));
         json_t *meta = !error && r.status == 0 ? meta_parse(r.output, r.used, why, WHY) : NULL;
         free(r.output);
@@ -81,15 +81,15 @@ int main(int argc, char **argv)
         char why[WHY] = "";
 
         if (argc != 3 || (strcmp(argv[1], "describe") != 0 && strcmp(argv[1], "times") != 0)) {
-                fprintf(stderr, "haven-agent is started by haven, not by hand: see 'haven agents'\n");
+                fprintf(stderr,
+                        "haven-agent is an internal program and cannot be used directly; use 'haven agents'\n");
                 return 2;
         }
         int error = sandbox_enter();
         if (error) {
                 char cause[PRIVILEGE_TEXT];
 
-                fprintf(stderr, "cannot give up its privileges: %s\n",
-                        privilege_explain_user_switch(error, cause));
+                fprintf(stderr, "cannot drop privileges: %s\n", privilege_explain_user_switch(error, cause));
                 return 1;
         }
         setpriority(PRIO_PROCESS, 0, 10); /* nobody waits for it who serves */

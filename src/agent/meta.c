@@ -186,11 +186,11 @@ json_t *meta_parse(const char *xml, size_t size, char *why, size_t why_size)
         XML_SetCharacterDataHandler(r.parser, on_text);
         bool good = XML_Parse(r.parser, xml, (int)size, 1) == XML_STATUS_OK;
         if (!good)
-                snprintf(why, why_size, "line %lu of its description: %s",
+                snprintf(why, why_size, "invalid XML in line %lu of the agent's metadata: %s",
                          (unsigned long)EXPAT_LINE_NUMBER(r.parser),
                          XML_ErrorString(XML_GetErrorCode(r.parser)));
         else if (!r.is_agent)
-                snprintf(why, why_size, "what it prints is no description of a resource agent");
+                snprintf(why, why_size, "the output of the meta-data action is not resource agent metadata");
         XML_ParserFree(r.parser);
         free(r.text);
         if (good && r.is_agent)

@@ -168,20 +168,22 @@ static void judge_between_groups(struct tree *t, const struct config *c, const s
         if (same)
                 tree_mistake(
                         t, r->place,
-                        "%s %s: group %s also mounts %s, on %s, and both groups can run on the same node; use different mount points",
+                        "%s %s: group %s also mounts %s, on %s, and both groups can run on the same node; "
+                        "use different mount points",
                         type, r->name, ig->name, inner->text, place);
         else if (inner->mount)
                 tree_mistake(
                         t, r->place,
-                        "%s %s: mounting %s in group %s would hide %s of group %s when both run on the same node (see %s); "
-                        "use mount points that are not nested, or set with = {%s} and after = {%s} in group %s",
+                        "%s %s: mounting %s in group %s would hide %s of group %s when both run on the same "
+                        "node (see %s); use mount points that are not nested, or set with = {%s} and after = "
+                        "{%s} in group %s",
                         type, r->name, outer->text, og->name, inner->text, ig->name, place, og->name,
                         og->name, ig->name);
         else
                 tree_mistake(
                         t, r->place,
-                        "%s %s: mounting %s in group %s would hide %s, where %s %s of group %s keeps its data on each node (see %s); "
-                        "move one of the two directories",
+                        "%s %s: mounting %s in group %s would hide %s, where %s %s of group %s keeps its "
+                        "data on each node (see %s); move one of the two directories",
                         type, r->name, outer->text, og->name, inner->text,
                         resource_kind_name(inner->resource->kind), inner->resource->name, ig->name, place);
 }

@@ -112,7 +112,9 @@ int agent_prepare(const struct config *c, const struct config_fence *f, int node
         a->on_again = f->action == FENCE_ACTION_REBOOT;
         a->level = f->level;
         if (config_fence_is_pill(f) && !pill) {
-                snprintf(text, AGENT_TEXT, "no pill can be given here");
+                snprintf(
+                        text, AGENT_TEXT,
+                        "cannot write a poison pill from this node: haven-fence-disk or the disk key is unavailable");
                 return -ENOSYS;
         }
         if (config_fence_is_pill(f))
@@ -126,7 +128,7 @@ int agent_prepare(const struct config *c, const struct config_fence *f, int node
         fits &= add(a, "nodename=%s\n", name);
         if (fits)
                 return 0;
-        snprintf(text, AGENT_TEXT, "its options are longer than %d bytes", AGENT_INPUT);
+        snprintf(text, AGENT_TEXT, "the agent's options exceed the limit of %d bytes", AGENT_INPUT);
         return -E2BIG;
 }
 
@@ -137,7 +139,7 @@ int agent_complete(struct agent *a, const struct known_one *known, char text[sta
         if (!known && !n->password_file[0] && !n->user[0])
                 return 0;
         if (!known) {
-                snprintf(text, AGENT_TEXT, "%s %.90s cannot be read: no answer yet",
+                snprintf(text, AGENT_TEXT, "cannot read %s %.90s: timed out",
                          n->password_file[0] ? "password file" : "user",
                          n->password_file[0] ? n->password_file : n->user);
                 return -ETIMEDOUT;
@@ -147,7 +149,7 @@ int agent_complete(struct agent *a, const struct known_one *known, char text[sta
                 return known->error;
         }
         if (n->password_file[0] && !add_value(a, "password", strlen("password"), known->password)) {
-                snprintf(text, AGENT_TEXT, "its options are longer than %d bytes", AGENT_INPUT);
+                snprintf(text, AGENT_TEXT, "the agent's options exceed the limit of %d bytes", AGENT_INPUT);
                 return -E2BIG;
         }
         a->as_user = n->user[0] != '\0';
@@ -242,7 +244,7 @@ static void on_timeout(uv_timer_t *timer)
 
         child_forget(call->child, 0);
         call->child = NULL;
-        snprintf(text, sizeof(text), "no answer within %s", span_format(call->agent->timeout, time));
+        snprintf(text, sizeof(text), "the agent timed out after %s", span_format(call->agent->timeout, time));
         end(call, AGENT_FAILED, text);
 }
 

@@ -150,15 +150,15 @@ static void is_off(struct job *j)
                 if (a->level != j->level)
                         continue;
                 size_t n = strlen(text);
-                snprintf(text + n, sizeof(text) - n, "%s%s", n ? " and " : "by fence ", a->name);
+                snprintf(text + n, sizeof(text) - n, "%s%s", n ? " and " : "by fence device ", a->name);
                 confirmed &= a->confirm || a->proves;
                 proven |= a->proves;
         }
         size_t n = strlen(text);
         snprintf(text + n, sizeof(text) - n,
                  !confirmed ? ", not confirmed by a status query"
-                 : proven   ? ", it took its pill and was reset"
-                            : ", its status says off");
+                 : proven   ? ", the node acknowledged the poison pill and was reset"
+                            : ", confirmed by a status query");
         tell(j, true, text);
         j->phase = PHASE_METADATA;
         step_later(j, SPAN_ZERO);
@@ -203,7 +203,8 @@ static void after_status(struct job *j)
                 for (size_t i = 0; i < j->count; i++) {
                         struct device *d = &j->device[i];
                         if (takes_part(j, d) && d->result == AGENT_DONE)
-                                blame(j, d, "off was said to have worked, but its status says on");
+                                blame(j, d,
+                                      "the action 'off' succeeded, but the status query still reports 'on'");
                         else if (takes_part(j, d) && d->result == AGENT_FAILED)
                                 blame(j, d, d->text);
                 }
@@ -236,18 +237,16 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
                 return "powered off; powering on again failed";
         }
         if (fence_agent_is_fabric(d->agent.needs.program) || d->result == AGENT_NOT_POWER) {
-                text_copy(
-                        text, size,
-                        "the agent does not cycle power, so the device stays off and the node may still be running; "
-                        "reboot the node before you switch the device on");
+                text_copy(text, size,
+                          "the agent does not cycle power, so the device stays off and the node may still be "
+                          "running; reboot the node before you switch the device on");
                 return "device left off; the node may still be running";
         }
         if (d->agent.on_again)
-                text_format(
-                        text, size,
-                        "the device stays off, because the agent's metadata is unavailable (%s) and "
-                        "the device may not be a power switch; switch it on manually once the node is down",
-                        d->text);
+                text_format(text, size,
+                            "the device stays off, because the agent's metadata is unavailable (%s) and the "
+                            "device may not be a power switch; switch it on manually once the node is down",
+                            d->text);
         else
                 text_copy(text, size, "the device stays off (action = off)");
         return "device left off";

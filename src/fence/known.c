@@ -55,16 +55,18 @@ static int read_password(struct known_one *k)
         if (fd == -1 || fstat(fd, &st) == -1 ||
             (S_ISREG(st.st_mode) && (n = read(fd, k->password, sizeof(k->password) - 1)) == -1)) {
                 int error = errno;
-                text_format(k->text, KNOWN_TEXT, "password file %.90s: %s", path, strerror(error));
+                text_format(k->text, KNOWN_TEXT, "cannot read password file %.90s: %s", path,
+                            strerror(error));
                 if (fd != -1)
                         close(fd);
                 return -error;
         }
         close(fd);
         if (!S_ISREG(st.st_mode) || st.st_mode & 077 || (st.st_uid != 0 && st.st_uid != geteuid())) {
-                text_format(k->text, KNOWN_TEXT,
-                            "password file %.80s belongs to uid %u, mode %03o: chown root and chmod 600 it",
-                            path, st.st_uid, st.st_mode & 07777);
+                text_format(
+                        k->text, KNOWN_TEXT,
+                        "password file %.80s has owner uid %u and mode %03o; run chown root and chmod 600 on it",
+                        path, st.st_uid, st.st_mode & 07777);
                 return -EPERM;
         }
         const char *wrong = secret_line(k->password, (size_t)n, sizeof(k->password));
@@ -86,9 +88,9 @@ static int read_user(struct known_one *k)
                 return 0;
         }
         if (error)
-                text_format(k->text, KNOWN_TEXT, "user %s: %s", k->of.user, strerror(error));
+                text_format(k->text, KNOWN_TEXT, "cannot look up user %s: %s", k->of.user, strerror(error));
         else
-                text_format(k->text, KNOWN_TEXT, "there is no user %s", k->of.user);
+                text_format(k->text, KNOWN_TEXT, "user %s does not exist", k->of.user);
         return error ? -error : -ENOENT;
 }
 
@@ -97,8 +99,8 @@ static int find_program(struct known_one *k)
         if (access(k->of.program, X_OK) == 0)
                 return 0;
         int error = errno;
-        text_format(k->text, KNOWN_TEXT, "%.100s: %s (Debian: apt install fence-agents)", k->of.program,
-                    strerror(error));
+        text_format(k->text, KNOWN_TEXT, "cannot run %.80s: %s (Debian: apt install fence-agents)",
+                    k->of.program, strerror(error));
         return -error;
 }
 

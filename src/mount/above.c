@@ -25,16 +25,20 @@ bool above_describe(dev_t number, char *text, size_t size)
         if (!above || !layers_name(above, name)[0])
                 return false;
         if (is_made_by("CRYPT-", above))
-                text_format(text, size, "it is decrypted as /dev/mapper/%s: cryptsetup close %s", name, name);
+                text_format(text, size,
+                            "it is open as the encrypted device /dev/mapper/%s; run 'cryptsetup close %s'",
+                            name, name);
         else if (is_made_by("LVM-", above))
                 text_format(
                         text, size,
-                        "LVM has the volume /dev/mapper/%s there: write that, as device = /dev/GROUP/NAME",
+                        "it holds the logical volume /dev/mapper/%s; specify that volume, as device = /dev/GROUP/NAME",
                         name);
         else if (is_made_by("mpath-", above))
-                text_format(text, size, "it is a path of /dev/mapper/%s: write that as its device", name);
+                text_format(text, size,
+                            "it is a path of the multipath device /dev/mapper/%s; specify that as the device",
+                            name);
         else
-                text_format(text, size, "it is a part of /dev/mapper/%s", name);
+                text_format(text, size, "it is used by the mapped device /dev/mapper/%s", name);
         return true;
 }
 
@@ -60,7 +64,7 @@ void above_close(const struct work *w)
         if (!above || !is_made_by("CRYPT-", above) || !is_opened_at_boot(layers_name(above, name)) ||
             !crypt_close(name, said))
                 return;
-        tell("%s was decrypted as /dev/mapper/%s when this machine booted, and is closed now, for haven opens it where the group "
-             "is: remove the line of %s from " TABLE,
+        tell("%s was opened as /dev/mapper/%s at boot; "
+             "closed it, because haven opens it only on the active node. Remove the entry %s from " TABLE,
              w->device, name, name);
 }

@@ -45,7 +45,7 @@ static int start_key_command(const struct work *w, pid_t *ret_pid)
         if (!w->key_command[0])
                 return 0;
         if (pipe2(key, O_CLOEXEC) == -1 || (*ret_pid = fork()) == -1)
-                fail(AGENT_FAILED, "key-command cannot be run: %s", strerror(errno));
+                fail(AGENT_FAILED, "cannot run key-command: %s", strerror(errno));
         if (*ret_pid == 0)
                 print_key(w, key[1]);
         close(key[1]);
@@ -59,7 +59,7 @@ static void judge_key_command(const struct work *w, pid_t pid)
         while (pid != -1 && waitpid(pid, &status, 0) == -1 && errno == EINTR)
                 ;
         if (pid != -1 && status != 0)
-                fail(AGENT_FAILED, "key-command gives no key for %s: it ends with %s %d", w->device,
+                fail(AGENT_FAILED, "cannot get the key for %s: key-command ended with %s %d", w->device,
                      WIFEXITED(status) ? "exit status" : "signal",
                      WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
 }
@@ -79,7 +79,7 @@ void crypt_open(const struct work *w, const char *name)
         pid_t pid;
 
         if (access(PROGRAM, X_OK) == -1)
-                fail(AGENT_NOT_INSTALLED, "%s is missing: install cryptsetup-bin", PROGRAM);
+                fail(AGENT_NOT_INSTALLED, "%s is not installed; install the package cryptsetup-bin", PROGRAM);
         int key = start_key_command(w, &pid);
         int status = run_with(argv, key, said);
         if (key)
@@ -87,8 +87,8 @@ void crypt_open(const struct work *w, const char *name)
         if (status == 0)
                 return;
         judge_key_command(w, pid);
-        fail(status == WRONG_KEY ? AGENT_ARGUMENTS : AGENT_FAILED, "%s cannot be decrypted: %s", w->device,
-             said[0] ? said : "cryptsetup does not say why");
+        fail(status == WRONG_KEY ? AGENT_ARGUMENTS : AGENT_FAILED, "cannot open the encrypted device %s: %s",
+             w->device, said[0] ? said : "cryptsetup printed no error message");
 }
 
 bool crypt_close(const char *name, char said[static SAID])

@@ -65,19 +65,20 @@ static void free_from_dead(const struct work *w, int device, const struct ext *e
                 return;
         if (sight == WRITTEN)
                 fail(AGENT_FAILED,
-                     "%s is mounted by %s, which writes there: unmount it on that machine first", w->device,
-                     e->owner);
+                     "%s is mounted on host %s, which is still writing to it; unmount it there first",
+                     w->device, e->owner);
         if (!is_shut_out(w) && !names_host(w->gone, e->owner)) {
                 /* the kernel asks for itself, and takes its time */
                 fprintf(stderr,
-                        "%s was mounted by %s when that ended: the kernel looks whether it still is\n",
+                        "%s was not unmounted cleanly by %s; the kernel is checking whether it is still in use\n",
                         w->device, e->owner);
                 return;
         }
         if (run(argv, said) != 0)
-                fail(AGENT_FAILED, "%s: the mark of %s, which is gone, cannot be taken away: %s", w->device,
-                     e->owner, said);
-        tell("%s was mounted by %s when that died: taken over", w->device, e->owner);
+                fail(AGENT_FAILED,
+                     "%s: cannot clear the multiple mount protection left by the failed node %s: %s",
+                     w->device, e->owner, said);
+        tell("%s was still mounted by %s when that node failed; taking it over", w->device, e->owner);
 }
 
 void guard_pass(const struct work *w, int device, char text[static GUARD_TEXT])
@@ -88,15 +89,18 @@ void guard_pass(const struct work *w, int device, char text[static GUARD_TEXT])
         if (e.owner[0])
                 free_from_dead(w, device, &e);
         if (is_shut_out(w))
-                text_format(text, GUARD_TEXT, "guarded by the disk: no other node can write it%s",
-                            e.mmp ? "; and by the file system" : "");
+                text_format(text, GUARD_TEXT, "protected by a SCSI reservation%s",
+                            e.mmp ? " and by multiple mount protection" : "");
         else if (w->claim)
-                text_format(text, GUARD_TEXT, "guarded by the cluster and by the lease on %s", w->lease);
+                text_format(text, GUARD_TEXT, "protected by the cluster and by the disk heartbeat on %s",
+                            w->lease);
         else if (e.mmp)
-                text_format(text, GUARD_TEXT, "guarded by the cluster and by the file system");
+                text_format(text, GUARD_TEXT, "protected by the cluster and by multiple mount protection");
         else
-                text_format(text, GUARD_TEXT, "guarded by the cluster alone%s",
-                            is_ext ? "; tune2fs -O mmp, unmounted, adds a guard of its own" : "");
+                text_format(
+                        text, GUARD_TEXT, "protected by the cluster only%s",
+                        is_ext ? "; to add multiple mount protection, run 'tune2fs -O mmp' while it is unmounted"
+                               : "");
 }
 
 /* For `haven check`: what this disk could do for its guard. Nothing is changed. */
@@ -109,18 +113,19 @@ void guard_describe(const struct work *w)
         int fd = open(w->device, O_RDONLY | O_DIRECT | O_CLOEXEC);
 
         if (fd == -1)
-                fail(AGENT_ARGUMENTS, "%s cannot be opened: %s", w->device, strerror(errno));
+                fail(AGENT_ARGUMENTS, "cannot open %s: %s", w->device, strerror(errno));
         bool is_ext = ext_read(fd, &e);
         int error = paths_open(w->number, &p, why);
         for (size_t i = 0; !error && i < p.count; i++)
                 error = scsi_read_keys(p.fd[i], &keys);
         if (!error)
-                printf("its disk knows reservations, over %zu path%s", p.count, p.count == 1 ? "" : "s");
+                printf("the disk supports SCSI reservations (%zu path%s)", p.count, p.count == 1 ? "" : "s");
         else
-                printf("its disk cannot be reserved%s%s", why[0] ? ": " : "", why);
-        printf("%s\n", e.mmp    ? "; the file system has a guard of its own"
-                       : is_ext ? "; the file system could have a guard of its own: tune2fs -O mmp"
-                                : "");
+                printf("the disk cannot be reserved%s%s", why[0] ? ": " : "", why);
+        printf("%s\n", e.mmp ? "; multiple mount protection is enabled"
+                       : is_ext
+                               ? "; multiple mount protection is off and can be enabled with 'tune2fs -O mmp'"
+                               : "");
         paths_close(&p);
         close(fd);
 }

@@ -303,7 +303,7 @@ static bool find_loop(const char *point, char *text, size_t size)
                 is = mount_path_is_in(file, point);
                 const char *name = found.gl_pathv[i] + strlen("/sys/block/");
                 if (is)
-                        text_format(text, size, "the loop device /dev/%.*s is made of %s",
+                        text_format(text, size, "the loop device /dev/%.*s is backed by %s",
                                     (int)strcspn(name, "/"), name, file);
         }
         globfree(&found);
@@ -330,7 +330,8 @@ static bool find_line(const char *list, const char *point, const char *what, cha
 
 bool holders_in_kernel(const char *point, char *text, size_t size)
 {
-        return find_loop(point, text, size) || find_line("/proc/swaps", point, "is swap space", text, size) ||
+        return find_loop(point, text, size) ||
+               find_line("/proc/swaps", point, "is in use as swap space", text, size) ||
                find_line("/proc/fs/nfsd/exports", point, "is exported by NFS", text, size) ||
                find_line("/var/lib/nfs/etab", point, "is exported by NFS", text, size);
 }

@@ -81,7 +81,9 @@ void keeper_start(const struct work *w)
         if (pid == 0)
                 keep(w);
         if (pid == -1)
-                fail(AGENT_FAILED, "cannot watch the reservation of %s: %s", w->device, strerror(errno));
+                fail(AGENT_FAILED,
+                     "cannot start the process that maintains the reservation or disk heartbeat of %s: %s",
+                     w->device, strerror(errno));
 }
 
 static bool is_free(int lock)

@@ -107,7 +107,7 @@ static void take_number(struct work *w)
         struct stat st;
 
         if (stat(w->device, &st) == -1 || !S_ISBLK(st.st_mode))
-                fail(AGENT_FAILED, "%s is not there, though LVM has activated it", w->device);
+                fail(AGENT_FAILED, "%s does not exist, although LVM has activated the volume", w->device);
         w->number = st.st_rdev;
 }
 
@@ -135,7 +135,9 @@ void layers_close(struct work *w)
         if (is_decrypted(w->number)) {
                 dev_t under = layers_neighbour(w->number, "slaves", 0);
                 if (!crypt_close(layers_name(w->number, name), said))
-                        fail(AGENT_FAILED, "%s is in use, decrypted, as %s: %s", w->device, w->source, said);
+                        fail(AGENT_FAILED,
+                             "cannot close the encrypted device %s (%s), which is still in use: %s",
+                             w->device, w->source, said);
                 w->number = under;
                 w->source = w->device;
                 record_mounted(w);
@@ -143,7 +145,8 @@ void layers_close(struct work *w)
         if (layers_is_volume(w->number) && config_volume_group(w->device)) {
                 dev_t under = below(w->number);
                 if (!volume_close(layers_name(w->number, name), said))
-                        tell("%s stays active on this machine: %s", w->device, said);
+                        tell("cannot deactivate the logical volume %s, which stays active on this node: %s",
+                             w->device, said);
                 w->number = under;
                 record_mounted(w);
         }

@@ -89,7 +89,7 @@ static void __attribute__((noreturn)) refuse(const struct work *w, const struct 
         char who[RESERVATION_WHO];
 
         if (claim_judge(w->claim, by->claim) == CLAIM_FOREIGN)
-                text_copy(who, sizeof(who), "a machine outside of this cluster");
+                text_copy(who, sizeof(who), "a machine outside this cluster");
         else
                 claim_name(by->claim, w->nodes, who, sizeof(who));
         fail(AGENT_FAILED, "%s is mounted by %s, %s", w->device, who, why);
@@ -101,11 +101,11 @@ static struct sign look(const struct work *w, int fd)
         enum found found = read_sign(fd, &sign);
 
         if (found == FOUND_ERROR)
-                fail(AGENT_FAILED, "%s cannot be read: %s", w->lease, strerror(errno));
+                fail(AGENT_FAILED, "cannot read the lease partition %s: %s", w->lease, strerror(errno));
         if (found == FOUND_OTHER && !lease_is_blank(fd))
                 fail(AGENT_ARGUMENTS,
-                     "%s is not empty: lease wants a partition of a megabyte or more for itself; blkdiscard -z %s "
-                     "empties it",
+                     "the lease partition %s is not empty; "
+                     "it must be a dedicated partition of at least 1 MB. To erase it, run 'blkdiscard -z %s'",
                      w->lease, w->lease);
         return sign;
 }
@@ -115,25 +115,25 @@ void lease_take(const struct work *w)
         int fd = open_lease(w, O_SYNC);
 
         if (fd == -1)
-                fail(AGENT_FAILED, "%s cannot be opened: %s", w->lease, strerror(errno));
+                fail(AGENT_FAILED, "cannot open the lease partition %s: %s", w->lease, strerror(errno));
         struct sign before = look(w, fd), now = before;
         if (before.claim && before.claim != w->claim && claim_judge(w->claim, before.claim) == CLAIM_NEWER)
                 refuse(w, &before,
-                       "to which the group was given later; if the cluster was set up anew since, empty the "
-                       "lease with blkdiscard -z");
+                       "which was assigned the group more recently; "
+                       "if the cluster has been reinitialized since, erase the lease partition with 'blkdiscard -z'");
         for (int i = 0; before.claim && before.claim != w->claim && i < SILENT; i += OTHERS_COME) {
                 usleep(OTHERS_COME);
                 now = look(w, fd);
                 if (now.claim && (now.claim != before.claim || now.count != before.count))
-                        refuse(w, &now, "which writes so there");
+                        refuse(w, &now, "which is still writing its disk heartbeat");
         }
         int error = write_sign(fd, (struct sign){w->claim, now.count + 1});
         if (error)
-                fail(AGENT_FAILED, "%s cannot be written: %s", w->lease, strerror(-error));
+                fail(AGENT_FAILED, "cannot write the lease partition %s: %s", w->lease, strerror(-error));
         usleep(OTHERS_COME);
         now = look(w, fd);
         if (now.claim != w->claim)
-                refuse(w, &now, "which came at the same moment");
+                refuse(w, &now, "which took the lease partition at the same time");
         close(fd);
 }
 

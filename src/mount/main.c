@@ -83,7 +83,7 @@ static void record_lock(const struct work *w)
                 fail(AGENT_FAILED, "cannot write %s: %s", w->record, strerror(errno));
         if (flock(record, LOCK_EX | LOCK_NB) == 0)
                 return;
-        fprintf(stderr, "waits until the kernel has ended what was tried before\n");
+        fprintf(stderr, "waiting for an earlier mount or unmount to finish in the kernel\n");
         while (flock(record, LOCK_EX) == -1)
                 if (errno != EINTR)
                         fail(AGENT_FAILED, "cannot lock %s: %s", w->record, strerror(errno));
@@ -95,7 +95,7 @@ void record_write(const char *text)
         off_t n = (off_t)strlen(text);
 
         if (pwrite(record, text, (size_t)n, 0) != n || ftruncate(record, n) == -1)
-                fail(AGENT_FAILED, "cannot write the record of this mount: %s", strerror(errno));
+                fail(AGENT_FAILED, "cannot write the state file of this mount: %s", strerror(errno));
 }
 
 void record_mounted(const struct work *w)
@@ -138,9 +138,9 @@ static void read_disk(const struct work *w)
         int fd = open(w->device, O_RDONLY | O_DIRECT | O_CLOEXEC);
 
         if (fd == -1)
-                fail(AGENT_FAILED, "%s cannot be opened any more: %s", w->device, strerror(errno));
+                fail(AGENT_FAILED, "cannot open %s: %s", w->device, strerror(errno));
         if (pread(fd, block, BLOCK, 0) != BLOCK)
-                fail(AGENT_FAILED, "%s cannot be read any more: %s", w->device, strerror(errno));
+                fail(AGENT_FAILED, "cannot read %s: %s", w->device, strerror(errno));
         close(fd);
         free(block);
 }
@@ -157,7 +157,7 @@ static enum reservation_state look_at_reservation(struct work *w)
         w->number = device;
         enum reservation_state state = claim_hold(w, &held, who);
         if (state == RESERVATION_LOST)
-                fail(AGENT_FAILED, "%s was taken by %s, and this node may not write it any more", w->device,
+                fail(AGENT_FAILED, "%s was taken over by %s; this node may no longer write to it", w->device,
                      who);
         if (!keeper_runs(w))
                 keeper_start(w);
@@ -177,7 +177,8 @@ static void look_at_faults(const struct work *w)
         text[n > 0 ? n : 0] = '\0';
         if (atol(text) > 0)
                 fail(AGENT_DEGRADED,
-                     "the kernel has found faults in %s (%ld, see dmesg): it is checked when it is started the next time",
+                     "the kernel has found file system errors on %s (count: %ld, see dmesg); "
+                     "e2fsck will run at the next start",
                      w->directory, atol(text));
 }
 
@@ -192,7 +193,7 @@ static void __attribute__((noreturn)) be_gone(const struct work *w)
         /* without a record, the disk may be busy for a harmless reason: it is a path of a multipath device, for example */
         if (w->number && !disk_is_free(w) &&
             (recorded || holders_left(w->number, list) > 0 || holders_apart(w->number, list) > 0))
-                fail(AGENT_FAILED, "%s is not mounted on %s any more, and still in use", w->device,
+                fail(AGENT_FAILED, "%s is no longer mounted on %s, but is still in use", w->device,
                      w->directory);
         exit(AGENT_NOT_RUNNING);
 }
@@ -212,7 +213,7 @@ static void monitor(struct work *w)
         int error = mount_table_read("/proc/self/mountinfo", &t);
 
         if (error)
-                fail(AGENT_FAILED, "cannot see what is mounted: %s", strerror(-error));
+                fail(AGENT_FAILED, "cannot read the mount table: %s", strerror(-error));
         const struct mount_entry *e = cover_visible_at(&t, w->directory);
         e = e ? e : mount_at(&t, w->directory);
         bool is_here = e && (w->number ? mount_is_of(e, w->number) : strncmp(e->source, "/dev/", 5) == 0);
@@ -224,14 +225,13 @@ static void monitor(struct work *w)
                      "the mount of %s on %s is hidden by %s, which is mounted on %s; unmount that", w->device,
                      listed->point, cover->source, cover->point);
         if (!is_here && elsewhere)
-                fail(AGENT_FAILED, "%s is mounted on %s, not on %s", w->device, elsewhere->point,
+                fail(AGENT_FAILED, "%s is mounted on %s instead of %s", w->device, elsewhere->point,
                      w->directory);
         if (!is_here)
                 be_gone(w);
         if (text_has_word(e->super, "ro") || text_has_word(e->options, "ro") ||
             text_has_word(e->super, "emergency_ro"))
-                fail(AGENT_FAILED,
-                     "%s cannot be written any more: the kernel has made it read-only, see dmesg",
+                fail(AGENT_FAILED, "%s has become read-only, probably after a disk error; see dmesg",
                      w->directory);
         mount_table_free(&t);
         enum reservation_state guard = look_at_reservation(w);
@@ -279,7 +279,7 @@ int main(int argc, char **argv)
 
         if (!w.device[0] || !w.record[0]) {
                 fprintf(stderr,
-                        "haven-mount is started by havend, not by hand: see haven.conf(5), filesystem\n");
+                        "haven-mount is run by havend and cannot be used directly; see haven-filesystem(5)\n");
                 return 2;
         }
         text_copy(directory, sizeof(directory), parameter("OCF_RESKEY_directory"));
@@ -307,6 +307,6 @@ int main(int argc, char **argv)
         else if (strcmp(action, "stop") == 0)
                 stop(&w);
         else
-                fail(AGENT_NOT_IMPLEMENTED, "it can start, stop and monitor");
+                fail(AGENT_NOT_IMPLEMENTED, "unsupported action; use start, stop or monitor");
         return 0;
 }

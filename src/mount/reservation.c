@@ -72,9 +72,9 @@ static void forget_all(const struct paths *p, uint64_t key)
 static void __attribute__((noreturn)) cannot(const struct work *w, int error)
 {
         if (error == -EOPNOTSUPP)
-                fail(AGENT_ARGUMENTS, "%s knows no persistent reservations: write guard = cluster",
+                fail(AGENT_ARGUMENTS, "%s does not support SCSI persistent reservations; set guard = cluster",
                      w->device);
-        fail(AGENT_FAILED, "%s cannot be reserved: %s", w->device, strerror(-error));
+        fail(AGENT_FAILED, "cannot reserve %s: %s", w->device, strerror(-error));
 }
 
 /* Fails when somebody has it with whom we may not take it up. */
@@ -90,12 +90,13 @@ static void respect(const struct work *w, const struct paths *p, const struct sc
                 claim_name(keys->key[i], w->nodes, who, sizeof(who));
                 if (kind == CLAIM_NEWER)
                         fail(AGENT_FAILED,
-                             "%s is reserved by %s, to which the group was given later; if the cluster was "
-                             "set up anew since, take the key 0x%" PRIx64 " away with sg_persist(8)",
+                             "%s is reserved by %s, which was assigned the group more recently; "
+                             "if the cluster has been reinitialized since, remove the key 0x%" PRIx64
+                             " with sg_persist(8)",
                              w->device, who, keys->key[i]);
                 fail(AGENT_ARGUMENTS,
-                     "%s is reserved by a machine outside of this cluster (key 0x%" PRIx64
-                     "): if nobody uses it there any more, take the key away with sg_persist(8)",
+                     "%s is reserved by a machine outside this cluster (key 0x%" PRIx64
+                     "); if that machine no longer uses the disk, remove the key with sg_persist(8)",
                      w->device, keys->key[i]);
         }
 }
@@ -144,7 +145,8 @@ static bool say_who_was_there(const struct work *w, const struct scsi_keys *keys
         for (size_t i = 0; i < keys->count; i++)
                 if (claim_judge(w->claim, keys->key[i]) == CLAIM_OLDER) {
                         claim_name(keys->key[i], w->nodes, who, sizeof(who));
-                        tell("%s was reserved by %s, which cannot write there any more", w->device, who);
+                        tell("%s was reserved by %s; preempting that reservation, so that the node can no longer write",
+                             w->device, who);
                         return true;
                 }
         return false;
@@ -157,7 +159,8 @@ void reservation_take(const struct work *w)
         char why[PATHS_WHY];
 
         if (paths_open(w->number, &p, why) != 0)
-                fail(AGENT_ARGUMENTS, "%s cannot be reserved: %s; or write guard = cluster", w->device, why);
+                fail(AGENT_ARGUMENTS, "cannot reserve %s: %s; alternatively, set guard = cluster", w->device,
+                     why);
         int error = read_keys(&p, &keys);
         if (error)
                 cannot(w, error);
@@ -210,9 +213,9 @@ static void name_owner(const struct work *w, const struct paths *p, char who[sta
         struct scsi_holder holder;
 
         if (read_holder(p, &holder) != 0 || holder.key == 0)
-                text_copy(who, RESERVATION_WHO, "somebody who has let go of it since");
+                text_copy(who, RESERVATION_WHO, "another machine, which has released it since");
         else if (claim_judge(w->claim, holder.key) == CLAIM_FOREIGN)
-                text_copy(who, RESERVATION_WHO, "a machine outside of this cluster");
+                text_copy(who, RESERVATION_WHO, "a machine outside this cluster");
         else
                 claim_name(holder.key, w->nodes, who, RESERVATION_WHO);
 }
@@ -250,7 +253,8 @@ void reservation_give(const struct work *w)
                 return;
         /* CLEAR: of us alone, that is: a next owner who is just coming registers anew */
         if (w->owing[0] && read_keys(&p, &keys) == 0 && has(&keys, w->claim))
-                tell("%s stays reserved: nothing proves that %s has let go of it", w->device, w->owing);
+                tell("%s stays reserved, because it is not confirmed that %s has unmounted it", w->device,
+                     w->owing);
         else if (!w->owing[0] && change(&p, SCSI_CLEAR, w->claim, 0) != 0)
                 forget_all(&p, w->claim);
         paths_close(&p);

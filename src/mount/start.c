@@ -32,12 +32,13 @@ static void wait_for_device(struct work *w, struct volume *v)
                 if (i % 5 == 0 && volume_find(w->device, v))
                         return;
                 if (error != ENOENT || i == LATE_MAX * 5)
-                        fail(AGENT_ARGUMENTS, "%s is not there: %s", w->device, strerror(error));
+                        fail(AGENT_ARGUMENTS, "cannot find the device %s: %s", w->device, strerror(error));
                 usleep(200000);
         }
         if (!S_ISBLK(st.st_mode))
-                fail(AGENT_ARGUMENTS, "%s is no disk%s", w->device,
-                     S_ISREG(st.st_mode) ? " but a file: losetup makes a device of it" : "");
+                fail(AGENT_ARGUMENTS, "%s is not a block device%s", w->device,
+                     S_ISREG(st.st_mode) ? " but a regular file; attach it to a loop device with losetup"
+                                         : "");
         w->number = st.st_rdev;
         layers_find(w);
 }
@@ -49,23 +50,24 @@ static bool is_there(const struct work *w)
         int error = mount_table_read("/proc/self/mountinfo", &t);
 
         if (error)
-                fail(AGENT_FAILED, "cannot see what is mounted: %s", strerror(-error));
+                fail(AGENT_FAILED, "cannot read the mount table: %s", strerror(-error));
         const struct mount_entry *at = cover_visible_at(&t, w->directory), *of = mount_of(&t, w->number);
         bool is = at && mount_is_of(at, w->number);
         const struct mount_entry *below = is ? NULL : cover_visible_below(&t, w->directory);
         if (!is && of)
-                fail(AGENT_FAILED, "%s is mounted on %s by somebody: umount %s", w->device, of->point,
-                     of->point);
+                fail(AGENT_FAILED, "%s is already mounted on %s, outside of haven; run 'umount %s'",
+                     w->device, of->point, of->point);
         if (!is && at)
-                fail(AGENT_FAILED, "something else is mounted on %s: %s; umount %s", w->directory, at->source,
-                     w->directory);
+                fail(AGENT_FAILED, "the mount point %s is already in use by %s; run 'umount %s'",
+                     w->directory, at->source, w->directory);
         if (below)
                 fail(AGENT_FAILED,
-                     "mounting on %s would hide %s, which is mounted on %s; unmount that first, or choose another mount point",
+                     "mounting on %s would hide %s, which is mounted on %s; "
+                     "unmount that first, or choose another mount point",
                      w->directory, below->source, below->point);
         if (is && (text_has_word(at->super, "ro") || text_has_word(at->options, "ro")))
-                fail(AGENT_FAILED, "%s is mounted read-only by somebody: umount %s", w->directory,
-                     w->directory);
+                fail(AGENT_FAILED, "%s is already mounted read-only, outside of haven; run 'umount %s'",
+                     w->directory, w->directory);
         mount_table_free(&t);
         return is;
 }
@@ -78,13 +80,14 @@ static int open_device(const struct work *w)
         char who[2 * NAME_MAX + 100];
 
         if (fd == -1 && errno == EBUSY && above_describe(w->number, who, sizeof(who)))
-                fail(AGENT_FAILED, "%s is in use on this machine: %s", w->device, who);
+                fail(AGENT_FAILED, "%s is in use on this node: %s", w->device, who);
         if (fd == -1 && errno == EBUSY)
                 fail(AGENT_FAILED,
-                     "%s is in use on this machine, though not mounted here: by a container, RAID or swap",
+                     "%s is in use on this node, although no mount of it is visible; "
+                     "check containers, RAID and swap",
                      w->device);
         if (fd == -1)
-                fail(AGENT_FAILED, "%s cannot be opened: %s", w->device, strerror(errno));
+                fail(AGENT_FAILED, "cannot open %s: %s", w->device, strerror(errno));
         if (ioctl(fd, BLKROGET, &read_only) == 0 && read_only)
                 fail(AGENT_ARGUMENTS, "%s is write-protected", w->device);
         (void)ioctl(fd, BLKFLSBUF, 0); /* what cannot be written any more is forgotten while it cannot */
@@ -143,9 +146,9 @@ static void check(const struct work *w)
         int progress[2];
 
         record_write("checking");
-        tell("%s asks to be checked: e2fsck -p", w->device);
+        tell("%s needs a file system check; running e2fsck -p", w->device);
         if (pipe(progress) == -1)
-                fail(AGENT_FAILED, "cannot follow its check: %s", strerror(errno));
+                fail(AGENT_FAILED, "cannot create a pipe for the progress of e2fsck: %s", strerror(errno));
         pid_t reader = follow(progress);
         snprintf(to, sizeof(to), "%d", progress[1]);
         close(progress[0]);
@@ -155,9 +158,10 @@ static void check(const struct work *w)
                 ;
         record_mounted(w);
         if (status > 3)
-                fail(AGENT_ARGUMENTS, "%s has faults that take a person: e2fsck %s (%s)", w->device,
+                fail(AGENT_ARGUMENTS,
+                     "%s has errors that cannot be repaired automatically; run 'e2fsck %s' (%s)", w->device,
                      w->device, said);
-        tell("checked: %s", said);
+        tell("file system check finished: %s", said);
 }
 
 /* mount(8) knows many reasons why it may have failed. */
@@ -166,14 +170,17 @@ static void explain(const struct work *w, const char *said)
         int fd = open(w->source, O_RDONLY | O_DIRECT | O_CLOEXEC);
 
         if (strstr(said, "crypto_LUKS"))
-                fail(AGENT_ARGUMENTS, "%s is encrypted: write where its key is, as key = /etc/haven/disk.key",
+                fail(AGENT_ARGUMENTS,
+                     "%s is encrypted with LUKS; specify its key, such as key = /etc/haven/disk.key",
                      w->device);
         if (strstr(said, "LVM2_member"))
                 fail(AGENT_ARGUMENTS,
-                     "%s is a disk of LVM: write the volume on it, as device = /dev/GROUP/NAME", w->device);
+                     "%s is an LVM physical volume; specify the logical volume, as device = /dev/GROUP/NAME",
+                     w->device);
         if (fd != -1 && lease_is_blank(fd))
                 fail(AGENT_ARGUMENTS,
-                     "%s is empty: make a file system on it, once, on one node: mkfs.ext4 -O mmp %s",
+                     "%s contains no file system; create one from a single node, for example with "
+                     "'mkfs.ext4 -O mmp %s'",
                      w->device, w->device);
         if (fd != -1)
                 close(fd);
@@ -213,7 +220,7 @@ static void mount_it(const struct work *w)
         char *more = strstr(said, "dmesg(1)"); /* two lines of it say less than one */
         if (more)
                 *more = '\0';
-        fail(AGENT_FAILED, "%s", said[0] ? said : "mount fails and does not say why");
+        fail(AGENT_FAILED, "%s", said[0] ? said : "mount failed without an error message");
 }
 
 /* It is mounted, by us: an earlier start. Its reservation is never taken anew: what this kernel has not written
@@ -226,12 +233,13 @@ static void go_on(struct work *w)
 
         (void)record_device(&had);
         if (wanted && !had)
-                fail(AGENT_FAILED, "%s is mounted on %s by somebody, without its guard: umount %s", w->device,
-                     w->directory, w->directory);
+                fail(AGENT_FAILED,
+                     "%s was mounted on %s outside of haven, without the configured guard; run 'umount %s'",
+                     w->device, w->directory, w->directory);
         w->claim = had && wanted ? had : wanted;
         if (w->claim && claim_hold(w, &held, who) == RESERVATION_LOST)
-                fail(AGENT_FAILED, "%s is mounted here, though its disk may be written by %s alone",
-                     w->directory, who);
+                fail(AGENT_FAILED, "%s is mounted on this node, but its disk now belongs to %s", w->directory,
+                     who);
         record_mounted(w);
         if (w->claim && !keeper_runs(w))
                 keeper_start(w);
@@ -270,7 +278,7 @@ void start(struct work *w)
         if (!is_there(w)) /* asked again: another group may have mounted something during a long check */
                 mount_it(w);
         if (!is_there(w))
-                fail(AGENT_FAILED, "%s is not mounted, though mount says so", w->directory);
+                fail(AGENT_FAILED, "%s is not mounted, although mount reported success", w->directory);
         if (w->claim)
                 keeper_start(w);
         printf("haven-state:%s\n", guard);

@@ -29,7 +29,7 @@ static bool unmount(const struct work *w, char *busy, size_t size)
                 struct mount_table t;
                 int error = mount_table_read("/proc/self/mountinfo", &t);
                 if (error)
-                        fail(AGENT_FAILED, "cannot see what is mounted: %s", strerror(-error));
+                        fail(AGENT_FAILED, "cannot read the mount table: %s", strerror(-error));
                 const struct mount_entry *e = mount_of(&t, w->number);
                 const struct mount_entry *cover = e ? cover_of(&t, e) : NULL;
                 /* its path leads into the other file system, where it may even name another mount */
@@ -45,7 +45,7 @@ static bool unmount(const struct work *w, char *busy, size_t size)
                 if (umount2(busy, UMOUNT_NOFOLLOW) == 0)
                         continue;
                 if (errno != EBUSY)
-                        fail(AGENT_FAILED, "%s cannot be unmounted: %s", busy, strerror(errno));
+                        fail(AGENT_FAILED, "cannot unmount %s: %s", busy, strerror(errno));
                 return false;
         }
 }
@@ -89,7 +89,7 @@ static void end_holders(const struct work *w, int number, const char *how)
         if (count == 0)
                 return;
         name_holders(list, count, names, sizeof(names));
-        tell("%s: %s, which hold files of it: %s", w->directory, how, names);
+        tell("%s is busy; %s the processes that use it: %s", w->directory, how, names);
         for (size_t i = 0; i < count; i++)
                 holder_signal(&list[i], w->number, number);
 }
@@ -104,10 +104,9 @@ static void __attribute__((noreturn)) complain(const struct work *w, const char 
                 name_holders(list, count, text, sizeof(text));
         else if (!above_describe(w->number, text, sizeof(text)) &&
                  !holders_in_kernel(busy, text, sizeof(text)))
-                text_copy(
-                        text, sizeof(text),
-                        "no process holds it; a container, RAID or swap may have it, or something is mounted below it: "
-                        "findmnt -R");
+                text_copy(text, sizeof(text),
+                          "no process uses it; check containers, RAID and swap, and look for mounts below it "
+                          "with 'findmnt -R'");
         fail(AGENT_FAILED, "%s is busy: %s", busy, text);
 }
 
@@ -149,7 +148,7 @@ static void unmount_apart(const struct work *w)
 
         for (size_t i = 0; i < count; i++)
                 if (holder_unmount(&list[i], w->number) == 0)
-                        tell("%s: unmounted in the mount namespace of %s (%d), too", w->directory,
+                        tell("%s: also unmounted in the mount namespace of %s (pid %d)", w->directory,
                              list[i].name, list[i].pid);
 }
 
@@ -162,7 +161,7 @@ static void make_sure(const struct work *w)
                         unmount_apart(w);
                         if (i > 10)
                                 end_holders(w, i < ASKED * 1000000 / PAUSE ? SIGTERM : SIGKILL,
-                                            "ending those");
+                                            "terminating");
                 }
                 usleep(PAUSE);
         }
@@ -173,9 +172,9 @@ static void take_away(const struct work *w)
         char busy[4096] = "";
 
         if (!unmount(w, busy, sizeof(busy))) {
-                end_holders(w, SIGTERM, "ending those");
+                end_holders(w, SIGTERM, "terminating");
                 if (!unmount_within(w, ASKED, busy, sizeof(busy))) {
-                        end_holders(w, SIGKILL, "killing those");
+                        end_holders(w, SIGKILL, "killing");
                         if (!unmount_within(w, ENDED, busy, sizeof(busy)))
                                 complain(w, busy);
                 }

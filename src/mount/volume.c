@@ -60,7 +60,7 @@ static int count_disks(char *const *argv, char disk[static VOLUME_NAME])
         disk[0] = '\0';
         if (run_report(argv, said) != 0) {
                 (void)run(argv, said); /* why */
-                fail(AGENT_FAILED, "LVM does not say on which disk %s lies: %s", argv[WHOSE], said);
+                fail(AGENT_FAILED, "cannot determine the physical volume of %s: %s", argv[WHOSE], said);
         }
         for (char *word = strtok_r(said, " ,", &save); word; word = strtok_r(NULL, " ,", &save)) {
                 word[strcspn(word, "(")] = '\0';
@@ -86,7 +86,7 @@ dev_t volume_disk(const struct volume *v)
                 count = count_disks(all, disk);
         if (count != 1 || stat(disk, &st) == -1)
                 fail(AGENT_ARGUMENTS,
-                     "%s lies on %d disks, and a reservation is of one: write guard = cluster", v->name,
+                     "%s spans %d disks, but a reservation covers exactly one; set guard = cluster", v->name,
                      count);
         return st.st_rdev;
 }
@@ -107,18 +107,18 @@ static void take_over(const struct work *w, const struct volume *v)
                 return;
         if (!own[0])
                 fail(AGENT_ARGUMENTS,
-                     "the volume group %s belongs to %s, and LVM has no name for this machine: write system_id_source = \"uname\" "
-                     "into the section global of /etc/lvm/lvm.conf, on all nodes",
+                     "volume group %s has the system ID %s, but this node has none; "
+                     "set system_id_source = \"uname\" in the global section of /etc/lvm/lvm.conf on all nodes",
                      group, v->owner);
         if (!names_host(w->nodes, v->owner))
                 fail(AGENT_ARGUMENTS,
-                     "the volume group %s belongs to %s, which is no node of this cluster: vgchange --systemid",
+                     "volume group %s has the system ID %s, which is not a node of this cluster; "
+                     "change it with 'vgchange --systemid'",
                      group, v->owner);
         text_format(before, sizeof(before), "local/extra_system_ids=[\"%s\"]", v->owner);
         if (run(take, said) != 0)
-                fail(AGENT_FAILED, "the volume group %s cannot be taken over from %s: %s", group, v->owner,
-                     said);
-        tell("the volume group %s belonged to %s: taken over", group, v->owner);
+                fail(AGENT_FAILED, "cannot take over volume group %s from %s: %s", group, v->owner, said);
+        tell("took over volume group %s from %s", group, v->owner);
 }
 
 void volume_open(const struct work *w, const struct volume *v)
@@ -132,7 +132,7 @@ void volume_open(const struct work *w, const struct volume *v)
         if (v->owner[0])
                 take_over(w, v);
         if (run(activate, said) != 0)
-                fail(AGENT_FAILED, "%s cannot be activated: %s", w->device, said);
+                fail(AGENT_FAILED, "cannot activate the logical volume %s: %s", w->device, said);
         /* for somebody who uses it, too: what it is made of may have changed on another node */
         if (was_active && run(again, said) != 0)
                 fail(AGENT_FAILED, "cannot reload the mapping of the active logical volume %s: %s", w->device,

@@ -98,9 +98,9 @@ static void finish(struct action *a, int status)
         a->output[a->used] = '\0';
         shown_output(a, shown);
         if (status == -1)
-                text_copy(how, sizeof(how), "did not end even when killed");
+                text_copy(how, sizeof(how), "did not exit even after SIGKILL");
         else if (a->timed_out)
-                text_copy(how, sizeof(how), "did not end in time");
+                text_copy(how, sizeof(how), "timed out");
         else
                 spawn_status_format(status, how);
         text_format(text, sizeof(text), "%s%s%s", how, shown[0] ? ": " : "", shown);

@@ -89,7 +89,7 @@ static void stop(struct resource *r)
         int error = address_release(of(r)->address);
 
         if (error)
-                resource_say(r, RESOURCE_EV_STOP_FAILED, "the kernel does not give it up: %s",
+                resource_say(r, RESOURCE_EV_STOP_FAILED, "cannot remove the address from its interface: %s",
                              strerror(-error));
         else
                 resource_say(r, RESOURCE_EV_STOPPED, "%s", "");
@@ -99,7 +99,7 @@ static void look(struct resource *r)
 {
         if (!address_in_kernel(of(r)->address)) {
                 address_clear_routes(of(r)->address);
-                resource_say(r, RESOURCE_EV_ABSENT, "is on no interface");
+                resource_say(r, RESOURCE_EV_ABSENT, "is not assigned to any interface");
                 return;
         }
         if (r->on_standby) { /* it must not be adopted, only removed */

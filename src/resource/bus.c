@@ -300,11 +300,11 @@ static int connect_bus(struct bus *b)
         }
         r = open_bus(b);
         if (r < 0 && !booted()) {
-                snprintf(b->trouble, sizeof(b->trouble), "systemd does not run on this machine");
+                snprintf(b->trouble, sizeof(b->trouble), "systemd is not running on this machine");
                 return -ENXIO;
         }
         if (r < 0) {
-                snprintf(b->trouble, sizeof(b->trouble), "no connection to systemd: %s", strerror(-r));
+                snprintf(b->trouble, sizeof(b->trouble), "cannot connect to systemd: %s", strerror(-r));
                 loop_timer_set(b->timer, RECONNECT);
                 return b->met ? -EAGAIN : r;
         }
@@ -445,7 +445,7 @@ static bool read_error(struct bus *b, sd_bus_message *m, enum bus_error *ret_kin
         *ret_kind = kind_of(error->name);
         *ret_text = error->message ? error->message : error->name;
         if (*ret_kind == BUS_AWAY)
-                snprintf(b->trouble, sizeof(b->trouble), "systemd does not answer: %s", *ret_text);
+                snprintf(b->trouble, sizeof(b->trouble), "systemd does not respond: %s", *ret_text);
         return true;
 }
 
@@ -498,7 +498,7 @@ static int on_looked(sd_bus_message *m, void *user, sd_bus_error *ret_error)
                 return 0;
         }
         if (r == 0) {
-                u->events->on_look_failed(u->user, BUS_NEVER, "systemd does not take this for a unit's name");
+                u->events->on_look_failed(u->user, BUS_NEVER, "systemd does not accept this as a unit name");
                 return 0;
         }
         r = take_names(u, id, path);
@@ -534,7 +534,8 @@ static int on_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 static int sent(struct bus *b, int r)
 {
         if (r < 0) {
-                snprintf(b->trouble, sizeof(b->trouble), "cannot ask systemd: %s", strerror(-r));
+                snprintf(b->trouble, sizeof(b->trouble), "cannot send a request to systemd: %s",
+                         strerror(-r));
                 return r;
         }
         if (!b->processing)
@@ -585,7 +586,8 @@ static int on_kept(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 
         (void)ret_error;
         if (error && strcmp(error->name, "org.freedesktop.systemd1.UnitExists") != 0)
-                log_warning("systemd may stop services before haven has handed them over, at a shutdown: %s",
+                log_warning("cannot set up the shutdown order, so systemd may stop services before haven has "
+                            "moved them to another node: %s",
                             error->message ? error->message : error->name);
         return 0;
 }
@@ -610,7 +612,7 @@ void bus_keep(struct bus_unit *u, const char *lock)
         if (!b->bus)
                 return;
         keeper_name(u, name);
-        snprintf(about, sizeof(about), "haven stops %s itself", u->name);
+        snprintf(about, sizeof(about), "Keeps %s running until haven stops it", u->name);
         /* clang-format off */
         sent(b, b->lib.sd_bus_call_method_async(
                 b->bus, NULL, MANAGER, MANAGER_PATH, MANAGER_METHODS, "StartTransientUnit", on_kept, b,

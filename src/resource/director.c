@@ -108,7 +108,7 @@ static int take_plan(struct resource *r, struct plan *plan, int error, const cha
         if (d->why[0])
                 text_copy(d->why, sizeof(d->why), why);
         resource_say(r, RESOURCE_EV_NOTE, "%s: %s", why,
-                     d->why[0] ? "it cannot start" : "the table stays as it was");
+                     d->why[0] ? "the director cannot start" : "the previous configuration stays in effect");
         return error;
 }
 
@@ -146,9 +146,9 @@ static void judge(struct resource *r)
         if (of(r)->why[0] && of(r)->unread)
                 return;
         if (of(r)->why[0])
-                resource_say(r, RESOURCE_EV_UNFIT, "cannot start here: %s", of(r)->why);
+                resource_say(r, RESOURCE_EV_UNFIT, "cannot start on this node: %s", of(r)->why);
         else
-                resource_say(r, RESOURCE_EV_FIT, "can start here");
+                resource_say(r, RESOURCE_EV_FIT, "can start on this node");
 }
 
 static void on_watch(void *user)
@@ -192,14 +192,16 @@ static void on_looked(void *user, struct looked *l)
                 changed = true;
                 counts |= d->why[0] || file->autoreload;
                 if (!d->why[0] && !file->autoreload)
-                        resource_say(r, RESOURCE_EV_NOTE, "%s has changed, and counts with the next reload",
+                        resource_say(r, RESOURCE_EV_NOTE,
+                                     "%s has changed; the change takes effect at the next reload",
                                      file->path);
         }
         if (!counts || !l->read)
                 return;
         int error = plan_join(config, &l->plan, l->error, l->why);
         if (take_plan(r, &l->plan, error, l->why) == 0 && changed)
-                resource_say(r, RESOURCE_EV_NOTE, "what has changed in ldirectord's files is in force");
+                resource_say(r, RESOURCE_EV_NOTE,
+                             "applied the changes in the ldirectord configuration files");
         judge(r);
 }
 

@@ -271,7 +271,7 @@ int engine_reload(struct engine *e, const struct config *config)
                         continue;
                 error = group_run_reload(e->group[i], &config->group[i]);
                 if (error) {
-                        log_error("group %s: its new configuration cannot be used: %s", config->group[i].name,
+                        log_error("group %s: cannot apply the new configuration: %s", config->group[i].name,
                                   strerror(-error));
                         result = error;
                 }

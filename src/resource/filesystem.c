@@ -114,7 +114,7 @@ bool filesystem_is_checked(struct program *p)
         text[n > 0 ? n : 0] = '\0';
         if (strncmp(text, "checking", 8) != 0)
                 return false;
-        text_format(p->r.text, sizeof(p->r.text), "is being checked before it is mounted%s%s",
+        text_format(p->r.text, sizeof(p->r.text), "checking the file system before mounting it%s%s",
                     text[8] ? ":" : "", text + 8);
         return true;
 }
@@ -136,7 +136,7 @@ bool filesystem_is_written(struct program *p, uint64_t *written)
         if (sscanf(text, "%*u %*u %*u %*u %*u %*u %" SCNu64, &sectors) != 1 || sectors == *written)
                 return false;
         *written = sectors;
-        text_copy(p->r.text, sizeof(p->r.text), "what is in memory is written out");
+        text_copy(p->r.text, sizeof(p->r.text), "writing cached data to the disk");
         return true;
 }
 

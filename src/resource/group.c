@@ -415,8 +415,8 @@ static void mend(struct group_run *g, size_t from, bool hopeless)
         }
         g->mend_from = g->state == GROUP_UP || from < g->mend_from ? from : g->mend_from;
         group_set_state(g, GROUP_MENDING);
-        text_format(text, sizeof(text), "%s; restarting it in place, %zu of %d in %s", g->why,
-                    g->restart_count, g->restart_max, span_format(g->restart_window, window));
+        text_format(text, sizeof(text), "%s; restarting on this node (restart %zu of %d allowed in %s)",
+                    g->why, g->restart_count, g->restart_max, span_format(g->restart_window, window));
         group_report(g, ENGINE_BROKEN, text);
 }
 
@@ -429,7 +429,7 @@ static void on_broken(struct group_run *g, struct resource *r, bool hopeless)
                         return; /* a reload is about to stop it anyway */
         if (g->state == GROUP_UP && g->world->maintenance) {
                 char said[sizeof(g->why) + 64];
-                text_format(said, sizeof(said), "%s; left alone, maintenance is on", g->why);
+                text_format(said, sizeof(said), "%s; not recovering it during maintenance", g->why);
                 group_report(g, ENGINE_BROKEN, said);
                 return;
         }
@@ -460,7 +460,7 @@ static void on_ended(struct group_run *g)
         switch (g->state) {
         case GROUP_UP:
                 if (g->world->maintenance) {
-                        text_format(said, sizeof(said), "%s; left alone, maintenance is on", g->why);
+                        text_format(said, sizeof(said), "%s; not recovering it during maintenance", g->why);
                         group_report(g, ENGINE_BROKEN, said);
                         return;
                 }
@@ -488,7 +488,8 @@ static void on_stop_failed(struct group_run *g, const struct resource *r, const 
         bool undoing = g->state == GROUP_UNDOING || g->state == GROUP_MENDING;
 
         text_format(said, sizeof(said), "%s %s cannot be stopped: %s%s%s%s", r->kind->name, r->config.name,
-                    text, undoing ? " (stopped because: " : "", undoing ? g->why : "", undoing ? ")" : "");
+                    text, undoing ? " (reason for the stop: " : "", undoing ? g->why : "",
+                    undoing ? ")" : "");
         if (g->state == GROUP_IDLE ||
             g->state == GROUP_PROBING) { /* a stray: the group was not ordered here */
                 group_on_stray_stuck(g);
@@ -499,12 +500,25 @@ static void on_stop_failed(struct group_run *g, const struct resource *r, const 
         group_report(g, ENGINE_STOP_FAILED, said);
 }
 
+/* Most texts continue the sentence that begins with the name of the resource. The notes of these types stand alone. */
+static const char *separator(const struct resource *r, enum resource_event event, const char *text)
+{
+        enum resource_kind kind = r->config.kind;
+        bool alone = (event == RESOURCE_EV_NOTE || event == RESOURCE_EV_STRAY_GONE) &&
+                     (kind == RESOURCE_SERVICE || kind == RESOURCE_PROCESS || kind == RESOURCE_SCRIPT ||
+                      kind == RESOURCE_OCF || kind == RESOURCE_FILESYSTEM || kind == RESOURCE_NFS ||
+                      kind == RESOURCE_GLUSTER || kind == RESOURCE_REALSERVER);
+
+        return !text[0] ? "" : alone ? ": " : " ";
+}
+
 void group_on_resource(void *user, struct resource *r, enum resource_event event, const char *text)
 {
         struct group_run *g = user;
         char said[sizeof(g->why)];
 
-        text_format(said, sizeof(said), "%s %s%s%s", r->kind->name, r->config.name, text[0] ? " " : "", text);
+        text_format(said, sizeof(said), "%s %s%s%s", r->kind->name, r->config.name, separator(r, event, text),
+                    text);
         switch (event) {
         case RESOURCE_EV_STARTED:
         case RESOURCE_EV_STOPPED:
@@ -559,7 +573,7 @@ void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine
         g->epoch = epoch;
         if (part == ENGINE_WARM && g->part == ENGINE_ALL && (group_is_rising(g) || g->state == GROUP_UP)) {
                 if (g->state == GROUP_UP)
-                        group_report(g, ENGINE_WARMED, "all of it runs already");
+                        group_report(g, ENGINE_WARMED, "the whole group is already running");
                 return; /* it is on its way to more than that */
         }
         g->part = part;

@@ -64,7 +64,7 @@ static void write_file(const char *path, const char *text)
         if (fd == -1)
                 return;
         if (write(fd, text, strlen(text)) == -1 && errno != ESRCH)
-                say("cannot write %s: %s, ignoring", path, strerror(errno));
+                say("cannot write %s: %s; ignoring the error", path, strerror(errno));
         close(fd);
 }
 
@@ -91,7 +91,7 @@ static void become_user(const char *user)
         errno = 0;
         pw = getpwnam(user);
         if (!pw) {
-                say("no user %s: %s", user, errno ? strerror(errno) : "not known here");
+                say("cannot look up user %s: %s", user, errno ? strerror(errno) : "no such user");
                 _exit(CANNOT_RUN);
         }
         if (initgroups(user, pw->pw_gid) == -1 || setgid(pw->pw_gid) == -1 || setuid(pw->pw_uid) == -1) {
@@ -140,7 +140,7 @@ static void __attribute__((noreturn)) run_command(const struct guard *g)
         if (g->log_name)
                 open_journal(g->log_name);
         if (g->directory && chdir(g->directory) == -1) {
-                say("cannot enter %s: %s", g->directory, strerror(errno));
+                say("cannot change to directory %s: %s", g->directory, strerror(errno));
                 _exit(CANNOT_RUN);
         }
         execv(g->command[0], g->command);
@@ -154,7 +154,7 @@ static void enter_namespace(void)
         /* slave: what the host mounts later is seen inside too, and nothing goes the other way */
         if (mount("", "/", NULL, MS_REC | MS_SLAVE, NULL) == -1 ||
             mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) == -1)
-                say("cannot mount a /proc of its own: %s, going on with the host's", strerror(errno));
+                say("cannot mount a private /proc: %s; using the host's /proc", strerror(errno));
 }
 
 static void await_go(const struct guard *g)

@@ -28,7 +28,7 @@ static void on_done(void *user, const struct action_result *result)
         struct resource_world *w = s->world;
 
         if (result->status != 0)
-                log_warning("ocf %s: stop %s", s->name, result->text);
+                log_warning("ocf %s: stop action %s", s->name, result->text);
         unlist(s);
         free(s);
         if (!w->ending && !w->stopping && w->on_ended)

@@ -47,9 +47,9 @@ static void look(void *user)
                 return;
         find(r, point, sizeof(point));
         if (point[0] && !r->stray)
-                resource_say(r, RESOURCE_EV_STRAY, "is mounted on %s", point);
+                resource_say(r, RESOURCE_EV_STRAY, "the device is mounted on %s", point);
         else if (!point[0] && r->stray)
-                resource_say(r, RESOURCE_EV_STRAY_GONE, "%s", "is not mounted any more");
+                resource_say(r, RESOURCE_EV_STRAY_GONE, "%s", "the device is no longer mounted on this node");
 }
 
 static void on_change(void *user, int events)

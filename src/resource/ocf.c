@@ -212,9 +212,9 @@ static void tell_degraded(struct program *p, const struct action_result *result)
         if (degraded)
                 explain(PROGRAM_LOOK, result, text);
         if (degraded && !o->degraded)
-                resource_say(&p->r, RESOURCE_EV_NOTE, "runs, but not as it should: %s", text);
+                resource_say(&p->r, RESOURCE_EV_NOTE, "running, but degraded: %s", text);
         else if (!degraded)
-                resource_say(&p->r, RESOURCE_EV_NOTE, "runs as it should again");
+                resource_say(&p->r, RESOURCE_EV_NOTE, "no longer degraded");
         o->degraded = degraded;
         text_copy(p->r.text, sizeof(p->r.text), text); /* how, may be another thing by now */
 }
@@ -231,7 +231,7 @@ static void found_broken(struct ocf *o, const char *text)
         o->broken = true;
         resource_set_seen(&o->p.r, true);
         resource_say(&o->p.r, RESOURCE_EV_PRESENT, "%s", "");
-        resource_say(&o->p.r, RESOURCE_EV_FAILED, "%s", text);
+        resource_say(&o->p.r, RESOURCE_EV_FAILED, "failed its probe: %s", text);
 }
 
 static void on_found_to_look(void *user, int error)
@@ -342,7 +342,8 @@ static void on_stop_done(struct ocf *o, const struct action_result *result)
                 program_stop_worked(&o->p);
                 return;
         }
-        resource_say(&o->p.r, RESOURCE_EV_NOTE, "stop: %s", explain(PROGRAM_STOP, result, text));
+        resource_say(&o->p.r, RESOURCE_EV_NOTE, "stop action failed: %s",
+                     explain(PROGRAM_STOP, result, text));
         if (never_ran(o, result))
                 program_stop_worked(&o->p);
         else

@@ -53,7 +53,8 @@ static void on_answer(void *user, const struct action_result *result)
         a->question = NULL;
         if (result->status != 0 || sscanf(result->output, "%u %u %u %u", &timeout[PROGRAM_START],
                                           &timeout[PROGRAM_STOP], &timeout[PROGRAM_LOOK], &interval) != 4) {
-                log_info("agent %s recommends no times: %s", a->agent, result->text);
+                log_info("cannot read the recommended timeouts of agent %s, using the defaults: %s", a->agent,
+                         result->text);
                 return;
         }
         for (int i = 0; i < PROGRAM_ACTIONS; i++)
@@ -77,7 +78,8 @@ void ocf_advice_ask(struct ocf_advice *a)
                                    .timeout = ANSWER};
         int error = action_run(a->setup->loop, &want, on_answer, a, &a->question);
         if (error)
-                log_info("agent %s cannot be asked for its times: %s", a->agent, strerror(-error));
+                log_info("cannot query agent %s for its recommended timeouts, using the defaults: %s",
+                         a->agent, strerror(-error));
 }
 
 span ocf_advice_timeout(const struct ocf_advice *a, enum program_action action)

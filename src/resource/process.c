@@ -260,9 +260,9 @@ static int spawn_contained(struct process *p, int go)
 
         if (error != -EPERM && error != -EINVAL && error != -ENOSPC && error != -ENOSYS)
                 return error;
-        resource_say(&p->r, RESOURCE_EV_NOTE, "no PID namespace (%s): %s", strerror(-error),
-                     p->cgroup[0] ? "contained by its cgroup alone"
-                                  : "daemons it leaves behind are not contained");
+        resource_say(&p->r, RESOURCE_EV_NOTE, "cannot create a PID namespace (%s); %s", strerror(-error),
+                     p->cgroup[0] ? "its processes are tracked by their cgroup only"
+                                  : "daemons that it leaves behind may survive a stop");
         return spawn_guard(p, go, false);
 }
 
@@ -308,8 +308,8 @@ static void kill_all(struct process *p)
         int error = resource_cgroup_kill(p->cgroup);
 
         if (error)
-                log_warning("process %s: cannot kill its cgroup: %s, killing its guard", p->r.config.name,
-                            strerror(-error));
+                log_warning("process %s: cannot kill its cgroup: %s; killing haven-guard instead",
+                            p->r.config.name, strerror(-error));
         if (p->pidfd != -1)
                 syscall(SYS_pidfd_send_signal, p->pidfd, SIGKILL, NULL, 0);
 }
@@ -348,7 +348,7 @@ static void on_cleared(void *user)
         p->phase = ABSENT;
         int error = resource_cgroup_make(p->cgroup);
         if (error)
-                resource_say(&p->r, RESOURCE_EV_START_FAILED, "no cgroup %s: %s", p->cgroup,
+                resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot create cgroup %s: %s", p->cgroup,
                              strerror(-error));
         else
                 launch(p);
@@ -360,7 +360,7 @@ static void start_found(struct process *p)
         int error = p->cgroup[0] ? resource_cgroup_make(p->cgroup) : 0;
 
         if (error) {
-                resource_say(r, RESOURCE_EV_NOTE, "no cgroup %s: %s", p->cgroup, strerror(-error));
+                resource_say(r, RESOURCE_EV_NOTE, "cannot create cgroup %s: %s", p->cgroup, strerror(-error));
                 p->cgroup[0] = '\0';
         }
         if (!cgroup_populated(p->cgroup)) {
@@ -471,7 +471,7 @@ static void sweep(struct process *p)
 static void on_ended(void *user, int events)
 {
         struct process *p = user;
-        char how[SPAWN_STATUS_TEXT] = "ended";
+        char how[SPAWN_STATUS_TEXT] = "exited";
         int status, error = spawn_collect(p->pidfd, &status);
 
         (void)events;
@@ -488,7 +488,7 @@ static void on_ended(void *user, int events)
         if (p->r.state == RESOURCE_STARTING) {
                 bool unfound = !error && WIFEXITED(status) && WEXITSTATUS(status) == ORDINARY_NOT_RUN;
                 resource_say(&p->r, unfound ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED, "%s",
-                             unfound ? "cannot be run (see the log)" : how);
+                             unfound ? "the command cannot be executed; see the log of havend" : how);
         } else {
                 resource_say(&p->r, RESOURCE_EV_FAILED, "%s", how);
         }
@@ -574,7 +574,8 @@ static bool expired(struct resource *r)
         }
         if (p->killed) {
                 resource_say(r, RESOURCE_EV_STOP_FAILED,
-                             "is there even after SIGKILL, stuck in the kernel (pid %d)", p->pid);
+                             "did not exit even after SIGKILL and is probably stuck in the kernel (pid %d)",
+                             p->pid);
                 return true;
         }
         p->killed = true;

@@ -155,12 +155,14 @@ static void on_watched(struct program *p, const struct action_result *result)
         p->unclear = answer == PROGRAM_UNCLEAR ? p->unclear + 1 : 0;
         if (answer == PROGRAM_RUNS_NOT || answer == PROGRAM_BROKEN || p->unclear >= UNCLEAR_MAX) {
                 p->step = PROGRAM_IDLE;
-                resource_say(&p->r, RESOURCE_EV_FAILED, "%s", p->how->explain(PROGRAM_LOOK, result, text));
+                resource_say(&p->r, RESOURCE_EV_FAILED, "failed its health check: %s",
+                             p->how->explain(PROGRAM_LOOK, result, text));
                 return;
         }
         watch_again(p);
         if (answer == PROGRAM_UNCLEAR)
-                resource_say(&p->r, RESOURCE_EV_NOTE, "no clear answer, asking again: %s",
+                resource_say(&p->r, RESOURCE_EV_NOTE,
+                             "health check gave no clear result and will be repeated: %s",
                              p->how->explain(PROGRAM_LOOK, result, text));
         else if (p->how->watched)
                 p->how->watched(p, result);
@@ -173,7 +175,7 @@ void program_run_start(struct program *p)
         int error = program_run(p, PROGRAM_STARTING, PROGRAM_START);
 
         if (error)
-                resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot run: %s", strerror(-error));
+                resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot run the action: %s", strerror(-error));
 }
 
 void program_started(struct program *p, const struct action_result *result)
@@ -182,7 +184,7 @@ void program_started(struct program *p, const struct action_result *result)
 
         p->step = PROGRAM_IDLE;
         if (p->late) {
-                resource_say(&p->r, RESOURCE_EV_START_FAILED, "start did not end in time: %s", result->text);
+                resource_say(&p->r, RESOURCE_EV_START_FAILED, "the start timed out: %s", result->text);
         } else if (action_succeeded(result)) {
                 program_watch(p);
                 resource_say(&p->r, RESOURCE_EV_STARTED, "%s", "");
@@ -325,7 +327,12 @@ static void on_last_look(struct program *p, const struct action_result *result)
                 p->step = PROGRAM_LAST_PAUSE;
                 loop_timer_set(p->pause, LAST_LOOK_PAUSE);
         } else {
-                program_stop_failed(p, p->how->explain(PROGRAM_LOOK, result, text));
+                char why[PROGRAM_TEXT + 96];
+                text_format(why, sizeof(why), "%s (health check: %s)",
+                            p->how->judge(p, result) == PROGRAM_RUNS ? "it is still running"
+                                                                     : "it may still be running",
+                            p->how->explain(PROGRAM_LOOK, result, text));
+                program_stop_failed(p, why);
         }
 }
 

@@ -96,8 +96,8 @@ static const char *hindrance(const struct promotable *p)
         long own = score_on(p, self_name(p)), best = own;
 
         if (own < 0)
-                return own == SCORE_NONE ? "its agent gives it no score here"
-                                         : "its agent does not want it promoted here";
+                return own == SCORE_NONE ? "the agent has set no promotion score on this node"
+                                         : "the agent has set a negative promotion score on this node";
         for (size_t i = 0; group >= 0 && i < s->config->group[group].node_count; i++) {
                 uint8_t node = s->config->group[group].node[i];
                 const char *name = s->config->node[node].name;
@@ -109,7 +109,7 @@ static const char *hindrance(const struct promotable *p)
                         return NULL;
                 best = score > best ? score : best;
         }
-        return best > own ? "another node has a better copy" : NULL;
+        return best > own ? "another node has a higher promotion score" : NULL;
 }
 
 /* --- running it --- */
@@ -251,8 +251,8 @@ static void on_started(struct promotable *p, const struct action_result *result)
                                                                     : RESOURCE_EV_START_FAILED,
                              "%s", p->why);
         else if (!result->cut_short)
-                resource_say(&p->r, RESOURCE_EV_NOTE, "the copy here does not start, trying again: %s",
-                             p->why);
+                resource_say(&p->r, RESOURCE_EV_NOTE,
+                             "the local instance failed to start and will be retried: %s", p->why);
 }
 
 static void on_promoted(struct promotable *p, const struct action_result *result)
@@ -300,10 +300,9 @@ static void on_looked(struct promotable *p, const struct action_result *result)
         keep_reason(p, result);
         set_role(p, role == ROLE_UNKNOWN ? ROLE_BROKEN : role);
         if (p->r.state == RESOURCE_STARTED)
-                resource_say(&p->r, RESOURCE_EV_FAILED, "%s",
-                             role == ROLE_FOLLOWS
-                                     ? "is not promoted any more, though nobody of ours has demoted it"
-                                     : p->why);
+                resource_say(&p->r, RESOURCE_EV_FAILED, "%s%s",
+                             role == ROLE_FOLLOWS ? "" : "failed its health check: ",
+                             role == ROLE_FOLLOWS ? "was demoted outside of haven" : p->why);
         else
                 resource_say(&p->r, RESOURCE_EV_NOTE,
                              "the local instance is not in the expected state (%s); %s", p->why,
@@ -360,7 +359,7 @@ static void settle(struct promotable *p)
                 resource_say(r, RESOURCE_EV_UNCLEAR, "%s", p->why);
         } else if (r->state == RESOURCE_LOOKING && p->role != ROLE_UNKNOWN) {
                 resource_say(r, p->role == ROLE_LEADS ? RESOURCE_EV_PRESENT : RESOURCE_EV_ABSENT, "%s",
-                             p->role == ROLE_LEADS ? "" : "is not promoted here");
+                             p->role == ROLE_LEADS ? "" : "is not promoted on this node");
         } else if (r->state == RESOURCE_STOPPING && p->killed &&
                    (p->role == ROLE_LEADS || p->role == ROLE_BROKEN)) {
                 p->killed = false;

@@ -69,7 +69,7 @@ static void look(struct resource *r)
         struct loopback l = of(r);
 
         if (!loopback_there(&l)) {
-                resource_say(r, RESOURCE_EV_ABSENT, "is not on lo");
+                resource_say(r, RESOURCE_EV_ABSENT, "is not assigned to the loopback interface");
                 return;
         }
         resource_say(r, RESOURCE_EV_PRESENT, "%s", "");
@@ -85,11 +85,11 @@ static bool expired(struct resource *r)
                 return false;
         int done = loopback_set(&l, why);
         if (done < 0) {
-                resource_say(r, RESOURCE_EV_FAILED, "%s", why);
+                resource_say(r, RESOURCE_EV_FAILED, "cannot be restored: %s", why);
                 return true;
         }
         if (done > 0)
-                resource_say(r, RESOURCE_EV_NOTE, "%s: restored", why);
+                resource_say(r, RESOURCE_EV_NOTE, "%s; restored it", why);
         resource_timer(r, LOOK_AGAIN);
         return true;
 }

@@ -130,8 +130,8 @@ static void on_time(void *user)
         if (r->kind->expired && r->kind->expired(r))
                 return;
         switch (r->state) {
-        case RESOURCE_STARTING: resource_say(r, RESOURCE_EV_START_FAILED, "did not start in time"); break;
-        case RESOURCE_STOPPING: resource_say(r, RESOURCE_EV_STOP_FAILED, "did not stop in time"); break;
+        case RESOURCE_STARTING: resource_say(r, RESOURCE_EV_START_FAILED, "the start timed out"); break;
+        case RESOURCE_STOPPING: resource_say(r, RESOURCE_EV_STOP_FAILED, "the stop timed out"); break;
         case RESOURCE_LOOKING: resource_say(r, RESOURCE_EV_UNCLEAR, "the probe timed out"); break;
         case RESOURCE_UNKNOWN:
         case RESOURCE_STOPPED:
@@ -287,8 +287,8 @@ void resource_say(struct resource *r, enum resource_event event, const char *for
         if (event < RESOURCE_EV_UNFIT) {
                 /* the answer to something given up meanwhile: what came instead decides */
                 if (!is_timely(r, event)) {
-                        log_debug("%s %s: ignoring a late answer while %s: %s", r->kind->name, r->config.name,
-                                  state_name[r->state], text);
+                        log_debug("%s %s: ignoring a late result in state %s: %s", r->kind->name,
+                                  r->config.name, state_name[r->state], text);
                         return;
                 }
                 enter(r, transition[event].to, SPAN_ZERO);
@@ -305,7 +305,7 @@ void resource_say(struct resource *r, enum resource_event event, const char *for
         } else if (event != RESOURCE_EV_NOTE && event != RESOURCE_EV_COPY) {
                 r->stray = event == RESOURCE_EV_STRAY;
                 text_format(r->text, sizeof(r->text), "%s%s", r->stray ? text : "",
-                            r->stray ? ", started by somebody" : "");
+                            r->stray ? " (started outside of haven)" : "");
         }
         r->on_event(r->user, r, event, text);
 }

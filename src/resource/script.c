@@ -104,7 +104,7 @@ static const char *const verb[PROGRAM_ACTIONS] = {
 static const char *explain(enum program_action action, const struct action_result *result,
                            char text[static PROGRAM_TEXT])
 {
-        text_format(text, PROGRAM_TEXT, "%s %s", verb[action], result->text);
+        text_format(text, PROGRAM_TEXT, "%s action %s", verb[action], result->text);
         return text;
 }
 
@@ -159,7 +159,7 @@ static void on_found(void *user, int error)
         }
         error = program_run(p, PROGRAM_PREPARING, PROGRAM_LOOK); /* is it there already? */
         if (error)
-                resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot run: %s", strerror(-error));
+                resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot run the script: %s", strerror(-error));
 }
 
 static void start(struct resource *r)
@@ -167,7 +167,7 @@ static void start(struct resource *r)
         of(r)->late = false;
         int error = seek(of(r), on_found);
         if (error)
-                resource_say(r, RESOURCE_EV_START_FAILED, "cannot run: %s", strerror(-error));
+                resource_say(r, RESOURCE_EV_START_FAILED, "cannot run the script: %s", strerror(-error));
 }
 
 static void look(struct resource *r)
@@ -175,7 +175,7 @@ static void look(struct resource *r)
         int error = program_run(of(r), PROGRAM_LOOKING, PROGRAM_LOOK);
 
         if (error)
-                resource_say(r, RESOURCE_EV_UNCLEAR, "cannot run: %s", strerror(-error));
+                resource_say(r, RESOURCE_EV_UNCLEAR, "cannot run the script: %s", strerror(-error));
 }
 
 static void on_found_to_stop(void *user, int error)
@@ -207,7 +207,7 @@ static void on_prepared(struct program *p, const struct action_result *result)
                 program_started(p, result);
         } else if (judge(p, result) == PROGRAM_RUNS) {
                 program_watch(p);
-                resource_say(&p->r, RESOURCE_EV_STARTED, "ran already");
+                resource_say(&p->r, RESOURCE_EV_STARTED, "was already running");
         } else {
                 program_run_start(p);
         }
@@ -225,7 +225,7 @@ static void on_looked(struct program *p, const struct action_result *result)
                 if (answer == PROGRAM_RUNS_NOT)
                         resource_set_seen(&p->r, false);
                 resource_say(&p->r, answer == PROGRAM_RUNS_NOT ? RESOURCE_EV_ABSENT : RESOURCE_EV_UNCLEAR,
-                             "status %s", result->text);
+                             "status action %s", result->text);
         }
 }
 
@@ -236,7 +236,7 @@ static void on_stop_done(struct program *p, const struct action_result *result)
                 program_stop_worked(p);
                 return;
         }
-        resource_say(&p->r, RESOURCE_EV_NOTE, "stop %s", result->text);
+        resource_say(&p->r, RESOURCE_EV_NOTE, "stop action %s", result->text);
         program_stop_look(p);
 }
 

@@ -178,9 +178,10 @@ static void judge_start(struct service *s, const struct bus_unit_state *state)
                 keep(s);
                 resource_say(r, RESOURCE_EV_STARTED, "%s", "");
         } else if (is_down(state)) {
-                resource_say(r, RESOURCE_EV_START_FAILED,
-                             "%s is %s after its start (a oneshot needs RemainAfterExit=yes)", r->config.unit,
-                             state->active);
+                resource_say(
+                        r, RESOURCE_EV_START_FAILED,
+                        "%s is %s after it was started (a unit with Type=oneshot needs RemainAfterExit=yes)",
+                        r->config.unit, state->active);
         }
 }
 
@@ -194,8 +195,9 @@ static void judge_stop(struct service *s, const struct bus_unit_state *state)
         else if (!s->ordered)
                 order(s, BUS_STOP);
         else if (s->order == BUS_STOP && s->taken && !state->job[0] && is_up(state))
-                resource_say(r, RESOURCE_EV_STOP_FAILED, "%s is %s after its stop: %s", r->config.unit,
-                             state->active, s->refusal[0] ? s->refusal : "somebody else starts it");
+                resource_say(r, RESOURCE_EV_STOP_FAILED, "%s is still %s after it was stopped: %s",
+                             r->config.unit, state->active,
+                             s->refusal[0] ? s->refusal : "something else starts it again");
 }
 
 /* How long it must be up to be up again: a unit that dies at once, again and again, is active for moments. */
@@ -215,14 +217,14 @@ static void judge_started(struct service *s, const struct bus_unit_state *state)
                 return;
         s->stopped = is_down(state) && s->meddled && !strcmp(state->active, "inactive");
         if (s->stopped) { /* perhaps with all of this machine: then we are about to hear of it */
-                text_format(r->text, sizeof(r->text), "%s is inactive: somebody has stopped it",
+                text_format(r->text, sizeof(r->text), "%s is inactive: it was stopped outside of haven",
                             r->config.unit);
                 resource_timer(r, ORDERS_COME);
                 s->fell = was_well ? now : s->fell;
                 return;
         }
         if (is_down(state)) {
-                resource_say(r, RESOURCE_EV_FAILED, "%s is %s", r->config.unit, state->active);
+                resource_say(r, RESOURCE_EV_FAILED, "is down: %s is %s", r->config.unit, state->active);
                 return;
         }
         s->meddled = s->meddled && !s->up;
@@ -319,7 +321,7 @@ static void on_look_failed(void *user, enum bus_error error, const char *text)
         else if (r->state == RESOURCE_LOOKING)
                 resource_say(r, error == BUS_NEVER ? RESOURCE_EV_ABSENT : RESOURCE_EV_UNCLEAR, "%s", text);
         else if (r->state == RESOURCE_STARTED) /* looked at again when something changes */
-                resource_say(r, RESOURCE_EV_NOTE, "cannot tell how %s is: %s", r->config.unit, text);
+                resource_say(r, RESOURCE_EV_NOTE, "cannot query the state of %s: %s", r->config.unit, text);
 }
 
 static void on_changed(void *user)
@@ -350,7 +352,8 @@ static void on_job(void *user, const char *job, bool own, const char *result)
         bool undecided = !strcmp(result, "done") || !strcmp(result, "canceled") || !strcmp(result, "skipped");
 
         if (ours && r->state == RESOURCE_STARTING && !undecided)
-                resource_say(r, RESOURCE_EV_START_FAILED, "the start of %s: %s (see journalctl -u %s)",
+                resource_say(r, RESOURCE_EV_START_FAILED,
+                             "the start job of %s ended with result '%s'; see 'journalctl -u %s'",
                              r->config.unit, result, r->config.unit);
         else if (ours || (own && r->state == RESOURCE_STOPPED))
                 bus_look(s->unit);
@@ -378,7 +381,7 @@ static bool stop_expired(struct service *s)
 
         if (killed || trouble[0]) {
                 resource_say(r, RESOURCE_EV_STOP_FAILED, "%s",
-                             trouble[0] ? trouble : "its job does not end even after SIGKILL");
+                             trouble[0] ? trouble : "the unit did not stop even after SIGKILL");
                 return true;
         }
         order(s, BUS_KILL);
@@ -405,15 +408,16 @@ static bool spell_is_over(struct service *s)
                 span_format(span_between(s->fell, instant_now()), time);
                 s->fell = INSTANT_LONG_AGO;
                 r->text[0] = '\0';
-                resource_say(r, RESOURCE_EV_NOTE, "%s was restarted %s ago, not by haven", r->config.unit,
+                resource_say(r, RESOURCE_EV_NOTE, "%s was restarted %s ago outside of haven", r->config.unit,
                              time);
                 return true;
         }
         text_copy(why, sizeof(why), r->text);
         if (s->stopped)
-                resource_say(r, RESOURCE_EV_FAILED, "%s", why);
+                resource_say(r, RESOURCE_EV_FAILED, "is down: %s", why);
         else
-                resource_say(r, RESOURCE_EV_FAILED, "%s, and has not been up for long since %s ago", why,
+                resource_say(r, RESOURCE_EV_FAILED,
+                             "is down: %s and has not stayed active since it went down %s ago", why,
                              span_format(span_between(s->fell, instant_now()), time));
         return true;
 }

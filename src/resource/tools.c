@@ -211,7 +211,7 @@ static void judge(struct asking *a)
                 else
                         wait_until_shared(a, field[1], field[2]);
         } else {
-                answer(a, "error\nunknown question");
+                answer(a, "error\nunknown request");
         }
 }
 
@@ -225,7 +225,8 @@ static void go_on(struct asking *a)
                 answer(a, "ok\n");
         else if (late)
                 answer(a, "error\n%s%s", w->setup.config->node[node].name,
-                       a->wait[0] ? " has not got it in time" : " has not heard yet what the others know");
+                       a->wait[0] ? " did not receive the attribute in time"
+                                  : " has not yet received the attributes of the other nodes");
         else if (!a->wait[0] && w->setup.notes->is_whole(w->setup.user))
                 judge(a);
 }

@@ -96,5 +96,5 @@ def test_a_node_that_is_cut_off_takes_its_pill_and_its_data_starts_elsewhere(lab
     assert "received a poison pill" in t.log(), t.log()[-2000:]
     assert "esetting" in t.alpha.console() or "rebooting" in t.alpha.console(), t.alpha.console()[-2000:]
     t.c.wait_group("db", names=["beta", "gamma"], timeout=40)
-    wait_for(lambda: "it took its pill and was reset" in t.events(), 40, lambda: "who gave it tells that:\n" + t.events())
+    wait_for(lambda: "the node acknowledged the poison pill and was reset" in t.events(), 40, lambda: "who gave it tells that:\n" + t.events())
     assert all(node.running() for node in t.others)

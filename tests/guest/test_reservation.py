@@ -65,22 +65,22 @@ def machines(guest):
 
 def test_who_lost_the_group_cannot_write(machines):
     alpha, beta = machines
-    assert "guarded by the disk: no other node can write it" in alpha.call("start", 5).stdout
+    assert "protected by a SCSI reservation" in alpha.call("start", 5).stdout
     alpha.write("alpha")
     assert alpha.call("monitor", 5).returncode == 0 and alpha.has_keeper()
 
     # to whom it was given earlier, and who was asleep since
     done = beta.call("start", 4, check=False)
-    assert done.returncode == 1 and "reserved by alpha, to which the group was given later" in done.stderr
+    assert done.returncode == 1 and "reserved by alpha, which was assigned the group more recently" in done.stderr
     alpha.write("still")
 
     # alpha is silent, and not dead at all
     said = beta.call("start", 6).stdout
-    assert "was reserved by alpha, which cannot write there any more" in said
+    assert "was reserved by alpha; preempting that reservation" in said
     assert alpha.write("late", check=False).returncode != 0
     wait_for(lambda: not alpha.has_keeper(), 20, "alpha's keeper ends, for havend to see")
     done = alpha.call("monitor", 5, check=False)
-    assert done.returncode == 1 and "was taken by beta" in done.stderr
+    assert done.returncode == 1 and "was taken over by beta" in done.stderr
     assert beta.guest.run("cat %s/file" % beta.point).stdout == "still\n"
     beta.write("beta")
     # nor does it take it back while what it has mounted is old
@@ -91,7 +91,7 @@ def test_who_lost_the_group_cannot_write(machines):
     # given back in good order, nothing is left of it
     beta.call("stop", 6)
     assert not beta.has_keeper()
-    assert "cannot write" not in alpha.call("start", 8).stdout
+    assert "preempting" not in alpha.call("start", 8).stdout
     assert alpha.guest.run("cat %s/file" % alpha.point).stdout == "on\n"
     alpha.call("stop", 8)
     alpha.guest.run("e2fsck -fn /dev/sda")
@@ -102,7 +102,7 @@ def test_a_stranger_is_never_shut_out(machines):
     beta.call("start", 5)
     done = alpha.guest.run("OCF_RESKEY_device=/dev/mapper/both OCF_RESKEY_directory=/run/x OCF_RESKEY_record=/run/x.record "
                            "OCF_RESKEY_claim=98.0.9.64 %s start" % PROGRAM, check=False)
-    assert done.returncode == 2 and "reserved by a machine outside of this cluster (key 0x" in done.stderr
+    assert done.returncode == 2 and "reserved by a machine outside this cluster (key 0x" in done.stderr
     beta.write("on")
     beta.call("stop", 5)
 
@@ -114,7 +114,7 @@ def test_the_disk_stays_reserved_while_somebody_may_write_old_things(machines):
     alpha.write("old")
     beta.call("start", 6)
     beta.write("new")
-    assert "stays reserved: nothing proves that alpha has let go of it" in beta.call("stop", 6, owing="alpha").stdout
+    assert "stays reserved, because it is not confirmed that alpha has unmounted it" in beta.call("stop", 6, owing="alpha").stdout
     assert alpha.write("late", check=False).returncode != 0
     beta.call("start", 7)
     assert beta.guest.run("cat %s/file" % beta.point).stdout == "new\n"

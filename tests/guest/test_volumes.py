@@ -87,7 +87,7 @@ cryptsetup close new; sync""")
     for machine, left in ((alpha, []), (beta, ["haven-"])):
         names = machine.run("ls /dev/mapper").stdout.split()
         assert [name[:6] for name in names] == ["contro"] + left, names
-    assert "remove the line of shopdata from /etc/crypttab" in pair.cluster.haven("events").stdout
+    assert "Remove the entry shopdata from /etc/crypttab" in pair.cluster.haven("events").stdout
 
 
 @pytest.fixture

@@ -172,7 +172,7 @@ def test_cap_ipc_lock_lifts_a_finite_limit(cluster):
 def test_the_optional_capabilities_restore_the_protections(cluster):
     node = start_single(cluster, container(HAVEN | {"ipc_lock", "sys_nice", "sys_admin"}), process_text())
     assert set(unavailable(node)) <= {"cgroup", "oom-protection"}
-    assert "no PID namespace" not in node.log()
+    assert "cannot create a PID namespace" not in node.log()
 
 
 def test_cap_bpf_and_cap_perfmon_are_enough_for_the_lease_filter(cluster):

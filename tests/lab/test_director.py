@@ -66,7 +66,7 @@ def test_a_standby_without_the_file_of_ldirectord_is_no_place_for_its_group(clus
         return c["beta"].haven(*words, check=False).stdout
 
     wait_for(lambda: "2. beta: not ready" in says("explain", "lb"), 30, lambda: says("explain", "lb"))
-    wait_for(lambda: "director front cannot start here: %s" % www in says("events", "lb"), 30, lambda: says("events", "lb"))
+    wait_for(lambda: "director front cannot start on this node: %s" % www in says("events", "lb"), 30, lambda: says("events", "lb"))
     c.machine("beta").run("sh", "-c", "echo virtual=10.77.0.112:80 >" + www)
     wait_for(lambda: "beta: not ready" not in says("explain", "lb"), 30, lambda: says("explain", "lb"))
 
@@ -106,7 +106,7 @@ def test_a_core_that_dies_while_a_file_of_ldirectord_is_wrong_takes_nothing_out(
     wait_for(lambda: node.pid("core") not in (None, core), 30, "another core")
     c.wait_group("lb", "alpha")
     wait_served("10.77.0.201:80")
-    wait_for(lambda: "'perhaps': the table stays as it was" in node.haven("events").stdout, 30, lambda: node.haven("events").stdout)
+    wait_for(lambda: "'perhaps': the previous configuration stays in effect" in node.haven("events").stdout, 30, lambda: node.haven("events").stdout)
     assert "10.77.0.112 . tcp . 80" in node.machine.run("nft", "list", "ruleset").stdout
     write(www, good.replace("201", "202"))
     wait_served("10.77.0.202:80")
@@ -145,7 +145,7 @@ def test_the_core_waits_for_no_disk_that_has_files_of_ldirectord(cluster, lab):
 
     # gone, it is as a file that is wrong; the table stays
     hang.let_go()
-    says("%s: Transport endpoint is not connected: the table stays as it was" % www)
+    says("%s: Transport endpoint is not connected: the previous configuration stays in effect" % www)
     says("10.77.0.201:80", "lvs")
     assert "no longer in maintenance" not in node.haven("events").stdout
     hang.mend()
@@ -202,7 +202,7 @@ def test_a_wrong_file_of_ldirectord_stops_its_director_alone_until_it_is_mended(
     wait_for(lambda: "10.77.0.202:80" in node.haven("lvs").stdout, 30, lambda: "it is read: " + node.haven("lvs").stdout)
     # spoilt again, what was read stays
     write(www, good + "\tquiescent=perhaps\n")
-    wait_for(lambda: "www.cf:4: quiescent must be" in node.haven("events").stdout.rpartition("is in force")[2], 30,
+    wait_for(lambda: "www.cf:4: quiescent must be" in node.haven("events").stdout.rpartition("applied the changes")[2], 30,
              lambda: "it is said: " + node.haven("events").stdout)
     assert "tcp 10.77.0.112:80" in node.haven("lvs").stdout
     # who asks by ldirectord's command is told whose it is

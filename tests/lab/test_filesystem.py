@@ -58,12 +58,12 @@ def test_a_file_system_goes_with_its_group(servers, switch, disk):
         disk(server)
     c.start()
     alpha, beta = c["alpha"], c["beta"]
-    assert resource(alpha, "/var/data", "files")["text"] == "guarded by the cluster and by the file system"
+    assert resource(alpha, "/var/data", "files")["text"] == "protected by the cluster and by multiple mount protection"
     alpha.sh("echo written on alpha >/var/data/page; cd /var/data; setsid sleep 1000 >/dev/null 2>&1 &")
 
     c.haven("move", "files", "beta")
     c.wait_group("files", "beta", timeout=60)
-    assert told(alpha, "ending those, which hold files of it: sleep ("), alpha.events()
+    assert told(alpha, "terminating the processes that use it: sleep ("), alpha.events()
     assert alpha.sh("findmnt /var/data", check=False).returncode == 1
     assert beta.sh("cat /var/data/page").stdout == "written on alpha\n"
 
@@ -71,7 +71,7 @@ def test_a_file_system_goes_with_its_group(servers, switch, disk):
     alpha.sh("mkdir /var/look; mount -o ro,noload /var/disk /var/look")
     wait_for(lambda: told(alpha, "is mounted on /var/look"), 30, "it is seen")
     alpha.sh("umount /var/look")
-    wait_for(lambda: told(alpha, "is not mounted any more"), 30, "that is over")
+    wait_for(lambda: told(alpha, "is no longer mounted"), 30, "that is over")
 
     # taken away by hand, it is mounted again; a core that dies leaves it as it is
     beta.sh("umount /var/data")

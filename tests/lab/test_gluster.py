@@ -54,7 +54,7 @@ def test_all_write_and_nobody_leaves_before_the_others_are_healed(servers):
     wait_for(lambda: gamma.sh("cat %s/page20" % PLACE, check=False, timeout=PATIENCE).stdout == "20\n", PATIENCE,
              "gamma reads without beta", 1)
     beta.haven("online", "beta")
-    wait_for(lambda: told(alpha, "runs as it should again"), PATIENCE, "alpha says that all is well", 1)
+    wait_for(lambda: told(alpha, "no longer degraded"), PATIENCE, "alpha says that all is well", 1)
 
 
 def test_of_four_the_third_has_names_alone_and_the_fourth_nothing(servers):

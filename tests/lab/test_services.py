@@ -103,7 +103,7 @@ def test_a_service_that_systemd_restarts_for_ever_has_failed(servers):
     # once is no failure: systemd sees to it
     c["alpha"].sh("systemctl kill -s KILL app")
     wait_for(lambda: "auto-restart" in resource(c["alpha"])["text"], 30, "the status says that it is not up")
-    wait_told(c["alpha"], "restarted", "not by haven")
+    wait_told(c["alpha"], "restarted", "ago outside of haven")
     assert resource(c["alpha"])["text"] == ""
     c.wait_group("web", "alpha")
 
@@ -143,7 +143,7 @@ def test_a_service_that_somebody_stops_is_started_again(servers):
     c = servers(units={"app": SLEEP}, groups=group(["app"]))
     c.start()
     c["alpha"].sh("systemctl stop app")
-    wait_told(c["alpha"], "group-restarted", "somebody has stopped it")
+    wait_told(c["alpha"], "group-restarted", "it was stopped outside of haven")
     assert active(c["alpha"], "app") == "active"
 
 
@@ -153,7 +153,7 @@ def test_what_somebody_has_started_again_under_maintenance_is_left_running(serve
     c.haven("maintenance", "on")
     c.wait_status(lambda s: s["maintenance"]["on"], "maintenance everywhere")
     c["alpha"].sh("systemctl stop app")
-    wait_told(c["alpha"], "group-broken", "maintenance is on")
+    wait_told(c["alpha"], "group-broken", "not recovering it during maintenance")
     c["alpha"].sh("systemctl start app")
     pid = c["alpha"].sh("systemctl show -P MainPID app").stdout
     c.haven("maintenance", "off")
@@ -167,9 +167,9 @@ def test_a_service_that_somebody_starts_on_the_standby_is_told(servers):
     c = servers(units={"app": SLEEP}, groups=group(["app"]))
     c.start()
     c["beta"].sh("systemctl start app")
-    wait_told(c["beta"], "app.service is active", "started by somebody")
+    wait_told(c["beta"], "app.service is active", "started outside of haven")
     assert active(c["beta"], "app") == "active"
-    wait_for(lambda: "app  started: also running on this node: app.service is active, started by somebody\n" in c["beta"].haven("status").stdout,
+    wait_for(lambda: "app  started: also running on this node: app.service is active (started outside of haven)\n" in c["beta"].haven("status").stdout,
              15, lambda: "the status says so: %s" % c["beta"].haven("status").stdout)
     c["beta"].sh("systemctl stop app")
     wait_told(c["beta"], "app.service is inactive")

@@ -173,7 +173,7 @@ static void off_is_confirmed_by_a_query_and_then_it_is_switched_on(void **state)
 
         fence_beta(b, "fence bmc { agent = @/one  node = beta }\n");
         assert_true(b->off);
-        assert_string_equal(b->text, "by fence bmc, its status says off");
+        assert_string_equal(b->text, "by fence device bmc, confirmed by a status query");
         assert_string_equal(read_text(b, "calls"), "one off 0\none status 0\none metadata 0\none on 0\n");
         assert_string_equal(fencer_outcome(b->fencer, 1), "powered off and on again");
 }
@@ -200,7 +200,7 @@ static void all_that_it_is_to_know_comes_by_standard_input(void **state)
         assert_string_equal(read_text(b, "one.heard"),
                             "action=off\nip=10.0.0.3\ncommunity=a = b # c\nplug=2\nnodename=beta\n"
                             "password=pass word=x\n");
-        assert_string_equal(b->text, "by fence bmc, not confirmed by a status query");
+        assert_string_equal(b->text, "by fence device bmc, not confirmed by a status query");
 }
 
 /* As fencing.py reads it: without the blanks at the end of the line, then without a pair of quotes. */
@@ -221,7 +221,8 @@ static void off_is_not_believed_while_the_status_says_on(void **state)
 
         fence_beta(b, "fence bmc { agent = @/one  node = beta  option = \"lie=1\" }\n");
         assert_false(b->off);
-        assert_string_equal(b->text, "fence bmc: off was said to have worked, but its status says on");
+        assert_string_equal(b->text,
+                            "fence bmc: the action 'off' succeeded, but the status query still reports 'on'");
 }
 
 static void nor_while_its_status_cannot_be_had(void **state)
@@ -240,7 +241,7 @@ static void the_next_level_is_tried_when_one_failed(void **state)
         fence_beta(b, "fence bmc { agent = @/one  node = beta  option = \"fail=off\" }\n"
                       "fence pdu { agent = @/two  node = beta  level = 3  action = off }\n");
         assert_true(b->off);
-        assert_string_equal(b->text, "by fence pdu, its status says off");
+        assert_string_equal(b->text, "by fence device pdu, confirmed by a status query");
         assert_string_equal(read_text(b, "calls"), "one off 0\ntwo off 0\ntwo status 0\n");
 }
 
@@ -261,7 +262,7 @@ static void an_agent_that_does_not_answer_is_ended_and_has_failed(void **state)
 
         fence_beta(b, "fence bmc { agent = @/one  node = beta  timeout = 1s  option = \"slow=1\" }\n");
         assert_false(b->off);
-        assert_string_equal(b->text, "fence bmc: no answer within 1s");
+        assert_string_equal(b->text, "fence bmc: the agent timed out after 1s");
 }
 
 static void an_agent_that_is_not_there_has_failed(void **state)
@@ -280,7 +281,7 @@ static void a_password_that_others_may_read_is_refused(void **state)
         write_file(b->dir, "secret", "x\n", 0644);
         fence_beta(b, "fence bmc { agent = @/one  node = beta  password-file = @/secret }\n");
         assert_false(b->off);
-        assert_non_null(strstr(b->text, "mode 644: chown root and chmod 600 it"));
+        assert_non_null(strstr(b->text, "mode 644; run chown root and chmod 600 on it"));
         assert_string_equal(read_text(b, "calls"), "");
 }
 
@@ -327,7 +328,7 @@ static void a_real_agent_is_understood(void **state)
                  agent);
         fence_beta(b, text);
         assert_true(b->off);
-        assert_string_equal(b->text, "by fence dummy, its status says off");
+        assert_string_equal(b->text, "by fence device dummy, confirmed by a status query");
         assert_string_equal(read_text(b, "power"), "off");
 }
 

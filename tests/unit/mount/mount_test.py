@@ -41,7 +41,7 @@ class Machine:
         while True:
             done = subprocess.run([PROGRAM, action], env=environment, capture_output=True, text=True, timeout=100, check=False)
             # a mount namespace that another test has made meanwhile has it mounted, too, until it ends
-            if "though not mounted here" not in done.stderr or time.monotonic() > until:
+            if "although no mount of it is visible" not in done.stderr or time.monotonic() > until:
                 return done
             time.sleep(0.5)
 
@@ -76,7 +76,7 @@ def machines(tmp_path):
 def test_it_is_mounted_looked_at_and_unmounted(machines):
     alpha, = machines("alpha")
     assert alpha.call("monitor").returncode == 7
-    assert "guarded by the cluster and by the file system" in alpha.start()
+    assert "protected by the cluster and by multiple mount protection" in alpha.start()
     assert alpha.start() == ""  # it is there
     assert alpha.call("monitor").returncode == 0
     run("mount", "-o", "remount,ro", alpha.point)
@@ -108,7 +108,7 @@ def test_a_dead_owner_is_followed_at_once_where_that_is_proved(machines, tmp_pat
     run("sync", "-f", alpha.point)
     shutil.copy(machines.disk, image)
     beta, = machines("beta", image=image)
-    assert "was mounted by %s when that died: taken over" % HOST in beta.start(gone="other " + HOST)
+    assert "was still mounted by %s when that node failed" % HOST in beta.start(gone="other " + HOST)
     with open(beta.point + "/file", encoding="ascii") as f:
         assert f.read() == "written"
 
@@ -142,7 +142,7 @@ def test_an_empty_disk_is_called_that(machines, tmp_path):
     run("truncate", "-s", "16M", str(image))
     alpha, = machines("alpha", image=image)
     done = alpha.call("start")
-    assert done.returncode == 2 and "is empty: make a file system on it" in done.stderr
+    assert done.returncode == 2 and "contains no file system; create one" in done.stderr
     assert alpha.call("stop").returncode == 0
 
 
@@ -185,18 +185,18 @@ def test_what_stands_in_the_way_is_named(machines, tmp_path):
     other.mkdir()
     run("mount", alpha.device, str(other))
     done = alpha.call("start")
-    assert done.returncode == 1 and "is mounted on %s by somebody" % other in done.stderr
+    assert done.returncode == 1 and "is already mounted on %s, outside of haven" % other in done.stderr
     run("umount", str(other))
     run("mount", "-t", "tmpfs", "stranger", alpha.point)
     done = alpha.call("start")
-    assert done.returncode == 1 and "something else is mounted on" in done.stderr
+    assert done.returncode == 1 and "is already in use by" in done.stderr
     run("umount", alpha.point)
     with open(alpha.point + "/file", "w", encoding="ascii"):
         pass
     device, alpha.device = alpha.device, alpha.point + "/file"
     done = alpha.call("start")
     alpha.device = device
-    assert done.returncode == 2 and "is no disk but a file" in done.stderr
+    assert done.returncode == 2 and "is not a block device but a regular file" in done.stderr
 
 
 def test_it_is_checked_when_it_asks_for_that(machines):
@@ -204,7 +204,7 @@ def test_it_is_checked_when_it_asks_for_that(machines):
     run("mkfs.ext4", "-q", "-F", alpha.device)  # without its guard, for which e2fsck would wait eleven seconds
     run("debugfs", "-w", "-R", "set_super_value state 2", alpha.device)
     said = alpha.start()
-    assert "asks to be checked" in said and "checked: " in said, said
+    assert "needs a file system check" in said and "check finished: " in said, said
     assert alpha.call("monitor").returncode == 0
 
 
@@ -215,9 +215,9 @@ def test_what_the_kernel_has_found_faults_in_is_told(machines):
     with open("/sys/fs/ext4/%s/trigger_fs_error" % os.path.basename(alpha.device), "w", encoding="ascii") as f:
         f.write("a test")
     done = alpha.call("monitor")
-    assert done.returncode == 190 and "has found faults" in done.stderr
+    assert done.returncode == 190 and "has found file system errors" in done.stderr
     assert alpha.call("stop").returncode == 0
-    assert "checked: " in alpha.start() and alpha.call("monitor").returncode == 0
+    assert "check finished: " in alpha.start() and alpha.call("monitor").returncode == 0
 
 
 CHECK = """#!/bin/sh
@@ -241,7 +241,7 @@ def test_its_record_says_how_far_the_check_is(machines, tmp_path):
     environment = {"OCF_RESKEY_device": alpha.device, "OCF_RESKEY_directory": alpha.point, "OCF_RESKEY_record": alpha.record}
     done = subprocess.run(["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /sbin/e2fsck && exec "$1" start', ours, PROGRAM],
                           env={**os.environ, **environment}, capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode == 0 and "checked: " in done.stdout, done
+    assert done.returncode == 0 and "check finished: " in done.stdout, done
     with open(seen, encoding="ascii") as f:
         assert f.read().startswith("checking ")
 
@@ -257,19 +257,19 @@ def test_a_lease_beside_it_keeps_others_away(machines, tmp_path):
     two = {**one, "claim": "7.1.6.64"}
     try:
         done = alpha.call("start", **one)
-        assert done.returncode == 0 and "by the lease on " + lease in done.stdout, done.stderr
+        assert done.returncode == 0 and "by the disk heartbeat on " + lease in done.stdout, done.stderr
         done = beta.call("start", **two)
-        assert done.returncode == 1 and "is mounted by alpha, which writes so there" in done.stderr
+        assert done.returncode == 1 and "is mounted by alpha, which is still writing its disk heartbeat" in done.stderr
         assert alpha.call("monitor", **one).returncode == 0
         assert alpha.call("stop", **one).returncode == 0
         assert beta.call("start", **two).returncode == 0
         done = alpha.call("start", **one)
-        assert done.returncode == 1 and "by beta, to which the group was given later" in done.stderr
+        assert done.returncode == 1 and "by beta, which was assigned the group more recently" in done.stderr
         assert beta.call("stop", **two).returncode == 0
         assert alpha.call("stop", **one).returncode == 0
         run("mount", alpha.device, alpha.point)  # as /etc/fstab does
         done = alpha.call("start", **one)
-        assert done.returncode == 1 and "by somebody, without its guard: umount " + alpha.point in done.stderr
+        assert done.returncode == 1 and "without the configured guard; run 'umount " + alpha.point in done.stderr
         run("umount", alpha.point)
         run("mkfs.ext4", "-q", "-F", lease)
         done = alpha.call("start", **one)

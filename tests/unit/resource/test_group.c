@@ -115,7 +115,7 @@ static void a_broken_resource_is_mended_with_those_after_it(void **state)
         stage_unflag(&s, "log");
         stage_unflag(&s, "b.run");
         const char *text = stage_await(&s, ENGINE_RESTARTED);
-        assert_non_null(strstr(text, "script b status exited with status 3"));
+        assert_non_null(strstr(text, "script b failed its health check: status action exited with status 3"));
         assert_string_equal(log_of_orders(&s), "c stop, b stop, b start, c start, ");
         engine_stop(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
@@ -188,7 +188,7 @@ static void a_hanging_start_is_given_up_in_time(void **state)
         stage_flag(&s, "a.hang-start");
         stage_open(&s);
         engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
-        assert_non_null(strstr(stage_await(&s, ENGINE_START_FAILED), "start did not end in time"));
+        assert_non_null(strstr(stage_await(&s, ENGINE_START_FAILED), "the start timed out"));
         stage_done(&s);
 }
 

@@ -211,7 +211,7 @@ static void an_action_that_takes_too_long_is_ended_with_its_children(void **stat
         run("echo begun; sleep 1000 & sleep 1000", span_ms(50), &seen);
         assert_true(seen.timed_out);
         assert_true(WIFSIGNALED(seen.status));
-        assert_string_equal(seen.text, "did not end in time: begun");
+        assert_string_equal(seen.text, "timed out: begun");
 }
 
 static void an_action_ends_though_its_daemon_holds_its_output(void **state)

@@ -150,7 +150,8 @@ static void lives(const char *socket)
 
         /* killed: mended in place */
         systemctl("kill -s KILL good");
-        assert_non_null(strstr(stage_await(&s, ENGINE_RESTARTED), "service good good.service is failed"));
+        assert_non_null(
+                strstr(stage_await(&s, ENGINE_RESTARTED), "service good is down: good.service is failed"));
         systemctl("is-active -q good");
 
         /* restarted by a person: left alone */
@@ -230,12 +231,13 @@ static void fails(const char *unit, const char *text, size_t notes)
 
 static void a_unit_that_fails_says_so(void **state)
 {
-        fails("bad", "the start of bad.service: failed (see journalctl -u bad.service)", 1);
+        fails("bad",
+              "the start job of bad.service ended with result 'failed'; see 'journalctl -u bad.service'", 1);
 }
 
 static void a_oneshot_that_does_not_remain_is_refused(void **state)
 {
-        fails("once", "once.service is inactive after its start", 1);
+        fails("once", "once.service is inactive after it was started", 1);
 }
 
 static void a_unit_that_systemd_does_not_know_is_not_tried_again(void **state)
@@ -310,7 +312,7 @@ static void without_systemd_the_reason_is_given(void **state)
         engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
         /* whether it runs nobody can tell: that is not "stopped" */
         const char *why = stage_await(&s, ENGINE_STOP_FAILED);
-        assert_non_null(strstr(why, "no connection to systemd: No such file or directory"));
+        assert_non_null(strstr(why, "cannot connect to systemd: No such file or directory"));
         assert_int_equal(stage_reported(&s, ENGINE_STOPPED), 0);
         stage_done(&s);
 }
