@@ -256,7 +256,8 @@ the mirrored directory, because that directory is read-only on the replicas.
 btrfs subvolumes inside the directory are replicated as ordinary directories.
 
 An SQLite file is replicated like any other file, so it may be copied in the middle of a transaction. A large one that is written
-continuously is not replicated until the writes pause, and the replicas lag for that long (see *loss*). Use
+continuously is not replicated until the writes pause, and the replicas lag for that long (see *loss*). *haven check* names SQLite
+files of one megabyte or more. Use
 *sqlite3 shop.db ".backup shop-copy.db"* to write a backup from which the next primary can start.
 
 # EXAMPLES

@@ -27,6 +27,22 @@ static bool is_run(const FTSENT *e)
         return run;
 }
 
+static bool is_sqlite(const FTSENT *e)
+{
+        static const char magic[] = "SQLite format 3";
+        char header[sizeof(magic)];
+
+        if (e->fts_statp->st_size < LEAST)
+                return false;
+        int fd = open(e->fts_accpath, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        bool is = fd != -1 && read(fd, header, sizeof(header)) == sizeof(header) &&
+                  memcmp(header, magic, sizeof(magic)) == 0;
+
+        if (fd != -1)
+                close(fd);
+        return is;
+}
+
 static void say(const char *tree, const char *path, const char *what)
 {
         char text[PATH_MAX];
@@ -47,6 +63,9 @@ void check_tree(const char *path)
                         fts_set(tree, e, FTS_SKIP); /* what was kept aside */
                 } else if (e->fts_info == FTS_F && is_run(e)) {
                         say(path, e->fts_path, FOREIGN_RUN);
+                } else if (e->fts_info == FTS_F && is_sqlite(e)) {
+                        say(path, e->fts_path,
+                            "is an SQLite database; continuous writes to it make the replicas lag, which prevents failover; see haven-mirror(5), LIMITS");
                 } else if (e->fts_info == FTS_D && foreign_is_database(AT_FDCWD, e->fts_path)) {
                         say(path, e->fts_path, FOREIGN_DATABASE);
                         fts_set(tree, e, FTS_SKIP);

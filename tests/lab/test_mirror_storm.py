@@ -15,7 +15,7 @@ from lab import wait_for
 from lab.seed import choose_seed
 from mirror_site import PATIENCE, WWW, Site
 
-FAULTS = int(os.environ.get("HAVEN_STORM_FAULTS", "10"))
+FAULTS = int(os.environ.get("HAVEN_STORM_FAULTS", "20"))
 SETTINGS = "loss = 30s  port = 7001  rate = 400K  start-timeout = 15s  stop-timeout = 12s"
 
 Write = collections.namedtuple("Write", "epoch name synced at")
