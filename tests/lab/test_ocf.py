@@ -184,7 +184,7 @@ group web {
     os.chmod(tmp_path, 0o755)
     said = run("sh", "-c", '%s check %s 2>&1; echo "status $?"' % (haven_program(), path))
     for words in ["conf:5: ocf data: heartbeat:Filesystem has no parameter 'devise': did you mean device?",
-                  "conf:5: ocf data: heartbeat:Filesystem needs device: ",
+                  "conf:5: ocf data: heartbeat:Filesystem requires the parameter device: ",
                   "conf:6: ocf vip: agent heartbeat:IPadr2 is not installed on this machine; did you mean heartbeat:IPaddr2?",
                   "conf:7: ocf ip: arp_count: 'many' is not a number",
                   "conf:7: ocf ip: lvs_support: 'ture' is not yes or no", "status 1"]:
