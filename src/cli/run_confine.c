@@ -90,7 +90,7 @@ void run_confine_prepare(struct run_child *c, const char *directory, const char 
                 record_inherited(c);
 }
 
-/* havend identifies the process by the connection. NULL: no answer. */
+/* havend identifies the process by the connection. NULL: no answer, or havend has too many clients. */
 static json_t *request_cgroup(const char *socket, const char *name)
 {
         struct connection c;
@@ -104,6 +104,11 @@ static json_t *request_cgroup(const char *socket, const char *name)
         while (!error && !bad && !(answer = connection_next(&c, &bad)))
                 error = connection_fill(&c);
         connection_close(&c);
+        const char *code = json_string_value(json_object_get(answer, "code"));
+        if (code && strcmp(code, "busy") == 0) {
+                json_decref(answer);
+                return NULL;
+        }
         return answer;
 }
 
@@ -128,7 +133,7 @@ enum run_confined run_confine_self(const struct run_child *c, const char *direct
         text_copy(why, size,
                   error && json_object_get(answer, "confine")
                           ? error
-                          : "havend refused to provide a cgroup (it is busy, or needs 'haven restart')");
+                          : "the running havend is too old to provide a cgroup; run 'haven restart'");
         json_decref(answer);
         return confined ? RUN_CONFINED : RUN_UNCONFINED;
 }

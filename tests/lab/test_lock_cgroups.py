@@ -1,6 +1,8 @@
 """`haven lock` and `haven run` end every process of their command in time, also for a client that cannot create a cgroup."""
+import contextlib
 import os
 import signal
+import socket
 
 import pytest
 
@@ -65,6 +67,15 @@ def test_an_ordinary_user_leaves_no_process_behind_and_keeps_its_other_children(
     assert done.returncode == 7 and "/@nightly@run/" in done.stdout and not done.stderr, done
     assert not gamma.pids("sleep") and gamma.pids("tail")
     wait_for(lambda: not gamma.run("find", "/sys/fs/cgroup", "-name", "@nightly*", check=False).stdout, 30, "the cgroup is removed")
+
+
+def test_a_job_does_not_start_unconfined_while_havend_has_too_many_clients(cluster):
+    c = start(cluster)
+    with contextlib.ExitStack() as clients:
+        for _ in range(127):  # the lock itself takes the last connection
+            clients.enter_context(socket.socket(socket.AF_UNIX)).connect(os.path.join(c["gamma"].run_dir, "locks.sock"))
+        done = c.machine("gamma").run(*AS_USER, *haven(c, "gamma", "lock", "nightly", "--", "echo", "ran"), check=False)
+    assert done.returncode == 125 and not done.stdout and "request for a cgroup" in done.stderr, done
 
 
 def test_haven_run_with_read_only_cgroups_ends_with_the_group(cluster):
