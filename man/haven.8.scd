@@ -226,6 +226,7 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 *fence* _NODE_ [*-y*, *--yes*]
 	Makes the leader power off the node through its fence devices (see *fence* in *haven.conf*(5)), and waits until a status query
 	confirms that the node is off. The node's groups then start on other nodes. The command asks for confirmation unless *--yes* is given.
+	A storage or fabric agent only cuts the node off. The status on the leader shows whether the device was switched on again.
 
 *confirm-off* _NODE_ [*-y*, *--yes*]
 	Declares that an unreachable node is powered off. Verify this first: if the node is still running, data can be destroyed. Everything
@@ -543,7 +544,7 @@ A duration is a number followed by one of the units *us*, *ms*, *s*, *m*, *h* or
 	other node may run them. It is empty if there are no such groups.
 
 *power*
-	*off* if the node is confirmed to be powered off, *fencing* while it is being fenced, and empty otherwise.
+	*off* if the node was fenced or is confirmed to be off, *fencing* while it is being fenced, and empty otherwise.
 
 *silent_us*, *age_us*
 	Elapsed times in microseconds, or -1 for never.

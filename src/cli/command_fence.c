@@ -81,7 +81,7 @@ static enum cli_status wait_for_end(const struct arguments *a)
                 if (!look(a, power, &status))
                         return status;
                 if (strcmp(power, "off") == 0) {
-                        printf("%s is powered off, as confirmed by its fence device\n", a->word[0]);
+                        printf("%s is fenced, as confirmed by its fence device\n", a->word[0]);
                         return CLI_DONE;
                 }
                 if (strcmp(power, "fencing") == 0 && !begun) {

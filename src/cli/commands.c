@@ -193,6 +193,7 @@ const struct command commands[] = {
          command_confirm_off},
         {"maintenance", "on|off [DURATION] [TEXT]", 1, 100, 0, "turn cluster-wide maintenance mode on or off",
          "In maintenance mode, haven does not start, stop or move anything, even after a failure.\n"
+         "The exceptions are a node that stops havend and one that loses its lease; see haven(8).\n"
          "Monitoring continues. With a duration, maintenance mode ends automatically. 'haven status'\n"
          "shows TEXT and the user who turned it on.\n\n"
          "  haven maintenance on 2h \"new kernel\"\n"

@@ -60,7 +60,7 @@ static instant watchdog_over(const struct cluster *c, uint8_t node)
 const char *debt_settled(const struct cluster *c, const struct debt *d)
 {
         if (fenced(c, d->node) && c->state.document.member[d->node].fenced >= d->boot)
-                return "was powered off";
+                return "was fenced or confirmed to be off";
         if (watchdog_counts(c, d->node, d->boot) && !peer_present(c, d->node) &&
             instant_reached(c->now, watchdog_over(c, d->node)))
                 return "was reset by its watchdog";
@@ -75,7 +75,7 @@ void debt_advice(const struct cluster *c, uint8_t group, const struct debt *d, c
         if (peer_present(c, d->node) && !is_self(c, d->node) && !c->facts[group][d->node].knows)
                 snprintf(text, size, "%s", UNNAMED_ADVICE);
         else if (c->state.document.member[d->node].fencing)
-                snprintf(text, size, "%s is being powered off", name);
+                snprintf(text, size, "%s is being fenced", name);
         else if (watchdog_counts(c, d->node, d->boot))
                 snprintf(text, size,
                          "the watchdog will reset %s within %s; if you are sure that it is off, run "
@@ -289,7 +289,7 @@ static void begin(struct cluster *c, uint8_t node)
 {
         struct fencing *f = &c->peer[node].fencing;
 
-        note(c, NOTE_FENCE, CODE_FENCE_STARTED, node_name(c, node), "powering the node off: %s",
+        note(c, NOTE_FENCE, CODE_FENCE_STARTED, node_name(c, node), "fencing the node: %s",
              f->ordered ? "requested by an operator"
                         : "it is unreachable and may still be using data that another node must "
                           "take over");
@@ -311,7 +311,7 @@ static void notice_alive(struct cluster *c, uint8_t node)
                 return;
         document_edit(c)->member[node].fenced = 0;
         note(c, NOTE_SPLIT, CODE_FENCED_NODE_ALIVE, node_name(c, node),
-             "sends heartbeats although it was reported to be powered off; check its fence "
+             "sends heartbeats although it was fenced or reported to be off; check its fence "
              "device and any use of 'haven confirm-off'");
 }
 
@@ -368,8 +368,8 @@ void fencing_ended(struct cluster *c, const struct cluster_event *event)
                 f->failures = 0;
                 f->off_boot = f->boot;
                 f->off_at = c->now;
-                note(c, NOTE_FENCE, CODE_FENCE_SUCCEEDED, node_name(c, event->node),
-                     "the fence device confirms that the node is off: %s", text);
+                note(c, NOTE_FENCE, CODE_FENCE_SUCCEEDED, node_name(c, event->node), "the node was fenced %s",
+                     text);
                 return;
         }
         f->failures += f->failures < 2;

@@ -85,9 +85,9 @@ static void explain_offline(const struct cluster *c, uint8_t node, instant now, 
         char silent[DURATION_TEXT];
 
         if (c->state.document.member[node].fencing)
-                set_reason(r, CODE_FENCE_STARTED, "being powered off");
+                set_reason(r, CODE_FENCE_STARTED, "being fenced");
         else if (fenced(c, node))
-                set_reason(r, CODE_NODE_OFF, "confirmed to be powered off");
+                set_reason(r, CODE_NODE_OFF, "fenced, or confirmed to be off");
         else if (p->is.left)
                 set_reason(r, CODE_NODE_LEFT, "havend was stopped there");
         else if (p->heard_at_all.us && span_between(p->heard_at_all, now).us < c->timing.dead.us)

@@ -44,7 +44,7 @@ void core_arbiter_fence_ask(struct core *core, const struct arbiter_question *q)
         uv_timer_start(&core->fence_timer, on_timer, 0, 0);
         if (begin) {
                 core_tell(core, "fence", CODE_FENCE_STARTED, name, 0,
-                          "powering the node off: it is unreachable, and this node cannot have a "
+                          "fencing the node: it is unreachable, and this node cannot have a "
                           "quorum until it is off");
                 core_fence(core, other(core));
         }

@@ -214,6 +214,17 @@ static void step(struct core *core, const struct cluster_event *event)
         do_todo(core);
 }
 
+static void fence_turn(struct core *core)
+{
+        char text[NOTE_TEXT];
+
+        fencer_look(core->fencer, core->config);
+        for (uint8_t i = 0; i < core->config->node_count; i++)
+                if (fencer_outcome(core->fencer, i)[0] && cluster_fence(core->brain, i) == FENCE_NONE &&
+                    cluster_node(core->brain, i, instant_now(), text, sizeof(text)) != NODE_OFFLINE)
+                        fencer_forget_outcome(core->fencer, i);
+}
+
 void core_event(struct core *core, const struct cluster_event *event)
 {
         if (core->turning) {
@@ -237,7 +248,7 @@ void core_event(struct core *core, const struct cluster_event *event)
                 core_locks_turn(core);
                 core_watch_turn(core);
                 core_since_turn(core);
-                fencer_look(core->fencer, core->config);
+                fence_turn(core);
                 core_takeovers_turn(core);
                 core_view_turn(core);
                 core_drill_turn(core);

@@ -94,6 +94,8 @@ static void view_node(struct core *core, int node, instant now, struct view_node
                 core_mismatch_explain(core, node, now, &reason);
         text_copy(v->code, sizeof(v->code), code_name(reason.code));
         text_copy(v->text, sizeof(v->text), reason.text);
+        if (reason.code == CODE_NODE_OFF && fencer_outcome(core->fencer, node)[0])
+                text_format(v->text, sizeof(v->text), "fenced: %s", fencer_outcome(core->fencer, node));
         view_power(core, node, v);
         v->config_differs = cluster_config_differs(core->brain, (uint8_t)node);
         v->boot = inc.boot;

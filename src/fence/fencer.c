@@ -412,6 +412,11 @@ const char *fencer_outcome(const struct fencer *f, int node)
         return f->outcome[node] ? f->outcome[node] : "";
 }
 
+void fencer_forget_outcome(struct fencer *f, int node)
+{
+        f->outcome[node] = NULL;
+}
+
 void fencer_free(struct fencer *f)
 {
         if (!f)

@@ -43,6 +43,8 @@ typedef void fencer_outcome_fn(void *user, int node, const char *text);
 void fencer_on_outcome(struct fencer *f, fencer_outcome_fn *on_outcome);
 /* A summary of that for the node's status; "" if this fencer has not fenced the node or has not finished. */
 const char *fencer_outcome(const struct fencer *f, int node);
+/* The node has come back. */
+void fencer_forget_outcome(struct fencer *f, int node);
 
 /* Copied. Without it a pill cannot be given. */
 void fencer_set_pill(struct fencer *f, const struct fencer_pill *pill);

@@ -61,6 +61,7 @@ def test_a_frozen_owner_of_data_is_powered_off_before_another_starts(data_pair, 
     c.wait_group("web", "beta", names=["beta"])
     assert switch.calls()[:2] == ["off alpha", "status alpha"]
     assert node_power(c, "beta", "alpha") == "off"
+    c.wait_status(lambda s: s["nodes"][0]["text"] == "fenced: powered off and on again", "the status says what was done", names=["beta"])
     c.power_on("alpha")
     c.wait_node("alpha", "online", names=["beta"])
     wait_for(lambda: node_power(c, "beta", "alpha") == "", 10, "alpha is no longer taken for off")
