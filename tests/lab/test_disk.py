@@ -153,7 +153,7 @@ def test_init_refuses_whatever_is_not_blank(cluster, name):
     with open(path, "rb") as f:
         before = f.read(16 << 20)
     done = c["alpha"].haven("disk", "init", path, "-c", c.config_path("alpha"), check=False)
-    assert done.returncode == 1 and "holds" in done.stderr and name in done.stderr and "nothing was written" in done.stderr, done
+    assert done.returncode == 1 and " contains " in done.stderr and name in done.stderr and "nothing was written" in done.stderr, done
     with open(path, "rb") as f:
         assert f.read(16 << 20) == before
     done = c["alpha"].haven("disk", "init", path, "-c", c.config_path("alpha"), "--force")
