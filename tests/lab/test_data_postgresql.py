@@ -440,6 +440,17 @@ def test_servers_that_cannot_start(group):
     broken(lambda: os.chmod(alpha.data, 0o777), lambda: os.chmod(alpha.data, 0o700), "permissions")
 
 
+def test_lock_files_that_a_power_failure_has_left_empty(group):
+    g = group("alpha")
+    [alpha] = g.nodes.values()
+    make_server(alpha)
+    with open(alpha.data + "/postgresql.conf", "a", encoding="utf-8") as f:
+        f.write("unix_socket_directories = '/run/postgresql, %s'\n" % g.place)
+    as_postgres("touch", alpha.data + "/postmaster.pid", "%s/.s.PGSQL.%d.lock" % (g.place, alpha.port))
+    g.start()
+    alpha.until("starts", role="follower")
+
+
 def test_programs_that_are_none_for_the_data(group):
     """As after an upgrade of the system, where a folder of programs is named: the status has both releases."""
     g = group("alpha")

@@ -164,6 +164,7 @@ def test_unarchived_wal_of_a_former_primary(group, fate):
     archive = Archive(g)
     alpha, beta = g.nodes.values()
     wait_for(lambda: alpha.seen["complete"] == ["beta"], WAIT, alpha.story)
+    shows(beta, "replicating from alpha")
     if fate == "replica":
         shows(alpha, "archiving fails")
         switch_over(g, alpha, beta)
@@ -190,12 +191,15 @@ def test_unarchived_wal_of_a_former_primary(group, fate):
         alpha.kill()
         os.remove(os.path.join(alpha.data, "pg_wal/archive_status", min(archive.waiting) + ".ready"))  # PostgreSQL does not sync it
         promote(g, beta)
-        if fate == "replaced":
+        if fate == "rewound":
+            shows(beta, "former primary alpha", "archive")
+        else:
             as_postgres("touch", alpha.data + "/haven.unique")
         alpha.start()
         g.join(alpha)
         assert any(("pg_rewind rolled back" if fate == "rewound" else "is kept as") in event for event in alpha.events), alpha.events
     shows(alpha, "not archived yet", "archive_command failed")
+    wait_for(lambda: "former primary" not in beta.seen["text"], WAIT, beta.story)
     archive.recovers(alpha)
 
 

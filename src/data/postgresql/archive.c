@@ -22,6 +22,7 @@
 #define STATUS     "pg_wal/archive_status"
 #define READY      ".ready"
 #define RETRY_MS   2000
+#define RETURN_MS  10000 /* in a switchover, the former primary is back sooner */
 #define COMMAND_MS 20000
 
 static char *path_in(const struct data *d, const char *directory, const char *name, const char *suffix,
@@ -348,12 +349,32 @@ static void report_on_primary(struct data *d)
         PQclear(r);
 }
 
+/* Nothing on this node shows how far the former primary had archived. */
+static void report_former_primary(struct data *d)
+{
+        struct pg_archive *a = &pg_of(d)->archive;
+
+        if (d->is.answers & a->former || a->mode != PG_ARCHIVE_ON)
+                a->former = 0;
+        if (a->former == 0 || pg_of(d)->seen.recovery)
+                pg_warn_clear(d, PG_WARN_FORMER);
+        else if (data_now_ms() > a->former_due)
+                pg_warn(d, PG_WARN_FORMER,
+                        "the WAL archive may have a gap until the former primary %s returns; if it does not, take a new base backup",
+                        d->settings.node[__builtin_ctzll(a->former)].name);
+}
+
 void pg_archive_look(struct data *d, bool thorough)
 {
         struct pg *pg = pg_of(d);
         char outside[PG_PATH], path[PG_PATH], name[PG_WAL_NAME];
         bool leaving = pg->needs_clone || pg->diverged || pg->swapping;
 
+        if (pg->seen.streams && pg_has_owner(d))
+                pg->archive.former = UINT64_C(1) << d->want.owner;
+        if (pg->seen.recovery)
+                pg->archive.former_due = data_now_ms() + RETURN_MS;
+        report_former_primary(d);
         collect_command(d);
         pg_outside(d, OUTSIDE, outside);
         if (!leaving && !pg_is_absent(outside))

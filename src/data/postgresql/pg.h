@@ -69,12 +69,14 @@ struct pg_seen {
         uint64_t position, replayed;
         bool whole; /* no record is half written */
         char names[4096], conninfo[2048], started[40];
+        char reloaded[40]; /* when the server last read its configuration */
 };
 
 /* In the order in which the status shows them. */
 enum pg_warning {
         PG_WARN_COMMIT,
         PG_WARN_ARCHIVE,
+        PG_WARN_FORMER,
         PG_WARN_UNLOGGED,
         PG_WARN_REINDEX,
         PG_WARN_COLLATION,
@@ -85,6 +87,8 @@ enum pg_warning {
 enum pg_archive_mode { PG_ARCHIVE_ON, PG_ARCHIVE_OFF, PG_ARCHIVE_ALWAYS };
 
 struct pg_archive {
+        uint64_t former; /* the node from which this one replicated last, as a bit; 0: it has returned */
+        uint64_t former_due;
         enum pg_archive_mode mode; /* by the user's files; assumed to be on until they are read */
         char name[PG_WAL_NAME];    /* the file for which archive_command ran last */
         char error[160];           /* of that run; "": none */
@@ -152,7 +156,7 @@ struct pg {
         uint8_t judged_by; /* the owner to which `fork`, `diverged` and `worthless` refer */
 
         char warning[PG_WARNINGS][PG_WARNING_TEXT]; /* "": none */
-        bool commit_checked;                        /* the server's settings, since its start */
+        bool commit_checked;                        /* the server's settings, since it last read them */
         struct pg_archive archive;
         struct pg_unlogged unlogged;
         char saved[PG_PATH]; /* the directory of the last pg_keep_save() */
@@ -212,6 +216,8 @@ bool pg_capture(char *const argv[], char *to, size_t size, uint32_t ms);
 /* Writes what a start needs: postgresql.auto.conf, the host based authentication, the password file,
  * standby.signal. False: data_text() says why. */
 bool pg_settings_write(struct data *d);
+/* The value that a server would start with, by its own reading of the configuration files. */
+bool pg_setting_read(struct data *d, const char *name, char *to, size_t size);
 /* The user's pg_hba.conf has changed: writes ours anew. Whether it did. */
 bool pg_hba_follow(struct data *d);
 /* Copies a line of pg_hba.conf; names of files that are relative to its directory become absolute. */

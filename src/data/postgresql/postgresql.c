@@ -120,7 +120,7 @@ static bool ask_server(struct data *d)
                 "(select wait_event in ('RecoveryWalStream', 'RecoveryRetrieveRetryInterval') from "
                 "pg_stat_activity "
                 "where backend_type = 'startup' limit 1), "
-                "w.sender_host, floor(extract(epoch from clock_timestamp() - w.last_msg_receipt_time) * 1000) "
+                "w.sender_host, floor(extract(epoch from clock_timestamp() - w.last_msg_receipt_time) * 1000), pg_conf_load_time() "
                 "from (select) one left join pg_stat_wal_receiver w on w.status = 'streaming'";
         struct pg *pg = pg_of(d);
         PGresult *r = connect_here(d) ? pg_ask(pg->conn, DATA_PATIENCE_MS, sql, 0, NULL, NULL) : NULL;
@@ -131,6 +131,8 @@ static bool ask_server(struct data *d)
                         pg_reason(pg->conn, pg->why, sizeof(pg->why));
                 return false;
         }
+        if (strcmp(s->reloaded, pg_value(r, 0, 11)) != 0)
+                pg->commit_checked = false;
         *s = (struct pg_seen){.up = true,
                               .recovery = pg_value(r, 0, 0)[0] == 't',
                               .ours = pg_value(r, 0, 4)[0] == 't',
@@ -144,6 +146,7 @@ static bool ask_server(struct data *d)
         for (char *c = s->started; *c != '\0'; c++)
                 if (*c == ' ')
                         *c = '_';
+        text_copy(s->reloaded, sizeof(s->reloaded), pg_value(r, 0, 11));
         text_copy(s->names, sizeof(s->names), pg_value(r, 0, 2));
         text_copy(s->conninfo, sizeof(s->conninfo), pg_value(r, 0, 3));
         text_copy(s->from, sizeof(s->from), pg_value(r, 0, 9));

@@ -13,14 +13,16 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
-#define START_MS 300000 /* unless it says that it recovers */
-#define STOP_MS  60000
-#define HURRY_MS 5000
-#define FLUSH_MS 10000
-#define LOG_MAX  (64 * 1024 * 1024)
-#define LOG_READ 16384
+#define START_MS   300000 /* unless it says that it recovers */
+#define STOP_MS    60000
+#define HURRY_MS   5000
+#define FLUSH_MS   10000
+#define LOCK_AGE_S 2
+#define LOG_MAX    (64 * 1024 * 1024)
+#define LOG_READ   16384
 
 static off_t size_of(const char *path)
 {
@@ -89,13 +91,46 @@ static uint16_t port_wanted(const struct data *d)
         return d->settings.port != 0 ? d->settings.port : pg->port != 0 ? pg->port : 5432;
 }
 
+/* A server that is starting right now has an empty lock file too, but only for a moment. */
+static bool remove_if_empty(struct data *d, const char *lock)
+{
+        struct stat st;
+
+        if (lstat(lock, &st) == -1 || !S_ISREG(st.st_mode) || st.st_size != 0 ||
+            llabs((long long)(time(NULL) - st.st_mtime)) < LOCK_AGE_S || unlink(lock) == -1)
+                return false;
+        data_event(d, "removed the empty lock file %s, which a crash had left behind", lock);
+        return true;
+}
+
+/* A power failure can leave a lock file empty, and PostgreSQL then refuses to start until it is removed. */
+static bool remove_empty_locks(struct data *d)
+{
+        char path[PG_PATH], directories[2048], *at = directories, *directory;
+        bool any = remove_if_empty(d, pg_path(d, "postmaster.pid", path));
+
+        if (!pg_setting_read(d, "unix_socket_directories", directories, sizeof(directories)))
+                return any;
+        while ((directory = strsep(&at, ",")) != NULL) {
+                directory += strspn(directory, " \"");
+                size_t n = strlen(directory);
+                while (n > 0 && strchr(" \"", directory[n - 1]) != NULL)
+                        n--;
+                text_format(path, sizeof(path), "%.*s/.s.PGSQL.%u.lock", (int)n, directory, port_wanted(d));
+                any |= directory[0] == '/' && remove_if_empty(d, path);
+        }
+        return any;
+}
+
 static enum data_step failed_start(struct data *d)
 {
         struct pg *pg = pg_of(d);
         char why[DATA_TEXT];
 
-        pg->starts_failed++;
         pg->start_began = 0;
+        if (remove_empty_locks(d))
+                return DATA_AGAIN;
+        pg->starts_failed++;
         read_why(d, why, sizeof(why));
         data_text(d, "the server failed to start: %s (see %s)", why[0] == '\0' ? "no error was logged" : why,
                   pg->place.log);
@@ -116,6 +151,7 @@ static void turn_log(const struct pg *pg)
 /* A start as a standby destroys some things that only a primary has, and hides that the server was one. */
 static bool prepare_files(struct data *d, bool *ret_spooled)
 {
+        char path[PG_PATH];
         uint64_t checkpoint;
         uint32_t state;
         int r = pg_state_read(d, &state, &checkpoint);
@@ -124,6 +160,9 @@ static bool prepare_files(struct data *d, bool *ret_spooled)
                 data_text(d, "cannot read %s/global/pg_control: %s", d->settings.data, strerror(-r));
                 return false;
         }
+        /* A base backup has the marks of its source, and may need the primary's WAL to start. */
+        if (access(pg_path(d, "backup_label", path), F_OK) == 0)
+                pg_unmark(d, PG_MARK_PROMOTED);
         r = pg_is_foreign(d) ? pg_mark(d, PG_MARK_FOREIGN) : 0;
         if (r != 0) {
                 data_text(d, "cannot create a file in %s: %s", d->settings.data, strerror(-r));
@@ -171,7 +210,7 @@ static enum data_step begin_start(struct data *d)
         pg->start_began = data_now_ms();
         pg->hurries_until = pg->start_began + HURRY_MS;
         pg->start_owner = pg_has_owner(d) ? d->want.owner : DATA_NOBODY;
-        pg->asked_any = pg->commit_checked = false;
+        pg->asked_any = false;
         pg->defined = true; /* from its start */
         pg->defined_for[0] = '\0';
         if (pg->starts_failed == 0)

@@ -99,8 +99,7 @@ static void setting_number(FILE *to, const char *name, uint64_t value, const cha
         fprintf(to, "%s = '%llu%s'\n", name, (unsigned long long)value, unit);
 }
 
-/* What the server would run with: by its own reading of the user's files. */
-static bool ask_program(struct data *d, const char *name, char *to, size_t size)
+bool pg_setting_read(struct data *d, const char *name, char *to, size_t size)
 {
         char program[DATA_PATH + 32], config[DATA_PATH + 64];
         char *argv[] = {program, (char[]){"-D"}, d->settings.data, (char[]){"-c"},
@@ -134,7 +133,7 @@ static bool read_user(struct data *d)
             memcmp(&user.folder_changed, &beside.st_mtim, sizeof(beside.st_mtim)) == 0)
                 return true;
         user.config[0] = '\0';
-        if (!ask_program(d, "hba_file", user.hba, sizeof(user.hba))) {
+        if (!pg_setting_read(d, "hba_file", user.hba, sizeof(user.hba))) {
                 data_text(
                         d,
                         "PostgreSQL rejects the configuration in %s; to see the error, run: %s/postgres -D %s "
@@ -142,9 +141,11 @@ static bool read_user(struct data *d)
                         config, pg_of(d)->place.programs, d->settings.data, config);
                 return false;
         }
-        pg_of(d)->port = ask_program(d, "port", text, sizeof(text)) ? (uint16_t)atoi(text) : 0;
-        user.wal_keep = ask_program(d, "wal_keep_size", text, sizeof(text)) ? strtoull(text, NULL, 10) : 0;
-        user.slot_endless = !ask_program(d, "max_slot_wal_keep_size", text, sizeof(text)) || text[0] == '-';
+        pg_of(d)->port = pg_setting_read(d, "port", text, sizeof(text)) ? (uint16_t)atoi(text) : 0;
+        user.wal_keep =
+                pg_setting_read(d, "wal_keep_size", text, sizeof(text)) ? strtoull(text, NULL, 10) : 0;
+        user.slot_endless =
+                !pg_setting_read(d, "max_slot_wal_keep_size", text, sizeof(text)) || text[0] == '-';
         user.slot_keep = user.slot_endless ? 0 : strtoull(text, NULL, 10);
         text_copy(user.config, sizeof(user.config), config);
         user.changed = file.st_mtim;
@@ -181,7 +182,7 @@ static void write_room(struct data *d, FILE *to)
         char own[32];
 
         for (size_t i = 0; i < COUNT(all); i++)
-                if (all[i].needed > all[i].usual && ask_program(d, all[i].name, own, sizeof(own)) &&
+                if (all[i].needed > all[i].usual && pg_setting_read(d, all[i].name, own, sizeof(own)) &&
                     strtoul(own, NULL, 10) < all[i].needed)
                         setting_number(to, all[i].name, all[i].needed, "");
 }
@@ -385,7 +386,7 @@ bool pg_hba_follow(struct data *d)
 static void read_archive_mode(struct data *d)
 {
         char text[16];
-        bool known = ask_program(d, "archive_mode", text, sizeof(text));
+        bool known = pg_setting_read(d, "archive_mode", text, sizeof(text));
 
         pg_of(d)->archive.mode = known && strcmp(text, "off") == 0      ? PG_ARCHIVE_OFF
                                  : known && strcmp(text, "always") == 0 ? PG_ARCHIVE_ALWAYS
