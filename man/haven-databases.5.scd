@@ -211,7 +211,8 @@ They are kept when haven takes over an existing server, and across a clean resta
 A former primary may have WAL files that it has not archived. haven keeps them in _pg_wal/pgsql_tmp.haven-unarchived_, and runs
 *archive_command* for each until it succeeds. During a rewind or a new copy, they are in _DATA.haven-unarchived_. *haven status* on that
 node shows how many remain. haven cannot run an *archive_library*; such files stay until you archive and remove them, or until the node
-is the primary again. The archive has a gap while the former primary is down. If that node does not return, take a new base backup.
+is the primary again. While the former primary is down, the archive may have a gap, and the status of the new primary says so. If that
+node does not return, take a new base backup.
 
 ## PostgreSQL data that haven keeps
 
