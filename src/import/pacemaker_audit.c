@@ -27,7 +27,7 @@ void audit_report(const struct audit *a, bool unsafe, const char *noun, const st
 static void index_section(struct audit *a, const struct item *section, struct audit_group *group,
                           int position)
 {
-        if (!section->origin)
+        if (!section->word || !section->origin)
                 return;
         struct audit_place *place = arena_new(&a->im->arena, sizeof(*place));
         *place = (struct audit_place){.section = section,
