@@ -94,7 +94,7 @@ static void tell_silence(struct cluster *c, const char *text)
         c->arbiter.silent_told = true;
         note(c, NOTE_QUORUM, CODE_ARBITER_UNREACHABLE, "",
              "the arbiter does not respond%s%s; groups keep running as long as the nodes "
-             "alone have a quorum; check that the arbiter is running and reachable",
+             "alone have a quorum",
              text ? ": " : "", text ? text : "");
 }
 

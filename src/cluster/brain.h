@@ -139,12 +139,13 @@ struct tenure {
         bool released; /* STOPPING: all that is exclusive is gone */
         bool unasked;  /* STOPPING: the stop has still to be asked for */
         bool start_failed, refused;
-        bool ended;              /* of `sealed`, as in struct copy */
-        bool unfit, unable;      /* as in struct message */
-        bool adopted;            /* STARTING: not started by this core, */
-        bool goes_on;            /* and it had started */
-        instant retry;           /* STUCK: when the stop is tried again */
-        const char *stop_why;    /* STOPPING; NULL: to clean up */
+        bool ended;           /* of `sealed`, as in struct copy */
+        bool unfit, unable;   /* as in struct message */
+        bool adopted;         /* STARTING: not started by this core, */
+        bool goes_on;         /* and it had started */
+        instant retry;        /* STUCK: when the stop is tried again */
+        const char *stop_why; /* STOPPING; NULL: to clean up */
+        bool conflict; /* for the status only: the last attempt to start, on any node, found an address in use */
         char failure[NOTE_TEXT]; /* the cause of the last failure */
         char lacks[160];         /* unfit: why, */
         bool files;              /* and that it is for files */

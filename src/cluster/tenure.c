@@ -322,12 +322,31 @@ static bool owes_itself(const struct cluster *c, const struct assignment *a)
         return false;
 }
 
+/* A node's `refused` is cleared by its next attempt, but the status must name the cause during the retries too. */
+static void track_conflict(struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        struct tenure *t = &c->tenure[g];
+
+        if (!a || a->admin == GROUP_DISABLED) {
+                t->conflict = false;
+                return;
+        }
+        if (a->owner == NODE_NONE)
+                return;
+        struct hold h = hold_on(c, a->owner, g);
+        if (h.state == HOLD_STARTED)
+                t->conflict = false;
+        else if (h.state == HOLD_NONE && epoch_equal(h.sealed, a->epoch) && (h.refused || h.start_failed))
+                t->conflict = h.refused;
+}
+
 static void settle_group(struct cluster *c, uint8_t g)
 {
         const struct assignment *a = assigned(c, g);
         struct tenure *t = &c->tenure[g];
         struct epoch epoch;
 
+        track_conflict(c, g, a);
         switch (t->hold) {
         case HOLD_NONE:
                 if (!a)
@@ -437,12 +456,12 @@ static void on_not_started(struct cluster *c, uint8_t g, const struct cluster_ev
         bool refused = event->kind == CLUSTER_EV_REFUSED;
 
         if (refused)
-                note(c, NOTE_SPLIT, CODE_ADDRESS_CONFLICT, name_of(c, g),
-                     "not started because of a duplicate IP address: %s", text);
+                note(c, NOTE_SPLIT, CODE_ADDRESS_CONFLICT, name_of(c, g), "not started: %s", text);
         else
                 note(c, NOTE_GROUP_FAILED, CODE_START_FAILED, name_of(c, g), "start failed: %s", text);
         end(c, g);
         t->refused = refused;
+        t->conflict = refused;
         /* what runs everywhere and had ended while no core looked is started again, not given up */
         t->start_failed = !refused && !(t->adopted && c->settings->group[g].everywhere);
 }

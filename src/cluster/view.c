@@ -235,10 +235,10 @@ static bool tell_unable(const struct cluster *c, uint8_t g, struct state_reason 
         return true;
 }
 
-/* Returns true if the node's last attempt to start the group found one of its addresses in use. */
-static bool tell_conflict(const struct cluster *c, uint8_t g, uint8_t node, struct state_reason *r)
+/* Returns true if the last attempt to start the group found one of its addresses in use. */
+static bool tell_conflict(const struct cluster *c, uint8_t g, struct state_reason *r)
 {
-        if (!peer_present(c, node) || !hold_on(c, node, g).refused)
+        if (!c->tenure[g].conflict)
                 return false;
         set_reason(r, CODE_ADDRESS_CONFLICT,
                    "duplicate IP address: another host uses the group's address; remove it from "
@@ -250,8 +250,7 @@ static bool tell_conflict(const struct cluster *c, uint8_t g, uint8_t node, stru
 static enum group_state ownerless(const struct cluster *c, uint8_t g, const struct assignment *a,
                                   struct state_reason *r)
 {
-        const struct cluster_group *group = &c->settings->group[g];
-        const char *name = group->name;
+        const char *name = c->settings->group[g].name;
         struct placement_query q;
         struct placement p[CLUSTER_GROUPS_MAX];
 
@@ -276,7 +275,7 @@ static enum group_state ownerless(const struct cluster *c, uint8_t g, const stru
         if (p[g].to == NODE_NONE && copies_blocked(c, g, a, r))
                 return GROUP_BLOCKED;
         if (p[g].to != NODE_NONE) {
-                if (!tell_conflict(c, g, p[g].to, r))
+                if (!tell_conflict(c, g, r))
                         set_reason(r, CODE_WAITING_FOR_CAPACITY,
                                    "will start on %s as soon as that node has capacity",
                                    node_name(c, p[g].to));
@@ -296,10 +295,8 @@ static enum group_state ownerless(const struct cluster *c, uint8_t g, const stru
                            name);
                 return GROUP_FAILED;
         }
-        for (uint8_t i = 0; i < group->node_count; i++)
-                if (tell_conflict(c, g, group->node[i], r))
-                        return GROUP_STOPPED;
-        set_reason(r, CODE_NO_ELIGIBLE_NODE, "no node can run it now; see 'haven explain %s'", name);
+        if (!tell_conflict(c, g, r))
+                set_reason(r, CODE_NO_ELIGIBLE_NODE, "no node can run it now; see 'haven explain %s'", name);
         return GROUP_STOPPED;
 }
 
@@ -450,7 +447,7 @@ static enum group_state owned(const struct cluster *c, uint8_t g, const struct a
                 tell_unconfirmed(c, g, &a->debt[0], r);
                 return GROUP_BLOCKED;
         }
-        if (h.state < HOLD_STARTING && !tell_conflict(c, g, a->owner, r))
+        if (!tell_conflict(c, g, r) && h.state < HOLD_STARTING)
                 tell_dependency(c, g, r);
         return GROUP_STARTING;
 }
