@@ -126,7 +126,7 @@ def test_an_application_that_falls_silent_is_started_anew(cluster):
     let_others_in(c)
     c.start()
     wait_for(lambda: os.path.exists(starts) and os.path.getsize(starts) > 1, 30, "it to be started anew")
-    wait_for(lambda: any(e["kind"] == "check-down" and "silent" in e["text"] for e in c["alpha"].events()), 30, "it is said why")
+    wait_for(lambda: any(e["kind"] == "check-down" and "overdue" in e["text"] for e in c["alpha"].events()), 30, "it is said why")
 
 
 def fetch(machine, url, *options):
