@@ -205,9 +205,12 @@ def test_haven_check_names_the_non_transactional_tables(group, tmp_path):
         alpha.ask("create table shop.parts_%s (n int) engine = %s partition by hash (n) partitions 2" % (engine, engine))
     alpha.ask("create view shop.everything as select 1")
     config = tmp_path / "haven.conf"
-    config.write_text("cluster lab { }\nnode %s { address = {127.0.0.1} }\ngroup shop { mariadb main { data = %s } }\n"
-                      % (socket.gethostname().split(".")[0], alpha.data))
-    report = subprocess.run([haven_program(), "check", config], capture_output=True, text=True, check=False).stderr
+    config.write_text("""cluster lab { }
+        node %(host)s { address = {192.0.2.1} }
+        group shop { nodes = {%(host)s}  mariadb main { data = %(data)s } }
+        """ % {"host": socket.gethostname().split(".")[0], "data": alpha.data})
+    report = subprocess.run(["unshare", "--net", haven_program(), "-s", tmp_path / "socket", "check", config], capture_output=True,
+                            text=True, check=False).stderr
     assert sorted(re.findall(r"shop\.\S+ \(\w+\)", report)) == sorted(
         ["shop.plain-%s (%s)" % (engine, engine) for engine in engines] + ["shop.parts_MyISAM (MyISAM)"]), report
 
