@@ -196,7 +196,10 @@ A mount point also must not contain a directory in which another group keeps dat
 of a database, or a Gluster brick.
 
 Symbolic links are resolved only on the node itself. haven therefore checks again at run time, and does not mount a *filesystem* above an
-existing mount. A *filesystem* that another mount hides counts as failed. It cannot be unmounted, so the group is blocked until you
+existing mount. A node with such a mount is not eligible for the group until it is unmounted. Kernel interfaces that hold no data, such as
+rpc_pipefs, nfsd and proc, are exempt.
+
+A *filesystem* that another mount hides counts as failed. It cannot be unmounted, so the group is blocked until you
 unmount the file system that hides it.
 
 # LVM AND ENCRYPTION
@@ -248,8 +251,8 @@ If the file system remains busy, the group is *blocked*, and the reason shows wh
 ## Manual mounts
 
 If the disk is mounted manually on a node that does not run the group, *haven events* and *haven status* report it, but haven leaves the
-mount in place. A file system is destroyed if two machines write to it. As long as such a mount is writable, no other node of the group
-starts or restarts a resource of the group. Manual mounts on standby nodes are unmounted when havend starts and when maintenance ends.
+mount in place. A file system is destroyed if two machines write to it. As long as such a mount is writable, no other node starts
+this file system or the resources after it, except to restart them where they are running. Manual mounts on standby nodes are unmounted when havend starts and when maintenance ends.
 
 # EXAMPLES
 

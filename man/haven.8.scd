@@ -247,8 +247,8 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 	failure. With _DURATION_, the mode ends automatically. _TEXT_ and the user who enabled the mode appear in the status of every node and
 	are recorded in an event.
 
-	A reload that changes the resources of a group takes effect for that group when maintenance ends. haven still stops resources in three
-	cases, because the other nodes rely on it to prevent split brain:
+	A node refuses a reload that changes the resources of one of its groups, and postpones such a rollback of *reload --confirm* until
+	maintenance ends. haven still stops resources in three cases, because the other nodes rely on it to prevent split brain:
 
 	- havend is stopped. A node that leaves assures the others that it runs nothing, so it stops its groups. They start again when
 	  maintenance ends. To replace havend while resources keep running, use *restart*.
@@ -258,7 +258,10 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 	When maintenance ends, every node probes the groups that it may run. A resource that was started manually on a standby node is stopped
 	there, and a file system is unmounted. Systemd units and *warm* resources are exempt unless the group has *exclusive = data*. The active
 	node restarts what is missing only after the other online nodes have confirmed that the group is not running there. If one of them cannot
-	stop a resource, the active node keeps waiting and reports this. Nodes that are offline are not probed.
+	stop a resource, that resource and those after it keep waiting, even if maintenance is turned on again, and the active node reports
+	this. Until the resource has stopped, a switchover to a third node does not begin, and the active node refuses a reload that changes the
+	resources of the group. Resources that have been running on the active node since maintenance ended are still restarted there after a
+	failure. Nodes that are offline are not probed.
 
 # RELOAD AND RESTART
 
@@ -272,7 +275,9 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 	mirrors or directors. To add a resource without interrupting the others, put it last. Changes to timeouts and intervals restart nothing.
 
 	Groups on the same node that start *after* the changed group are stopped before it and started after it, unless only addresses are
-	affected. If the changed group does not start again, they fail as well.
+	affected. If the changed group does not start again, they fail as well. If one of them cannot be stopped, the change is postponed until
+	it has stopped: the changed group keeps its previous resources, and the other groups are started again. If the changed group breaks in the
+	meantime, it fails without a restart.
 
 	With *--confirm*, the previous configuration is restored automatically unless *confirm* is run within _DURATION_. ldirectord
 	configuration files are not rolled back.

@@ -521,7 +521,7 @@ and stays active when _postgresql@15-main_ fails. A unit may appear in several g
 A unit that fails is restarted according to the group's *restart* setting. So is a unit that is stopped manually; use *haven stop* or
 *haven maintenance* instead. If systemd restarts the unit itself (Restart=), the unit has *start-timeout* to come up and stay up. A unit
 that is started on a node that does not own its group is reported in *haven events* and *haven status*. With *exclusive = data* it is also
-stopped, except during *haven maintenance*, and no other node starts a resource of the group until it has stopped.
+stopped, except during *haven maintenance*, and until it has stopped, no other node takes over this unit or the resources after it.
 
 *warm* = *yes*|*no*
 	Allows the service to run on the new node before the old node has stopped it, which shortens a switchover. Default: no.

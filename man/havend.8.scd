@@ -269,7 +269,8 @@ _/run/haven/view.sock_, _/run/haven/locks.sock_
 
 _/run/haven/running.conf_
 	The configuration that is in effect. A core that is restarted after a crash uses this copy if a group that runs on this node is missing
-	from the configuration file. An event reports this.
+	from the configuration file. During maintenance, any new core also uses this copy if the file changes the resources of a group of this
+	node. An event reports this.
 
 _/run/haven/unconfirmed.conf_
 	The configuration that *haven reload --confirm* rolls back to, and the time of the rollback. A core that is restarted after a crash

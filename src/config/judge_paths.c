@@ -191,8 +191,10 @@ static void judge_between_groups(struct tree *t, const struct config *c, const s
 /* The conflicts that every release has refused. With any other, havend still starts after an upgrade (strict.h). */
 static bool was_always_refused(const struct path *outer, const struct path *inner)
 {
+        const char *o = outer->resource->name, *i = inner->resource->name;
+
         return outer->resource->kind == RESOURCE_FILESYSTEM && inner->resource->kind == RESOURCE_FILESYSTEM &&
-               (outer->group == inner->group || strcmp(outer->resource->name, inner->resource->name) == 0);
+               (outer->group == inner->group ? is_in(i, o) : strcmp(o, i) == 0);
 }
 
 void judge_paths(struct tree *t, const struct config *c)

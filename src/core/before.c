@@ -1,12 +1,14 @@
 /* The configuration in force, kept in the run directory. A core that follows one that died reads the file
  * anew, and the file may have lost a group meanwhile that runs here, or have another `everywhere` for it.
  * `haven reload` and `haven restart` refuse such a file; where nobody was asked, the next core goes on with
- * the configuration before it, which can name what it adopts and stop it. */
+ * the configuration before it, which can name what it adopts and stop it. The same holds for
+ * changed resources during maintenance, when nothing may be stopped. */
 #include "core/core.h"
 
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "main/state.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -53,6 +55,26 @@ static bool go_on_with(struct core *core, const char *path)
         return true;
 }
 
+static void ignore_mistake(void *user, const char *file, int line, const char *text)
+{
+}
+
+static bool is_changed_in_maintenance(const struct core *core, const char *path)
+{
+        char text[STATE_TEXT];
+        struct state s;
+        bool good;
+
+        if (state_load(core->options.state_dir, &s, text) != 0 || !s.document.maintenance)
+                return false;
+        struct config *before = config_load_at_start(path, ignore_mistake, NULL, &good);
+        int self = before ? config_find_node(before, core->options.node) : -1;
+        bool changed = self >= 0 && engine_changed_group(before, self, core->config);
+
+        config_free(before);
+        return changed;
+}
+
 void core_before_choose(struct core *core)
 {
         struct ledger *l = core->inherited.ledger;
@@ -65,7 +87,8 @@ void core_before_choose(struct core *core)
                 return;
         }
         /* where that does not name it either, the file's it is: the supervisor ends the rest with the lease */
-        if (!names_what_runs(core->config, l) && path_join(core->options.run_dir, PATH_RUNNING, path) == 0)
+        if (path_join(core->options.run_dir, PATH_RUNNING, path) == 0 &&
+            (!names_what_runs(core->config, l) || is_changed_in_maintenance(core, path)))
                 core->file_refused = go_on_with(core, path);
 }
 
@@ -89,10 +112,11 @@ void core_before_tell(struct core *core)
         if (!core->file_refused)
                 return;
         core->file_refused = false;
-        snprintf(text, sizeof(text),
-                 "%s lacks a group that runs on this node, or changes its 'everywhere' setting, "
-                 "so the previous configuration stays in effect; 'haven reload' names the "
-                 "group, and 'haven stop' stops it",
-                 core->config->path);
+        snprintf(
+                text, sizeof(text),
+                "%s lacks a group that runs on this node, changes its 'everywhere' setting, or changes "
+                "resources during maintenance, so the previous configuration stays in effect; 'haven reload' "
+                "names the group and says what to do",
+                core->config->path);
         core_tell(core, "config", CODE_CONFIG_REJECTED, "", ALERT_BLOCKED, text);
 }

@@ -54,7 +54,12 @@ static void go_back(uv_timer_t *timer)
         struct core *core = timer->data;
         struct config *before = core->before;
         bool fits = core_locks_leave_room(core, before, NULL);
+        char why[NOTE_TEXT];
 
+        if (engine_refuses_reload(core->engine, before, why, sizeof(why))) {
+                uv_timer_start(&core->confirm, go_back, 1000, 0); /* for example, until maintenance ends */
+                return;
+        }
         core->before = NULL;
         struct config *unconfirmed = core_put_in_place(core, before, NULL, NULL);
         if (!unconfirmed) {

@@ -79,4 +79,15 @@ static bool is_whole(void *user)
         return core->watching != NULL;
 }
 
-const struct engine_notes core_notes = {.put = put, .get = get, .is_late = is_late, .is_whole = is_whole};
+static uint32_t incarnation(void *user, int node)
+{
+        const struct core *core = user;
+        const struct ledger *l = core->inherited.ledger;
+        struct incarnation of = node == core->self ? (struct incarnation){.boot = l->boot, .core = l->core}
+                                                   : cluster_incarnation(core->brain, (uint8_t)node);
+
+        return (uint32_t)(of.boot * 65599 + of.core);
+}
+
+const struct engine_notes core_notes = {
+        .put = put, .get = get, .is_late = is_late, .is_whole = is_whole, .incarnation = incarnation};

@@ -98,6 +98,16 @@ static bool keeps_names(const struct core *core, const struct config *fresh, FIL
         return keeps;
 }
 
+static bool resources_may_change(const struct core *core, const struct config *fresh, FILE *to)
+{
+        char why[512];
+
+        if (!engine_refuses_reload(core->engine, fresh, why, sizeof(why)))
+                return true;
+        fprintf(to, "%s\n", why);
+        return false;
+}
+
 static struct config *refuse(struct cluster_settings *settings, const char *why, FILE *to)
 {
         if (to)
@@ -346,7 +356,7 @@ static const char *replace(struct core *core, struct fresh *fresh, span confirm,
         if (!config_reload_possible(core->config, fresh->config, on_mistake, r) ||
             !keeps_what_runs(core, fresh->config, r->to) || !has_directories(core, fresh, r->to) ||
             !keeps_names(core, fresh->config, r->to) || !core_locks_leave_room(core, fresh->config, r->to) ||
-            !all_are_heard(core, &fresh->keys, r->to))
+            !resources_may_change(core, fresh->config, r->to) || !all_are_heard(core, &fresh->keys, r->to))
                 return NULL;
         bool same_links = config_links_equal(core->config, fresh->config);
         if (config_nodes_difference(core->config, fresh->config, r->to)) {

@@ -6,10 +6,10 @@
  */
 #include "agent/agent.h"
 #include "agent/run.h"
+#include "base/cover.h"
 #include "base/file.h"
 #include "base/text.h"
 #include "mount/claim.h"
-#include "mount/cover.h"
 #include "mount/holders.h"
 #include "mount/layers.h"
 #include "mount/mount.h"

@@ -1,7 +1,7 @@
 #include "agent/agent.h"
+#include "base/cover.h"
 #include "base/privilege.h"
 #include "base/text.h"
-#include "mount/cover.h"
 #include "mount/ext.h"
 #include "mount/layers.h"
 #include "mount/lease.h"

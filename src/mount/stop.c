@@ -1,6 +1,6 @@
 #include "agent/agent.h"
+#include "base/cover.h"
 #include "base/text.h"
-#include "mount/cover.h"
 #include "mount/holders.h"
 #include "mount/layers.h"
 #include "mount/mount.h"

@@ -1,6 +1,7 @@
 #include "resource/engine.h"
 
 #include "base/log.h"
+#include "base/text.h"
 #include "director/director.h"
 #include "resource/bus.h"
 #include "resource/copy.h"
@@ -157,7 +158,9 @@ void engine_maintenance(struct engine *e, bool on)
         e->world.maintenance = on;
         e->notes_due = instant_add(now, NOTES_EVERY);
         for (size_t i = 0; i < e->group_count; i++) {
-                if (changed && !on)
+                if (changed && on)
+                        group_run_forget_probes(e->group[i]);
+                else if (changed)
                         group_run_resume(e->group[i]);
                 group_run_refresh_note(e->group[i]);
         }
@@ -278,6 +281,42 @@ int engine_reload(struct engine *e, const struct config *config)
         }
         loop_timer_set(e->made, SPAN_ZERO);
         return result;
+}
+
+static bool is_changed(const struct config_group *old, const struct config *config)
+{
+        int i = config_find_group(config, old->name);
+
+        return i >= 0 && group_resources_differ(old, &config->group[i]);
+}
+
+const struct config_group *engine_changed_group(const struct config *old, int node,
+                                                const struct config *config)
+{
+        for (size_t i = 0; i < old->group_count; i++)
+                if (memchr(old->group[i].node, node, old->group[i].node_count) &&
+                    is_changed(&old->group[i], config))
+                        return &old->group[i];
+        return NULL;
+}
+
+bool engine_refuses_reload(const struct engine *e, const struct config *config, char *text, size_t size)
+{
+        const struct config *old = e->world.setup.config;
+        const struct config_group *changed = engine_changed_group(old, e->world.setup.self, config);
+
+        if (changed && e->world.maintenance) {
+                text_format(
+                        text, size,
+                        "cannot change the resources of group %s during maintenance, because haven would have to "
+                        "stop or start them; run 'haven maintenance off', and reload again",
+                        changed->name);
+                return true;
+        }
+        for (size_t i = 0; i < e->group_count; i++)
+                if (is_changed(&old->group[i], config) && group_run_refuses_change(e->group[i], text, size))
+                        return true;
+        return false;
 }
 
 size_t engine_resource_count(const struct engine *e, int group)

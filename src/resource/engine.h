@@ -69,6 +69,8 @@ struct engine_notes {
         bool (*is_late)(void *user, const char *name, int *ret_node);
         /* Whether each node that is heard has told all that it had: before, what is missing may be on its way. */
         bool (*is_whole)(void *user);
+        /* A number that changes whenever haven-core starts on that node. */
+        uint32_t (*incarnation)(void *user, int node);
 };
 
 struct engine_setup {
@@ -152,6 +154,12 @@ bool engine_lacks_files(const struct engine *e, int group);
  * are equal go on untouched; resources that differ are stopped and started where the group runs, after those of the
  * reload before. 0, or a negative errno: only some have it, and only another engine helps. */
 int engine_reload(struct engine *e, const struct config *config);
+/* Whether `config` must not be passed to engine_reload() now: it changes the resources of a group during maintenance, or
+ * while they could not be started again. Writes the reason to `text`. */
+bool engine_refuses_reload(const struct engine *e, const struct config *config, char *text, size_t size);
+/* The first group of `old` that lists the node (an index of `old`) and has other resources in `config`, or NULL. */
+const struct config_group *engine_changed_group(const struct config *old, int node,
+                                                const struct config *config);
 
 /* What runs, for status and for the ledger. */
 struct engine_resource_view {

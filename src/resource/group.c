@@ -23,9 +23,13 @@ void group_set_state(struct group_run *g, enum group_state state)
         g->state = state;
         if (state != GROUP_PAUSED)
                 loop_timer_clear(g->pause);
+        if (state != GROUP_STARTING)
+                g->intact = false;
         if (group_is_rising(g))
                 return;
-        g->abandoned = g->routine = false;
+        if (state != GROUP_UP)
+                group_run_forget_probes(g);
+        g->abandoned = g->routine = g->postponed = false;
         g->waiting_since = INSTANT_LONG_AGO;
         group_end_reloading(g);
 }
@@ -205,17 +209,22 @@ static bool step_looking(struct group_run *g)
         return true;
 }
 
+static void give_up(struct group_run *g);
+
 /* Before a group that is on its way up stops or starts anything else. Like group_leaving_step(). */
 static bool reload_step(struct group_run *g, bool *ret_more)
 {
-        if (!group_waits_for_dependents(g))
+        if (!group_waits_for_dependents(g)) {
+                g->intact = false;
                 return group_leaving_step(g, ret_more);
-        group_poll(g);
-        *ret_more = false;
+        }
+        *ret_more = g->postponed && g->abandoned;
+        if (*ret_more)
+                give_up(g);
+        else
+                group_poll(g);
         return true;
 }
-
-static void give_up(struct group_run *g);
 
 static bool step_starting(struct group_run *g)
 {
@@ -239,6 +248,10 @@ static bool step_starting(struct group_run *g)
                 }
                 resource_start(r, g->epoch, g->probe);
                 return true;
+        }
+        if (g->part == ENGINE_WARM && group_waits_for_other_node(g, NULL)) {
+                group_poll(g); /* the old owner keeps serving until this node reports that it is ready */
+                return false;
         }
         if (g->part == ENGINE_WARM && group_catches_up(g))
                 return false;
@@ -424,6 +437,7 @@ static void on_broken(struct group_run *g, struct resource *r, bool hopeless)
 {
         size_t i = index_of(g, r);
 
+        g->intact = false;
         for (size_t k = 0; k < g->leaving_count; k++)
                 if (g->leaving[k].resource == r)
                         return; /* a reload is about to stop it anyway */
@@ -496,6 +510,7 @@ static void on_stop_failed(struct group_run *g, const struct resource *r, const 
                 group_report_note(g, r->config.kind, said);
                 return;
         }
+        g->stuck = g->leaving_count > 0;
         group_set_state(g, GROUP_STOP_FAILED);
         group_report(g, ENGINE_STOP_FAILED, said);
 }
@@ -650,6 +665,7 @@ void group_run_check_failed(struct group_run *g, const char *text)
 {
         size_t i = 0;
 
+        g->intact = false;
         if (g->state != GROUP_UP || !g->whole)
                 return; /* it is being mended, moved or stopped already */
         while (i < g->count && g->resource[i]->config.kind == RESOURCE_ADDRESS)

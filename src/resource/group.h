@@ -27,7 +27,9 @@ void group_run_lapse(struct group_run *g);
 /* Begins what may begin before the start itself. */
 void group_run_ask(struct group_run *g);
 void group_run_ask_no_more(struct group_run *g);
-/* Maintenance is over: probes the resources, recovers those that failed, and applies a deferred reload. */
+/* An administrator may now move the resources, or the group has left: having run here no longer proves anything. */
+void group_run_forget_probes(struct group_run *g);
+/* Maintenance is over: probes the resources and recovers those that failed. */
 void group_run_resume(struct group_run *g);
 /* Brings up to date what other nodes know about instances of the group on this node (group_probe.c). To be called
  * periodically, and when maintenance begins. */
@@ -40,6 +42,11 @@ void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bo
 /* Takes over a new generation of its configuration; what differs is replaced in place, and what follows it is
  * restarted (group_reload.c). 0, or a negative errno: then nothing has changed. */
 int group_run_reload(struct group_run *g, const struct config_group *config);
+
+/* Whether a reload from `a` to `b` would start or stop a resource. */
+bool group_resources_differ(const struct config_group *a, const struct config_group *b);
+/* Whether the group runs here while another node has an instance that would keep changed resources from starting. */
+bool group_run_refuses_change(const struct group_run *g, char *text, size_t size);
 
 const char *group_run_name(const struct group_run *g);
 struct engine_epoch group_run_epoch(const struct group_run *g);

@@ -122,7 +122,7 @@ struct engine_epoch group_run_epoch(const struct group_run *g)
 
 bool group_run_is_outdated(const struct group_run *g)
 {
-        return g->deferred || g->later;
+        return g->later;
 }
 
 size_t group_run_count(const struct group_run *g)

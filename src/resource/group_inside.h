@@ -40,14 +40,17 @@ struct group_run {
         /* to be stopped for a reload, in reverse, before anything else is stopped or started */
         size_t leaving_count;
         struct group_leaver leaving[2 * RESOURCES_MAX];
-        bool later;    /* another reload has come meanwhile: it is carried out after this one */
-        bool deferred; /* a reload waits for the end of maintenance */
+        bool later;  /* another reload has come meanwhile: it is carried out after this one */
+        bool intact; /* a reload has not stopped or started anything yet, and nothing has failed since */
+        bool stuck;  /* a resource in `leaving` could not be stopped */
+        bool postponed; /* the reload waits for a stuck group that starts after this one; the old resources keep running */
         bool reloading; /* a reload restarts resources, and the local groups that start after this one are held down */
         bool abandoned; /* a group that this one starts after did not come back from a reload; see `why` */
         bool routine; /* nothing had failed when the current probe began, so finding everything is no event */
         bool noted;   /* other nodes have been told that the group may be running here */
         bool wait_reported;
-        instant waiting_since; /* for another node to stop its instance; 0: not waiting */
+        instant outdated_since[NODES_MAX]; /* the node's note is from another haven-core; 0: it is not */
+        instant waiting_since;             /* for another node to stop its instance; 0: not waiting */
 
         enum group_state state;
         struct engine_epoch epoch;
@@ -101,8 +104,9 @@ void group_poll(struct group_run *g);
 
 /* group_reload.c. Stops the next resource of `leaving`. True: the step is done, and `ret_more` is its result. */
 bool group_leaving_step(struct group_run *g, bool *ret_more);
-/* Whether a reload of this group has to wait until the groups that start after it are down. */
-bool group_waits_for_dependents(const struct group_run *g);
+/* Whether a reload of this group has to wait until the groups that start after it are down. Postpones the reload if one of
+ * them is stuck, or sets `abandoned` if this group does not work either. */
+bool group_waits_for_dependents(struct group_run *g);
 /* Whether a group that this one starts after is being restarted by a reload. */
 bool group_waits_for_prerequisite(const struct group_run *g);
 /* The group is up again after a reload, or will not be. */
@@ -115,7 +119,7 @@ void group_on_stray(struct group_run *g, struct resource *r);
 /* A resource could not be stopped although the group is not here. */
 void group_on_stray_stuck(struct group_run *g);
 void group_publish_note(struct group_run *g);
-/* Whether `r` must not start yet, because it may be running on another node. */
+/* Whether `r` must not start yet, because it may be running on another node. NULL asks about any resource. */
 bool group_waits_for_other_node(struct group_run *g, struct resource *r);
 
 /* Nothing of a reload is left to be stopped: the next one is carried out, if it has come. */

@@ -4,21 +4,27 @@
  * group must not start a resource before that. A node therefore publishes a note (struct engine_notes) as long as the
  * group may be running on it:
  *
- *     probe             maintenance is on, or the probe after it has not finished
+ *     maintenance       maintenance is on, so a probe is due when it ends
+ *     probe             the probe has not finished
  *     probe TYPE NAME   the probe has found this resource, which has not stopped yet
  *     stray TYPE NAME   this resource was started manually, and the data of the group is exclusive
  *
- * A node of an earlier release publishes nothing, so nobody waits for it. */
+ * A node of an earlier release publishes nothing, so nobody waits for it. It does not erase notes either. Each note therefore
+ * begins with the incarnation of its writer, and expires unless the next haven-core of that node publishes it again. */
 #include "resource/group_inside.h"
 
 #include "base/text.h"
 
+#include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define STRAYS_MAX   3          /* started again so often after a stop, it is no person who does it */
 #define STRAYS_FAR   span_s(60) /* apart from each other, they have nothing to do with each other */
 #define PROBE_AGAIN  span_s(10) /* after a failed stop */
 #define REPORT_AFTER span_s(5)  /* a shorter wait for another node is normal */
+#define REDISCOVER   span_s(5)  /* a new haven-core has noticed a manual mount by then */
+#define NOTE_EXPIRY  span_s(10) /* for a note of an earlier haven-core; longer than REDISCOVER */
 #define NOTE_NAME    (2 * NAME_SIZE + 16)
 #define NOTE_VALUE   160
 
@@ -163,6 +169,7 @@ static void probe_own(struct group_run *g)
                 if (g->part != ENGINE_ALL && !r->config.warm)
                         continue;
                 routine = routine && started;
+                r->ran_here = started && !r->kind->check_now; /* the other types are monitored continuously */
                 if (!started || unchecked) {
                         group_set_state(g, GROUP_LOOKING);
                         resource_look(r, false);
@@ -175,13 +182,14 @@ static void probe_own(struct group_run *g)
         group_step(g);
 }
 
+void group_run_forget_probes(struct group_run *g)
+{
+        for (size_t i = 0; i < g->count; i++)
+                g->resource[i]->ran_here = false;
+}
+
 void group_run_resume(struct group_run *g)
 {
-        if (g->deferred) { /* applied from a timer, because the caller may be a resource that the reload frees */
-                g->deferred = false;
-                g->later = true;
-                loop_timer_set_next(g->turn);
-        }
         if (g->state == GROUP_UP)
                 probe_own(g);
         else if (g->state == GROUP_IDLE)
@@ -196,97 +204,177 @@ static const char *note_name(const struct group_run *g, int node, char name[stat
         return name;
 }
 
-static const char *note_of(const struct group_run *g, int node)
+/* The node's note without its incarnation, or NULL. `ret_outdated`: another haven-core has written it. */
+static const char *note_of(const struct group_run *g, int node, bool *ret_outdated)
 {
         const struct engine_setup *s = &g->world->setup;
-        char name[NOTE_NAME];
+        char name[NOTE_NAME], *rest;
+        const char *note = s->notes ? s->notes->get(s->user, note_name(g, node, name)) : NULL;
 
-        return s->notes ? s->notes->get(s->user, note_name(g, node, name)) : NULL;
+        *ret_outdated = false;
+        if (!note)
+                return NULL;
+        *ret_outdated = strtoul(note, &rest, 10) != s->notes->incarnation(s->user, node);
+        return rest + strspn(rest, " ");
 }
 
-/* What this node has to publish, or NULL. */
+/* What this node has to publish, or NULL. A named resource is the first one that may be running. */
 static const char *own_note(const struct group_run *g, char value[static NOTE_VALUE])
 {
         if ((g->state != GROUP_IDLE && g->state != GROUP_PROBING) || !own_config(g))
                 return NULL;
         for (size_t i = 0; i < g->count; i++) {
                 const struct resource *r = g->resource[i];
-                bool found = r->state != RESOURCE_LOOKING && group_must_stop(r, false);
+                bool found = group_must_stop(r, false);
+                if (r->state == RESOURCE_LOOKING)
+                        return "probe";
                 if (found || (r->stray && g->data && !r->stray_is_harmless)) {
                         text_format(value, NOTE_VALUE, "%s %s %s", found ? "probe" : "stray", r->kind->name,
                                     r->config.name);
                         return value;
                 }
         }
-        return g->state == GROUP_PROBING || g->world->maintenance ? "probe" : NULL;
+        return g->state == GROUP_PROBING ? "probe" : g->world->maintenance ? "maintenance" : NULL;
 }
 
 void group_publish_note(struct group_run *g)
 {
         const struct engine_setup *s = &g->world->setup;
-        char name[NOTE_NAME], value[NOTE_VALUE];
+        char name[NOTE_NAME], value[NOTE_VALUE], text[NOTE_VALUE];
         const char *note = s->notes ? own_note(g, value) : NULL;
 
+        if (note)
+                text_format(text, sizeof(text), "%" PRIu32 " %s", s->notes->incarnation(s->user, s->self),
+                            note);
         if (note || g->noted) /* a failure is repeated by group_run_refresh_note() */
-                (void)s->notes->put(s->user, note_name(g, s->self, name), note);
+                (void)s->notes->put(s->user, note_name(g, s->self, name), note ? text : NULL);
         g->noted = note != NULL;
+}
+
+static bool has_been_outdated(const struct group_run *g, int node, span time)
+{
+        instant since = g->outdated_since[node];
+
+        return since.us != 0 && instant_reached(instant_now(), instant_add(since, time));
 }
 
 void group_run_refresh_note(struct group_run *g)
 {
-        const char *note = note_of(g, g->world->setup.self);
-        bool inherited = note && !g->noted; /* from an earlier haven-core */
+        const struct engine_setup *s = &g->world->setup;
+        bool outdated;
 
-        g->noted = g->noted || note;
-        if (inherited && strncmp(note, "probe", 5) == 0 && g->state == GROUP_IDLE)
+        for (int node = 0; node < (int)s->config->node_count; node++) {
+                if (!note_of(g, node, &outdated) || !outdated)
+                        g->outdated_since[node] = (instant){0};
+                else if (g->outdated_since[node].us == 0)
+                        g->outdated_since[node] = instant_now();
+        }
+        const char *note = note_of(g, s->self, &outdated);
+        bool mount = note && outdated && strncmp(note, "stray filesystem ", 17) == 0;
+        bool probe = note && !g->noted && !mount; /* an earlier haven-core has not finished */
+
+        /* a probe would unmount a manual mount, so that note stays until mounted.c has had time to confirm it */
+        if (note && (!mount || has_been_outdated(g, s->self, REDISCOVER)))
+                g->noted = true;
+        if (probe && g->state == GROUP_IDLE)
                 group_probe(g);
         group_publish_note(g);
 }
 
-/* Describes the first online node on which the group may be running. Returns false if there is none. */
-static bool describe_other_node(const struct group_run *g, char *text, size_t size)
+/* The note of another node, unless that node is offline or the note has expired. */
+static const char *valid_note(const struct group_run *g, int node)
 {
         const struct engine_setup *s = &g->world->setup;
+        bool outdated = false;
+        const char *note =
+                node != s->self && s->config->node[node].name[0] ? note_of(g, node, &outdated) : NULL;
 
-        for (int node = 0; node < (int)s->config->node_count; node++) {
-                const char *name = s->config->node[node].name;
-                const char *note = node != s->self && name[0] ? note_of(g, node) : NULL;
-                if (!note || s->is_silent(s->user, node))
+        if (!note || s->is_silent(s->user, node) || (outdated && has_been_outdated(g, node, NOTE_EXPIRY)))
+                return NULL;
+        return note;
+}
+
+/* The first resource that may be running on the node that wrote the note. Those after it may be running there, too. */
+static size_t first_affected(const struct group_run *g, const char *note)
+{
+        const char *named = strchr(note, ' ');
+        char own[NOTE_VALUE];
+
+        for (size_t i = 0; named && i < g->count; i++) {
+                text_format(own, sizeof(own), " %s %s", g->resource[i]->kind->name,
+                            g->resource[i]->config.name);
+                if (strcmp(named, own) == 0)
+                        return i;
+        }
+        return 0;
+}
+
+/* The resource that the note keeps from starting: `r`, any if `r` is NULL, or none. A restart of a resource that has just
+ * been running here adds no instance. A switchover that began before maintenance does not wait for its end. */
+static struct resource *blocked_by(const struct group_run *g, const char *note, const struct resource *r)
+{
+        if (g->world->maintenance && strcmp(note, "maintenance") == 0 && !g->whole &&
+            g->waiting_since.us == INSTANT_LONG_AGO.us)
+                return NULL;
+        for (size_t i = first_affected(g, note); i < g->count; i++)
+                if ((!r || g->resource[i] == r) && !g->resource[i]->ran_here)
+                        return g->resource[i];
+        return NULL;
+}
+
+bool group_run_refuses_change(const struct group_run *g, char *text, size_t size)
+{
+        const struct config *c = g->world->setup.config;
+
+        for (int node = 0; g->state == GROUP_UP && own_config(g) && node < (int)c->node_count; node++) {
+                const char *note = valid_note(g, node), *named = note ? strchr(note, ' ') : NULL;
+                if (!named)
                         continue;
-                const char *resource = strchr(note, ' ');
-                if (resource)
-                        text_format(text, size,
-                                    "waiting until %s has stopped on %s; see 'haven events' there",
-                                    resource + 1, name);
-                else
-                        text_format(text, size,
-                                    "waiting until %s has confirmed that the group is not running there",
-                                    name);
+                text_format(
+                        text, size,
+                        "cannot change the resources of group %s while %s may be running on %s, because they "
+                        "could not be started again; stop it there (see 'haven events'), and reload again",
+                        g->name, named + 1, c->node[node].name);
                 return true;
         }
         return false;
 }
 
-/* During maintenance only a switchover that began earlier starts resources, and no probe is due. */
-bool group_waits_for_other_node(struct group_run *g, struct resource *r)
+static void report_wait(struct group_run *g, struct resource *r, const char *note, const char *node)
 {
+        const char *named = strchr(note, ' ');
         char text[sizeof(g->why)];
         instant now = instant_now();
 
-        if (g->world->maintenance || !own_config(g) || !describe_other_node(g, text, sizeof(r->text))) {
-                g->waiting_since = INSTANT_LONG_AGO;
-                return false;
-        }
-        text_copy(r->text, sizeof(r->text), text);
+        if (named)
+                text_format(r->text, sizeof(r->text),
+                            "waiting until %s has stopped on %s; see 'haven events' there", named + 1, node);
+        else
+                text_format(r->text, sizeof(r->text),
+                            "waiting until %s has confirmed that the group is not running there", node);
         if (g->waiting_since.us == INSTANT_LONG_AGO.us) {
                 g->waiting_since = now;
                 g->wait_reported = false;
         }
-        if (!g->wait_reported && instant_reached(now, instant_add(g->waiting_since, REPORT_AFTER))) {
-                g->wait_reported = true;
-                text_format(text, sizeof(text), "%s %s cannot start: %s", r->kind->name, r->config.name,
-                            r->text);
-                group_report(g, ENGINE_BROKEN, text);
+        if (g->wait_reported || !instant_reached(now, instant_add(g->waiting_since, REPORT_AFTER)))
+                return;
+        g->wait_reported = true;
+        text_format(text, sizeof(text), "%s %s cannot start: %s", r->kind->name, r->config.name, r->text);
+        group_report(g, ENGINE_BROKEN, text);
+}
+
+bool group_waits_for_other_node(struct group_run *g, struct resource *r)
+{
+        const struct config *c = g->world->setup.config;
+
+        for (int node = 0; own_config(g) && node < (int)c->node_count; node++) {
+                const char *note = valid_note(g, node);
+                struct resource *blocked = note ? blocked_by(g, note, r) : NULL;
+                if (blocked) {
+                        report_wait(g, blocked, note, c->node[node].name);
+                        return true;
+                }
         }
-        return true;
+        g->waiting_since = INSTANT_LONG_AGO;
+        return false;
 }

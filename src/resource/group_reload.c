@@ -150,6 +150,7 @@ bool group_leaving_step(struct group_run *g, bool *ret_more)
                 return true;
         }
         g->leaving_count--;
+        g->stuck = false;
         if (!last.kept)
                 resource_drop(last.resource);
         if (g->later) /* not now: it drops others, and one of them may have called us */
@@ -191,6 +192,12 @@ static void queue_for_restart(struct group_run *g)
         }
 }
 
+static void leave_up(struct group_run *g)
+{
+        group_set_state(g, GROUP_STARTING);
+        g->intact = true;
+}
+
 /* The groups that start after `g` may use its file systems, so those on this node are stopped first. */
 static void begin_reloading(struct group_run *g)
 {
@@ -200,7 +207,7 @@ static void begin_reloading(struct group_run *g)
                         continue;
                 queue_for_restart(d);
                 if (d->state == GROUP_UP && d->leaving_count > 0)
-                        group_set_state(d, GROUP_STARTING);
+                        leave_up(d);
                 if (!group_is_rising(d))
                         continue;
                 text_format(d->why, sizeof(d->why),
@@ -226,25 +233,70 @@ void group_end_reloading(struct group_run *g)
         }
 }
 
-bool group_waits_for_dependents(const struct group_run *g)
+static void postpone(struct group_run *g, const struct group_run *stuck)
 {
-        for (const struct group_run *d = g->world->groups; g->reloading && d; d = d->next)
-                if (d->leaving_count > 0 && starts_after(d, g))
-                        return true;
-        return false;
+        char text[sizeof(g->why)];
+
+        g->postponed = true;
+        text_format(text, sizeof(text),
+                    "the reload is postponed until group %s, which starts after this group, has stopped; "
+                    "the previous resources keep running",
+                    stuck->name);
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->state != RESOURCE_STARTED)
+                        text_copy(g->resource[i]->text, sizeof(g->resource[i]->text), text);
+        if (g->intact)
+                group_report(g, ENGINE_BROKEN, text);
+}
+
+bool group_waits_for_dependents(struct group_run *g)
+{
+        const struct group_run *stuck = NULL;
+        bool waits = false;
+
+        for (const struct group_run *d = g->world->groups; g->reloading && d; d = d->next) {
+                if (d->leaving_count == 0 || !starts_after(d, g))
+                        continue;
+                waits = true;
+                stuck = d->stuck || d->postponed ? d : stuck;
+        }
+        if (!waits && g->postponed) { /* the other dependents have been started again meanwhile */
+                g->postponed = false;
+                begin_reloading(g);
+                return true;
+        }
+        if (stuck && !g->postponed)
+                postpone(g, stuck);
+        if (stuck && !g->intact) {
+                g->abandoned = true;
+                text_format(
+                        g->why, sizeof(g->why),
+                        "cannot restart the group, because group %s, which starts after it, cannot be stopped",
+                        stuck->name);
+        }
+        return waits;
 }
 
 bool group_waits_for_prerequisite(const struct group_run *g)
 {
         for (const struct group_run *first = g->world->groups; first; first = first->next)
-                if (first->reloading && starts_after(g, first))
+                if (first->reloading && !first->postponed && starts_after(g, first))
                         return true;
         return false;
 }
 
 /* ---- applying a reload ---- */
 
-static int apply(struct group_run *g, const struct config_group *config)
+/* RESOURCE_KINDS stands for any type. */
+static bool has_unfit(const struct group_run *g, enum resource_kind kind)
+{
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->unfit && (kind == RESOURCE_KINDS || g->resource[i]->config.kind == kind))
+                        return true;
+        return false;
+}
+
+int group_run_reload(struct group_run *g, const struct config_group *config)
 {
         struct resource *old[RESOURCES_MAX], *list[RESOURCES_MAX] = {NULL};
         bool fresh[RESOURCES_MAX] = {false}, changed = false;
@@ -268,16 +320,20 @@ static int apply(struct group_run *g, const struct config_group *config)
                 changed = changed || fresh[i];
                 take_limits(list[i], &config->resource[i]);
         }
+        bool was_unfit = has_unfit(g, RESOURCE_FILESYSTEM);
         bool disruptive = adopt_list(g, list, fresh, count);
         changed = changed || g->leaving_count > 0;
         if (changed && (g->state == GROUP_UP || g->state == GROUP_LOOKING))
                 text_copy(g->why, sizeof(g->why), "changed by a reload");
         if (changed && g->state == GROUP_UP)
-                group_set_state(g, GROUP_STARTING);
+                leave_up(g);
         if (disruptive && group_is_rising(g))
                 begin_reloading(g);
         if (g->state == GROUP_PROBING || (g->state == GROUP_IDLE && g->leaving_count > 0))
                 group_probe(g);
+        if (was_unfit && !has_unfit(g, RESOURCE_KINDS))
+                group_report(g, ENGINE_FIT,
+                             "a reload has replaced the file system that could not be mounted");
         group_step(g);
         return 0;
 }
@@ -291,32 +347,15 @@ static bool is_same_copy(const struct config_resource *a, const struct config_re
                 a->port == b->port && a->link == b->link);
 }
 
-/* The first resource that `config` would start or stop, or NULL. */
-static const struct config_resource *first_change(const struct group_run *g,
-                                                  const struct config_group *config)
+bool group_resources_differ(const struct config_group *a, const struct config_group *b)
 {
-        for (size_t i = 0; i < config->resource_count; i++) {
-                const struct config_resource *now = &config->resource[i];
-                if (i == g->count || !resource_is(g->resource[i], now) ||
-                    !is_same_copy(&g->resource[i]->config, now))
-                        return now;
-        }
-        return g->count > config->resource_count ? &g->resource[config->resource_count]->config : NULL;
-}
-
-int group_run_reload(struct group_run *g, const struct config_group *config)
-{
-        const struct config_resource *change = g->world->maintenance ? first_change(g, config) : NULL;
-
-        g->deferred = change != NULL;
-        if (!g->deferred)
-                return apply(g, config);
-        g->later = false;
-        group_report_note(
-                g, change->kind,
-                "the reload changes the resources of this group, and takes effect when maintenance ends");
-        group_step(g);
-        return 0;
+        if (a->resource_count != b->resource_count)
+                return true;
+        for (size_t i = 0; i < a->resource_count; i++)
+                if (!resource_config_is(&a->resource[i], &b->resource[i]) ||
+                    !is_same_copy(&a->resource[i], &b->resource[i]))
+                        return true;
+        return false;
 }
 
 void group_reload_done(struct group_run *g)

@@ -129,7 +129,8 @@ struct resource {
         bool stray_is_harmless; /* the stray instance cannot write: a read-only mount */
         bool on_standby;        /* the current probe is on a node that does not run the group */
         bool unclear;           /* the state is UNKNOWN because a probe failed */
-        bool seen;              /* see resource_was_seen() */
+        bool ran_here; /* seen running since the last maintenance, and the group has not left this node */
+        bool seen;     /* see resource_was_seen() */
         struct loop_timer *timer;
         resource_event_fn *on_event;
         void *user;
@@ -168,6 +169,8 @@ int resource_new(struct resource_world *world, const char *group, const struct c
 void resource_free(struct resource *r);
 /* The same, and nothing that was made ready is left: nobody will want it. */
 void resource_drop(struct resource *r);
+/* Whether a running resource can take over the other definition without being replaced. */
+bool resource_config_is(const struct config_resource *a, const struct config_resource *b);
 /* Whether `config` says what the resource was made from. */
 bool resource_is(const struct resource *r, const struct config_resource *config);
 

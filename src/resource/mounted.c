@@ -2,12 +2,13 @@
  * the next takeover fails there. The kernel says when its list of mounts changes, and that list names no disk that could hang. */
 #include "resource/mounted.h"
 
-#include "base/mounts.h"
+#include "base/cover.h"
 #include "base/text.h"
 #include "resource/handle.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,6 +18,7 @@
 struct mounted {
         struct resource *r;
         int fd;
+        bool inherited; /* it was configured when this haven-core started, so it may never have been probed */
         struct loop_watch *watch;
         struct loop_timer *pause;
 };
@@ -37,13 +39,43 @@ static void find(struct resource *r, char *point, size_t size)
         mount_table_free(&t);
 }
 
+static bool is_configured(const struct config *c, const char *point)
+{
+        for (size_t g = 0; g < c->group_count; g++)
+                for (size_t i = 0; i < c->group[g].resource_count; i++)
+                        if (c->group[g].resource[i].kind == RESOURCE_FILESYSTEM &&
+                            strcmp(c->group[g].resource[i].name, point) == 0)
+                                return true;
+        return false;
+}
+
+/* haven-mount refuses to hide a mount, and that must be known before the active node stops the group. haven's own file
+ * systems do not count: a valid configuration has them unmounted by then. */
+static void check_mount_point(struct resource *r)
+{
+        struct mount_table t;
+
+        if (r->config.kind != RESOURCE_FILESYSTEM || mount_table_read(MOUNTS, &t) != 0)
+                return;
+        const struct mount_entry *below =
+                cover_visible_at(&t, r->config.name) ? NULL : cover_visible_below(&t, r->config.name);
+        if (below && !is_configured(r->world->setup.config, below->point))
+                resource_say(r, RESOURCE_EV_UNFIT,
+                             "would hide %s, which is mounted on %s and must be unmounted first",
+                             below->source, below->point);
+        else
+                resource_say(r, RESOURCE_EV_FIT, "%s", "no longer hides another mount");
+        mount_table_free(&t);
+}
+
 static void look(void *user)
 {
         struct mounted *m = user;
         struct resource *r = m->r;
         char point[RESOURCE_TEXT / 2];
 
-        if (r->state != RESOURCE_STOPPED)
+        check_mount_point(r);
+        if (r->state != RESOURCE_STOPPED && (r->state != RESOURCE_UNKNOWN || !m->inherited))
                 return;
         find(r, point, sizeof(point));
         if (point[0] && !r->stray)
@@ -77,6 +109,7 @@ struct mounted *mounted_new(struct resource *r)
         if (!m)
                 return NULL;
         m->r = r;
+        m->inherited = !r->world->begun;
         m->fd = open(MOUNTS, O_RDONLY | O_CLOEXEC);
         m->pause = loop_timer_new(r->world->setup.loop, look, m);
         if (m->fd != -1 && m->pause)

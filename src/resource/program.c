@@ -159,6 +159,8 @@ static void on_watched(struct program *p, const struct action_result *result)
                              p->how->explain(PROGRAM_LOOK, result, text));
                 return;
         }
+        if (answer != PROGRAM_UNCLEAR && !p->hurry && !p->r.world->maintenance)
+                p->r.ran_here = true;
         watch_again(p);
         if (answer == PROGRAM_UNCLEAR)
                 resource_say(&p->r, RESOURCE_EV_NOTE,

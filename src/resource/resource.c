@@ -101,9 +101,8 @@ static bool nfs_is(const struct config_resource *a, const struct config_resource
                 a->read_only == b->read_only && a->client_lease.us == b->client_lease.us);
 }
 
-bool resource_is(const struct resource *r, const struct config_resource *config)
+bool resource_config_is(const struct config_resource *a, const struct config_resource *b)
 {
-        const struct config_resource *a = &r->config, *b = config;
         bool verify = a->verify_count == b->verify_count;
 
         for (size_t i = 0; verify && i < a->verify_count; i++)
@@ -121,6 +120,11 @@ bool resource_is(const struct resource *r, const struct config_resource *config)
                (a->kind == RESOURCE_DRBD || !strcmp(a->disk, b->disk)) && !strcmp(a->fstype, b->fstype) &&
                !strcmp(a->mount_options, b->mount_options) && a->guard == b->guard &&
                !strcmp(a->lease, b->lease) && nfs_is(a, b) && director_resource_is(a->director, b->director);
+}
+
+bool resource_is(const struct resource *r, const struct config_resource *config)
+{
+        return resource_config_is(&r->config, config);
 }
 
 static void on_time(void *user)
@@ -293,6 +297,9 @@ void resource_say(struct resource *r, enum resource_event event, const char *for
                 }
                 enter(r, transition[event].to, SPAN_ZERO);
                 r->unclear = event == RESOURCE_EV_UNCLEAR;
+                if (r->state == RESOURCE_STARTED)
+                        r->ran_here =
+                                !r->world->maintenance && (event == RESOURCE_EV_STARTED || !r->on_standby);
                 text_copy(r->text, sizeof(r->text), text);
         } else if (event == RESOURCE_EV_UNFIT || event == RESOURCE_EV_FIT) {
                 if (r->unfit == (event == RESOURCE_EV_UNFIT))

@@ -75,6 +75,18 @@ def test_a_reload_stops_the_writers_before_it_remounts_their_file_system(servers
     assert c["alpha"].sh("ls -A /var/data").stdout == "", "rows were written to the bare mount point"
 
 
+def test_a_standby_with_a_mount_below_the_mount_point_is_not_eligible(servers, switch, disk):  # noqa: F811
+    c = switch.cluster = servers(groups=[WRITERS], extra=switch.text())
+    for server in c.server.values():
+        disk(server)
+    c.start()
+    c.wait_group("reports", "alpha", timeout=60)
+    c["beta"].sh("mkdir -p /var/data/other && mount -t tmpfs other /var/data/other")
+    wait_for(lambda: "must be unmounted first; this node cannot run the group" in events(c["beta"]), 90, "beta is not eligible")
+    c["beta"].sh("umount /var/data/other")
+    wait_for(lambda: "no longer hides another mount; this node can run" in events(c["beta"]), 90, "beta is eligible again")
+
+
 def test_a_resource_that_refuses_to_stop_is_not_started_on_another_node(agent_pair):
     c = agent_pair
     sh(c, "beta", ": >/run/thing/runs; echo 6 >/run/thing/stop.exit")
@@ -86,7 +98,7 @@ def test_a_resource_that_refuses_to_stop_is_not_started_on_another_node(agent_pa
     assert runs_on(c) == ["alpha"]
 
 
-def test_maintenance_defers_a_reload_and_ends_with_one_instance(agent_pair):
+def test_maintenance_refuses_a_reload_and_ends_with_one_instance(agent_pair):
     c = agent_pair
     c.start()
     c.wait_group("db", "alpha")
@@ -95,11 +107,15 @@ def test_maintenance_defers_a_reload_and_ends_with_one_instance(agent_pair):
     sh(c, "alpha", ": >/run/thing/calls")
     c.reconfigure(c.text.replace("word = one", "word = two"))
     for node in c.nodes.values():
-        node.haven("reload")
-        assert "takes effect when maintenance ends" in events(node)
+        done = node.haven("reload", check=False)
+        assert done.returncode != 0 and "group db during maintenance" in done.stdout + done.stderr
+    c["alpha"].haven("restart")
+    wait_for(lambda: c["alpha"].status() and "the previous configuration stays in effect" in events(c["alpha"]), 90,
+             "the next core ignores the changed file")
+    wait_for(lambda: "monitor one" in sh(c, "alpha", "cat /run/thing/calls"), 90, "the next core probes the resource")
     sh(c, "alpha", "rm /run/thing/runs")
     sh(c, "beta", ": >/run/thing/runs; echo 1 >/run/thing/stop.exit")
-    assert sh(c, "alpha", "cat /run/thing/calls") == ""
+    assert set(sh(c, "alpha", "cat /run/thing/calls").splitlines()) == {"monitor one"}
 
     c.haven("maintenance", "off")
     wait_for(lambda: "cannot be stopped" in events(c["beta"]) and "cannot start: waiting until" in events(c["alpha"]), 90,
@@ -107,4 +123,6 @@ def test_maintenance_defers_a_reload_and_ends_with_one_instance(agent_pair):
     assert runs_on(c) == ["beta"]
     sh(c, "beta", "rm /run/thing/stop.exit")
     wait_for(lambda: "alpha" in runs_on(c), 90, "alpha starts it")
-    assert runs_on(c) == ["alpha"] and "start two" in sh(c, "alpha", "cat /run/thing/calls")
+    assert runs_on(c) == ["alpha"]
+    c["alpha"].haven("reload")
+    wait_for(lambda: "start two" in sh(c, "alpha", "cat /run/thing/calls"), 90, "the reload is accepted")

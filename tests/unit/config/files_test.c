@@ -603,7 +603,7 @@ static void add_files(const char *directory, CMUnitTestFunction test)
 static void what_an_earlier_release_took_is_run_by(void **state)
 {
         static const char *const names[] = {"mail-addresses", "blanks-of-another-kind", "latin-1",
-                                            "misleading-in-quotes"};
+                                            "misleading-in-quotes", "mount-points"};
         char path[512];
         bool good;
 

@@ -295,6 +295,20 @@ def test_a_mount_below_the_mount_point_is_not_hidden(machines):
     alpha.start()
 
 
+def test_a_kernel_interface_below_the_mount_point_may_be_hidden(machines):
+    alpha, = machines("alpha")
+    below = alpha.point + "/proc"
+    os.makedirs(below)
+    run("mount", "-t", "proc", "proc", below)
+    try:
+        alpha.start()
+        assert alpha.call("monitor").returncode == 0
+        assert alpha.call("stop").returncode == 0
+    finally:
+        alpha.end()
+        run("umount", below)
+
+
 def test_a_hidden_mount_has_failed_and_the_mount_in_its_place_is_left_alone(machines):
     alpha, = machines("alpha")
     alpha.start()

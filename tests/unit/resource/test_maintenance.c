@@ -7,6 +7,7 @@
 
 static const struct engine_epoch epoch = {3, 7};
 static struct stage s;
+static uint32_t core[2];  /* the incarnations of alpha and beta */
 static char note[2][160]; /* of alpha and beta; "": none */
 
 static char *note_named(const char *name)
@@ -26,13 +27,19 @@ static const char *get(void *user, const char *name)
         return note_named(name)[0] ? note_named(name) : NULL;
 }
 
-/* Scripts a and b, whose health checks do not come by themselves, and which are running or stopped here. */
-static void begin(bool running)
+static uint32_t incarnation(void *user, int node)
 {
-        static const struct engine_notes notes = {.put = put, .get = get};
+        return core[node];
+}
+
+/* Scripts a and b, whose health checks do not come by themselves, and which are running or stopped here. */
+static void begin_normally(bool running)
+{
+        static const struct engine_notes notes = {.put = put, .get = get, .incarnation = incarnation};
         static struct config_node nodes[] = {{.name = "alpha"}, {.name = "beta"}};
 
         memset(note, 0, sizeof(note));
+        core[0] = core[1] = 1;
         stage_init(&s, false);
         stage_script(&s, "a")->status_interval = span_s(3600);
         stage_script(&s, "b")->status_interval = span_s(3600);
@@ -48,6 +55,11 @@ static void begin(bool running)
                 engine_stop(s.engine, 0);
         stage_await(&s, running ? ENGINE_STARTED : ENGINE_STOPPED);
         stage_unflag(&s, "log");
+}
+
+static void begin(bool running)
+{
+        begin_normally(running);
         engine_maintenance(s.engine, true);
 }
 
@@ -64,7 +76,7 @@ static bool is_waiting(struct stage *stage)
 static void the_standby_stops_what_was_started_there_and_then_confirms(void **state)
 {
         begin(false);
-        assert_string_equal(note[0], "probe");
+        assert_string_equal(note[0], "1 maintenance");
         stage_flag(&s, "a.run");
         stage_flag(&s, "b.run");
         engine_maintenance(s.engine, false);
@@ -93,7 +105,7 @@ static void the_standby_does_not_confirm_while_a_stop_fails(void **state)
         engine_maintenance(s.engine, false);
         while (!strstr(stage_await(&s, ENGINE_NOTE), "cannot be stopped"))
                 ;
-        assert_string_equal(note[0], "probe script b");
+        assert_string_equal(note[0], "1 probe script b");
         assert_true(engine_resource(s.engine, 0, 1).stray);
         stage_unflag(&s, "b.run");
         stage_until(&s, is_confirmed);
@@ -105,6 +117,7 @@ static void the_next_core_finishes_the_probe(void **state)
         begin(false);
         stage_flag(&s, "a.run");
         stage_close(&s);
+        core[0]++;
         stage_open(&s);
         engine_maintenance(s.engine, false);
         stage_until(&s, is_confirmed);
@@ -116,7 +129,7 @@ static void the_active_node_restarts_a_resource_only_after_the_others_have_confi
 {
         begin(true);
         assert_string_equal(note[0], "");
-        strcpy(note[1], "probe script a");
+        strcpy(note[1], "1 probe script a");
         stage_unflag(&s, "a.run");
         engine_maintenance(s.engine, false);
         stage_until(&s, is_waiting);
@@ -128,22 +141,89 @@ static void the_active_node_restarts_a_resource_only_after_the_others_have_confi
         stage_done(&s);
 }
 
-static void a_reload_takes_effect_when_maintenance_ends(void **state)
+static bool has_reported_wait(struct stage *stage)
 {
-        struct config_resource changed[3];
+        return stage->count > 0 && strstr(stage->text[stage->count - 1], "cannot start: waiting until");
+}
 
+static void maintenance_does_not_end_the_wait_for_another_node(void **state)
+{
         begin(true);
-        changed[0] = *stage_script(&s, "c");
-        changed[1] = s.resource[0];
-        changed[2] = s.resource[1];
-        s.group.resource = changed;
-        assert_int_equal(engine_reload(s.engine, &s.config), 0);
-        assert_non_null(strstr(stage_await(&s, ENGINE_NOTE), "takes effect when maintenance ends"));
-        assert_string_equal(engine_resource(s.engine, 0, 0).state, "unknown");
-        assert_string_equal(engine_resource(s.engine, 0, 2).state, "started");
+        strcpy(note[1], "1 probe script a");
+        stage_unflag(&s, "a.run");
         engine_maintenance(s.engine, false);
+        stage_until(&s, is_waiting);
+        engine_maintenance(s.engine, true);
+        stage_until(&s, has_reported_wait);
+        assert_null(strstr(stage_log(&s), "start"));
+        stage_done(&s);
+}
+
+static bool has_started(struct stage *stage)
+{
+        engine_maintenance(stage->engine, false); /* as the core does in every turn */
+        return stage_reported(stage, ENGINE_STARTED) > 0;
+}
+
+static void a_note_expires_unless_the_next_core_repeats_it(void **state)
+{
+        begin_normally(false);
+        strcpy(note[1], "1 maintenance");
+        core[1]++;
+        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        assert_true(is_waiting(&s));
+        stage_until(&s, has_started);
+        stage_done(&s);
+}
+
+static void only_the_named_resource_and_those_after_it_wait(void **state)
+{
+        begin_normally(false);
+        strcpy(note[1], "1 probe script b");
+        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        stage_until(&s, has_reported_wait);
+        assert_string_equal(stage_log(&s), "a start");
+        stage_done(&s);
+}
+
+static void a_restart_in_place_does_not_wait(void **state)
+{
+        begin_normally(true);
+        strcpy(note[1], "1 probe script a");
+        engine_check_failed(s.engine, 0, "no answer");
         stage_await(&s, ENGINE_RESTARTED);
-        assert_non_null(strstr(stage_log(&s), "b stop, a stop, c start, a start, b start"));
+        assert_string_equal(stage_log(&s), "b stop, a stop, a start, b start");
+        stage_done(&s);
+}
+
+static void a_switchover_does_not_begin_while_a_third_node_has_an_instance(void **state)
+{
+        begin_normally(false);
+        strcpy(note[1], "1 probe script b");
+        engine_start(s.engine, 0, epoch, ENGINE_WARM, false);
+        assert_int_equal(stage_reported(&s, ENGINE_WARMED), 0);
+        note[1][0] = '\0';
+        stage_await(&s, ENGINE_WARMED);
+        stage_done(&s);
+}
+
+static void a_reload_is_refused_if_it_could_not_be_completed(void **state)
+{
+        char why[512];
+
+        begin_normally(true);
+        struct config changed = s.config;
+        struct config_group group = s.group;
+        changed.group = &group;
+        group.resource_count = 1;
+        assert_false(engine_refuses_reload(s.engine, &changed, why, sizeof(why)));
+        strcpy(note[1], "1 probe script a");
+        assert_true(engine_refuses_reload(s.engine, &changed, why, sizeof(why)));
+        assert_non_null(strstr(why, "script a may be running on beta"));
+        engine_maintenance(s.engine, true);
+        assert_true(engine_refuses_reload(s.engine, &changed, why, sizeof(why)));
+        assert_non_null(strstr(why, "group g during maintenance"));
+        assert_false(engine_refuses_reload(s.engine, &s.config, why, sizeof(why)));
         stage_done(&s);
 }
 
@@ -173,7 +253,12 @@ int main(void)
                 TEST(the_standby_does_not_confirm_while_a_stop_fails),
                 TEST(the_next_core_finishes_the_probe),
                 TEST(the_active_node_restarts_a_resource_only_after_the_others_have_confirmed),
-                TEST(a_reload_takes_effect_when_maintenance_ends),
+                TEST(maintenance_does_not_end_the_wait_for_another_node),
+                TEST(a_note_expires_unless_the_next_core_repeats_it),
+                TEST(only_the_named_resource_and_those_after_it_wait),
+                TEST(a_restart_in_place_does_not_wait),
+                TEST(a_switchover_does_not_begin_while_a_third_node_has_an_instance),
+                TEST(a_reload_is_refused_if_it_could_not_be_completed),
                 TEST(the_next_core_starts_nothing_during_maintenance),
         };
 

@@ -8,14 +8,15 @@
 
 static const struct engine_epoch epoch = {3, 7};
 
-/* One generation of the configuration: group "g", and group "h", which starts after it. */
+/* One generation of the configuration: group "g", and the groups "h" and "i", which start after it. */
 struct generation {
         struct config config;
-        struct config_group group[2];
-        struct config_resource resource[2][8];
+        struct config_group group[3];
+        struct config_resource resource[3][8];
 };
 
 static struct stage s;
+static const char *third; /* the resources of group "i"; NULL: there is no such group */
 
 static void begin(void)
 {
@@ -30,11 +31,11 @@ static void begin(void)
 static void describe(struct generation *gen, const char *g, const char *h)
 {
         static char *changed[] = {"WORD=other", NULL}, *after[] = {"g", NULL};
-        const char *names[] = {g, h};
+        const char *names[] = {g, h, third};
 
         gen->config = s.config;
         gen->config.group = gen->group;
-        gen->config.group_count = h ? 2 : 1;
+        gen->config.group_count = third ? 3 : h ? 2 : 1;
         for (size_t k = 0; k < gen->config.group_count; k++) {
                 gen->group[k] = s.group;
                 gen->group[k].name[0] = (char)('g' + k);
@@ -158,6 +159,42 @@ static void a_dependent_group_does_not_start_without_the_changed_one(void **stat
         stage_done(&s);
 }
 
+/* Group h cannot be stopped for a reload of g. Returns when i, which has stopped, is running again. */
+static void postpone_a_reload(void)
+{
+        third = "d";
+        start("a", "c");
+        stage_flag(&s, "c.hang-stop");
+        s.resource[2].stop_timeout = span_s(2);
+        reload("A", "c");
+        third = NULL;
+        assert_non_null(strstr(stage_await(&s, ENGINE_BROKEN), "postponed until group h"));
+        stage_await(&s, ENGINE_RESTARTED);
+        assert_true(stage_flagged(&s, "d.run"));
+        assert_null(strstr(stage_log(&s), "a st"));
+}
+
+static void a_reload_is_postponed_while_a_dependent_group_cannot_be_stopped(void **state)
+{
+        postpone_a_reload();
+        stage_unflag(&s, "c.hang-stop");
+        stage_unflag(&s, "log");
+        engine_stop(s.engine, 1);
+        stage_await(&s, ENGINE_RESTARTED);
+        stage_await(&s, ENGINE_RESTARTED);
+        assert_non_null(strstr(stage_log(&s), "d stop, a stop, a start, d start"));
+        stage_done(&s);
+}
+
+static void a_failed_check_counts_while_a_reload_is_postponed(void **state)
+{
+        postpone_a_reload();
+        engine_check_failed(s.engine, 0, "no answer");
+        assert_non_null(
+                strstr(stage_await(&s, ENGINE_FAILED), "group h, which starts after it, cannot be stopped"));
+        stage_done(&s);
+}
+
 /* The configuration may also change between two cores. */
 static void adoption_does_not_start_a_resource_below_a_running_one(void **state)
 {
@@ -182,6 +219,8 @@ int main(void)
                 TEST(both_groups_may_change_in_one_reload),
                 TEST(a_new_address_does_not_disturb_other_groups),
                 TEST(a_dependent_group_does_not_start_without_the_changed_one),
+                TEST(a_reload_is_postponed_while_a_dependent_group_cannot_be_stopped),
+                TEST(a_failed_check_counts_while_a_reload_is_postponed),
                 TEST(adoption_does_not_start_a_resource_below_a_running_one),
         };
 

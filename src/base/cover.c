@@ -1,4 +1,6 @@
-#include "mount/cover.h"
+#include "base/cover.h"
+
+#include "base/text.h"
 
 #include <string.h>
 
@@ -44,12 +46,19 @@ const struct mount_entry *cover_visible_at(const struct mount_table *t, const ch
         return NULL;
 }
 
+static bool is_kernel_interface(const struct mount_entry *e)
+{
+        return text_has_word("binfmt_misc,bpf,cgroup,cgroup2,configfs,debugfs,devpts,fusectl,nfsd,nsfs,proc,"
+                             "rpc_pipefs,securityfs,selinuxfs,sysfs,tracefs",
+                             e->type);
+}
+
 const struct mount_entry *cover_visible_below(const struct mount_table *t, const char *directory)
 {
         for (size_t i = 0; i < t->count; i++) {
                 const struct mount_entry *e = &t->entry[i];
                 if (mount_path_is_in(e->point, directory) && strcmp(e->point, directory) != 0 &&
-                    !cover_of(t, e))
+                    !is_kernel_interface(e) && !cover_of(t, e))
                         return e;
         }
         return NULL;

@@ -8,5 +8,6 @@
 const struct mount_entry *cover_of(const struct mount_table *t, const struct mount_entry *e);
 /* The mount that is visible at exactly this path, or NULL. */
 const struct mount_entry *cover_visible_at(const struct mount_table *t, const char *path);
-/* A visible mount below this directory, which mounting on the directory would hide, or NULL. */
+/* A visible mount below this directory, which mounting on the directory would hide, or NULL. Kernel interfaces
+ * that hold no data, such as rpc_pipefs, do not count. */
 const struct mount_entry *cover_visible_below(const struct mount_table *t, const char *directory);
