@@ -84,7 +84,7 @@ def test_a_node_without_its_state_does_not_vote_but_is_readmitted(pair):
         os.unlink(os.path.join(c["beta"].state_dir, name))
     start = now()
     c.power_on("beta")
-    c.wait_status(lambda s: all(n["state"] == "online" and "no vote" not in n["text"] for n in s["nodes"]),
+    c.wait_status(lambda s: all(n["state"] == "online" and n["code"] == "" for n in s["nodes"]),
                   "beta is a voter again", timeout=10)
     assert c.owner() == "alpha" and c.watcher.none_held(c.address, start, now()) == 0
     c.power_cut("alpha")

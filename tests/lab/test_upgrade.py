@@ -144,7 +144,7 @@ def test_what_cannot_take_over_is_found_before(installed, prober):
     install(node, "havend", text="echo 'libuv is missing' >&2; exit 1\n")
     refused("libuv is missing")
     os.unlink(node.program)
-    refused("cannot be run")
+    refused("cannot run ")
     install(node, "havend", release("havend"))
     restart(c, node)
     watched.nothing_happened()

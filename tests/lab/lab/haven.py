@@ -121,7 +121,7 @@ class Node:
     def children(self, role):
         processes = self.processes()
         found = [pid for pid, (parent, program, arguments) in processes.items()
-                 if pid != self.daemon.pid and (role in program or any(role in a for a in arguments[:2])
+                 if pid != self.daemon.pid and (role in program or any(role in os.path.basename(a) for a in arguments[:2])
                                                 or role in self.comm(pid))]
         # what one of them starts of itself goes by the same name
         return [pid for pid in found if processes[pid][0] not in found]
