@@ -99,6 +99,18 @@ def test_the_copy_of_the_groups_node_is_promoted(start):
     # somebody demotes it: it is promoted again
     c["beta"].sh("echo slave >$(grep -l master /run/resource-agents/Stateful-it.state)")
     wait_for(lambda: told(c["beta"], "group-restarted", "state"), 60, "it is promoted again")
+    # the roles are swapped manually during maintenance: haven leaves that alone, and restores them afterwards
+    state = "/run/resource-agents/Stateful-it.state"
+    c.haven("maintenance", "on")
+    c.wait_status(lambda s: s["maintenance"]["on"], "both nodes are in maintenance")
+    c["beta"].sh("echo slave >" + state)
+    c["alpha"].sh("echo master >" + state)
+    wait_for(lambda: told(c["alpha"], "not recovering it during maintenance"), 60, "alpha notices the promotion")
+    assert c["alpha"].sh("cat " + state).stdout == "master\n"
+    c.haven("maintenance", "off")
+    wait_for(lambda: c["beta"].sh("cat " + state, check=False).stdout == "master\n", 90, "beta is promoted again")
+    assert c["alpha"].sh("cat " + state).stdout == "slave\n"
+    wait_for(lambda: shown(c["beta"], "it", "state") == "started", 60, "beta runs the group")
     c.power_cut("beta")
     c.wait_group("state", "alpha", names=["alpha"], timeout=60)
 

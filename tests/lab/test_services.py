@@ -169,7 +169,8 @@ def test_a_service_that_somebody_starts_on_the_standby_is_told(servers):
     c["beta"].sh("systemctl start app")
     wait_told(c["beta"], "app.service is active", "started outside of haven")
     assert active(c["beta"], "app") == "active"
-    wait_for(lambda: "app  started: also running on this node: app.service is active (started outside of haven)\n" in c["beta"].haven("status").stdout,
+    wait_for(lambda: "app  started: also running on this node: app.service is active (started outside of haven)\n"
+             in c["beta"].haven("status").stdout,
              15, lambda: "the status says so: %s" % c["beta"].haven("status").stdout)
     c["beta"].sh("systemctl stop app")
     wait_told(c["beta"], "app.service is inactive")
