@@ -246,7 +246,7 @@ void group_publish_note(struct group_run *g)
         if (note)
                 text_format(text, sizeof(text), "%" PRIu32 " %s", s->notes->incarnation(s->user, s->self),
                             note);
-        if (note || g->noted) /* a failure is repeated by group_run_refresh_note() */
+        if (s->notes && (note || g->noted)) /* a failure is repeated by group_run_refresh_note() */
                 (void)s->notes->put(s->user, note_name(g, s->self, name), note ? text : NULL);
         g->noted = note != NULL;
 }
