@@ -62,6 +62,8 @@ static bool ask(struct server *s, const char *database, const char *sql)
 
         text_format(name, sizeof(name), "PGDATABASE=%s", database);
         int r = agent_run(&run);
+        if (r == 0 && run.used > 0 && s->output[run.used - 1] == '\n')
+                s->output[run.used - 1] = '\0';
         if (r == 0 && run.status == 0)
                 return true;
         fprintf(stderr,

@@ -169,6 +169,18 @@ def test_data_from_before_haven_is_kept(copies):
         d.wait_sql(name, "select name from before", "beta")
 
 
+def test_check_names_unlogged_tables_before_the_handover(lab, cluster):
+    d = Copies(lab, cluster, 3)
+    d.boot("alpha")
+    d.make_database("alpha")
+    d.as_postgres("alpha", PROGRAMS + "/pg_ctl", "-D", DATA, "-l", HOME + "/before.log", "-w", "start")
+    d.sql("alpha", 'create database "port=1"')
+    d.as_postgres("alpha", "env", "PGDATABASE=port=1", PROGRAMS + "/psql", "-Xc", "create unlogged table carts (n int)")
+    done = d.c.machine("alpha").run("unshare", "--uts", "sh", "-c", 'hostname alpha && exec "$0" check "$1"', haven_program(),
+                                    d.c.config_path("alpha"), check=False)
+    assert 'empties the UNLOGGED tables "port=1".public.carts;' in done.stderr, done
+
+
 def test_a_server_that_nobody_has_stopped_before_is_taken_over(copies):
     """It serves on until the group has an owner, and nobody waits until it has stopped."""
     d = copies(nodes=2, runs=True, text=lambda d: d.c.text.replace("data = " + DATA, "data = %s  stop-timeout = 1h" % DATA))
