@@ -182,6 +182,7 @@ def test_planned_moves(group):
     """There and back: the former owner follows as it is, without going back anywhere."""
     g = group("alpha", "beta")
     alpha, beta = g.first("alpha")
+    alpha.ask("revoke connect on database postgres from public, haven_replica")
     writer = Writer(g)
     for old, new in ((alpha, beta), (beta, alpha), (alpha, beta)):
         writer.more()

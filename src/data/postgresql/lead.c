@@ -181,6 +181,8 @@ static bool make_role(struct data *d)
                 PGresult *granted = pg_ask(pg->conn, DATA_PATIENCE_MS, grants, PG_SIMPLE, NULL, NULL);
                 done = done && granted != NULL;
                 PQclear(granted);
+                /* PUBLIC may have lost this privilege, and a former primary needs it to rejoin. */
+                (void)pg_do(pg->conn, DATA_PATIENCE_MS, "grant connect on database postgres to " PG_ROLE);
         }
         PQclear(r);
         PQfreemem(literal);
