@@ -2,6 +2,7 @@
 
 HAVEN_STORM_FAULTS sets the number of faults, and HAVEN_STORM_NODES the number of nodes (2 or 3)."""
 import os
+import re
 import shutil
 
 import pytest
@@ -148,5 +149,5 @@ def test_no_acknowledged_row_and_no_wal_segment_is_lost(request, lab):
         print(storm.story())
         raise
     for name in storm.cluster.nodes:
-        print(name, storm.cluster.machine(name).run("sh", "-c", "du -sm %s/*/main*" % HOME, check=False).stdout)
+        print(name, *re.findall(r"haven-data: (copied the data.*|pg_rewind failed.*)", storm.cluster[name].log()), sep="\n    ")
     storm.cluster.check_end()

@@ -301,10 +301,17 @@ static bool may_discard(const struct data *d)
                              : pg->worthless && pg->judged_by == pg->copied_from && !pg_is_unique(d);
 }
 
+static const char *reason_to_keep(const struct data *d)
+{
+        return pg_is_foreign(d)  ? "it was used outside haven's control"
+               : pg_is_unique(d) ? "it was restored, or has commits that no replica confirmed"
+                                 : "it has diverged from the primary and cannot be rewound";
+}
+
 static enum data_step put_into_place(struct data *d)
 {
         struct pg *pg = pg_of(d);
-        const char *from = d->settings.node[pg->copied_from].name;
+        const char *from = d->settings.node[pg->copied_from].name, *reason = reason_to_keep(d);
         char made[PG_PATH], old[PG_PATH];
         bool had = !is_empty(d->settings.data), keeps = had && !may_discard(d),
              saves = had && !keeps && !pg->replacing;
@@ -332,8 +339,9 @@ static enum data_step put_into_place(struct data *d)
         }
         forget_origin(d);
         if (keeps)
-                data_event(d, "copied the data from %s; the previous data directory is kept as %s", from,
-                           old);
+                data_event(d,
+                           "copied the data from %s; the previous data directory is kept as %s, because %s",
+                           from, old, reason);
         else if (saves)
                 data_event(d, "copied the data from %s; the files that only this node had are saved in %s",
                            from, pg->saved);
