@@ -158,7 +158,7 @@ def diverge(node):
     node.ask("create table unconfirmed as select 'only on this node' as t")
 
 
-@pytest.mark.parametrize("fate", ["replica", "primary again", "crashed session", "rewound", "replaced"])
+@pytest.mark.parametrize("fate", ["replica", "primary again", "crashed session", "rewound", "replaced", "rewound and promoted"])
 def test_unarchived_wal_of_a_former_primary(group, fate):
     g = group("alpha", "beta")
     archive = Archive(g)
@@ -191,15 +191,25 @@ def test_unarchived_wal_of_a_former_primary(group, fate):
         alpha.kill()
         os.remove(os.path.join(alpha.data, "pg_wal/archive_status", min(archive.waiting) + ".ready"))  # PostgreSQL does not sync it
         promote(g, beta)
-        if fate == "rewound":
+        if fate != "replaced":
             shows(beta, "former primary alpha", "archive")
         else:
             as_postgres("touch", alpha.data + "/haven.unique")
         alpha.start()
         g.join(alpha)
-        assert any(("pg_rewind rolled back" if fate == "rewound" else "is kept as") in event for event in alpha.events), alpha.events
+        assert any(("is kept as" if fate == "replaced" else "pg_rewind rolled back") in event for event in alpha.events), alpha.events
     shows(alpha, "not archived yet", "archive_command failed")
     wait_for(lambda: "former primary" not in beta.seen["text"], WAIT, beta.story)
+    if fate == "rewound and promoted":
+        # A file that was archived just before a crash is refused as a duplicate. It must not block the server's archiver.
+        duplicate = min(archive.waiting)
+        as_postgres("touch", os.path.join(archive.path, duplicate))
+        switch_over(g, beta, alpha)
+        os.remove(archive.path + "/down")
+        [(_, newest)] = alpha.ask("select txid_current(), pg_walfile_name(pg_switch_wal())")
+        wait_for(lambda: {newest, *archive.waiting} <= set(os.listdir(archive.path)), WAIT, alpha.story)
+        shows(alpha, "not archived yet: 1,", duplicate)
+        return
     archive.recovers(alpha)
 
 
@@ -280,17 +290,25 @@ def test_data_that_exists_on_one_node_only_is_kept(group):
 def test_two_promotions_choose_the_same_timeline(group):
     """beta is promoted and fails before alpha hears of it. Its WAL then has the same names as alpha's, but other contents."""
     g = group("alpha", "beta")
-    alpha, beta = g.first("alpha")
+    archive = Archive(g)
+    alpha, beta = g.nodes.values()
+    wait_for(lambda: alpha.seen["complete"] == ["beta"], WAIT, alpha.story)
     stop(alpha)
     alpha.close()
     promote(g, beta)
     beta.ask("create table unconfirmed as select 1")
+    for _ in range(8):  # further than alpha gets
+        [(_, last)] = beta.ask("select txid_current(), pg_walfile_name(pg_switch_wal())")
     beta.ask("checkpoint")
     beta.kill()
     alpha.start()
     g.decide(["alpha", "beta"])
     promote(g, alpha)
     alpha.ask("create table confirmed as select generate_series(1, 100000)")
+    archive.recovers(alpha)
     beta.start()
     g.join(beta)
     wait_for(lambda: beta.ask("select relname from pg_class where relname like '%confirmed'") == [("confirmed",)], WAIT, beta.story)
+    places = [beta.data + ".haven-unarchived", beta.data + "/pg_wal/pgsql_tmp.haven-unarchived", archive.path]
+    assert not any(os.path.exists(os.path.join(place, last)) for place in places), "alpha will need this name for its own WAL"
+    assert os.path.exists(os.path.join(beta.data + ".haven-old", "pg_wal", last))

@@ -2,7 +2,7 @@
  *
  * With archive_mode = on, a standby archives nothing and recycles such segments, and the next primary considers them
  * archived. They are therefore kept in a spool in pg_wal, and haven runs archive_command for them. If the server is
- * promoted again, the spool is handed back to its own archiver. During a rewind or a new copy, which replace pg_wal, the
+ * promoted again, its own archiver takes those that are still in pg_wal. During a rewind or a new copy, which replace pg_wal, the
  * files wait outside the data directory. */
 #include "data/postgresql/pg.h"
 
@@ -188,6 +188,14 @@ static void collect_command(struct data *d)
         d->side.name = NULL;
 }
 
+static bool is_in_conflict(const struct data *d, const char *name)
+{
+        char timeline[9];
+
+        text_format(timeline, sizeof(timeline), "%08X", (unsigned int)pg_of(d)->archive.conflict);
+        return pg_of(d)->archive.conflict != 0 && strncmp(name, timeline, 8) >= 0;
+}
+
 enum data_step pg_archive_move_out(struct data *d)
 {
         char from[PG_PATH], to[PG_PATH], name[PG_WAL_NAME];
@@ -200,8 +208,11 @@ enum data_step pg_archive_move_out(struct data *d)
                 return DATA_DONE;
         /* An interrupted rewind has left the .ready files of its source. */
         int r = pg_of(d)->archive.mode == PG_ARCHIVE_OFF || pg_of(d)->replacing ? 0 : spool(d, true, false);
-        if (r == 0 && find_next(pg_path(d, SPOOL, from), "", name) > 0)
+        if (r == 0 && find_next(pg_path(d, SPOOL, from), "", name) > 0) {
+                if (is_in_conflict(d, name)) /* so are all later files; they are kept with this directory */
+                        return DATA_DONE;
                 mark_archived(d, name); /* so that it is not spooled again */
+        }
         if (r == 0)
                 r = move_one(from, pg_outside(d, OUTSIDE, to));
         if (r < 0)
@@ -239,6 +250,7 @@ static bool make_ready(const struct data *d, const char *name)
         return pg_touch(path_in(d, STATUS, name, READY, to)) == 0;
 }
 
+/* This delays a promotion, so nothing is synced: a file that returns to the spool after a crash does no harm. */
 void pg_archive_hand_back(const struct data *d)
 {
         char directory[PG_PATH], path[PG_PATH];
@@ -252,11 +264,26 @@ void pg_archive_hand_back(const struct data *d)
 
                 if (d->side.name != NULL && strcmp(name, pg_of(d)->archive.name) == 0)
                         mark_archived(d, name); /* our command has it; it stays in the spool if that fails */
-                else if (is_wal_file(name) && make_ready(d, name))
+                else if (is_wal_file(name) && access(path_in(d, STATUS, name, READY, path), F_OK) == 0 &&
+                         access(path_in(d, "pg_wal", name, "", path), F_OK) == 0)
                         (void)unlink(path_in(d, SPOOL, name, "", path));
         }
         closedir(dir);
-        (void)rmdir(directory);
+}
+
+/* Only a primary's own archiver can run an archive_library. */
+static void archive_without_command(struct data *d)
+{
+        struct pg *pg = pg_of(d);
+        char path[PG_PATH];
+
+        if (!pg->seen.recovery && pg->archive.mode != PG_ARCHIVE_OFF && make_ready(d, pg->archive.name)) {
+                (void)unlink(path_in(d, SPOOL, pg->archive.name, "", path));
+                pg->archive.due = 0;
+                return;
+        }
+        text_copy(pg->archive.error, sizeof(pg->archive.error),
+                  "no archive_command is in use; archive and remove them manually");
 }
 
 void pg_archive_expand(const char *command, const char *name, char *to, size_t size)
@@ -291,27 +318,28 @@ static void begin_command(struct data *d)
         int error = 0;
 
         pg_archive_expand(pg_value(r, 0, 0), a->name, command, sizeof(command));
+        a->due = data_now_ms() + RETRY_MS;
         if (r != NULL && (command[0] == '\0' || pg_value(r, 0, 1)[0] == 't'))
-                text_copy(a->error, sizeof(a->error),
-                          "no archive_command is in use; archive and remove them manually");
+                archive_without_command(d);
         else if (r != NULL)
                 error = strlen(command) == sizeof(command) - 1 ? -E2BIG : data_side_start(d, "archive", argv);
         if (error != 0)
                 text_format(a->error, sizeof(a->error), "cannot run archive_command: %s", strerror(-error));
         a->began = data_now_ms();
-        if (d->side.pid == 0)
-                a->due = data_now_ms() + RETRY_MS;
+        if (d->side.pid != 0)
+                a->due = 0;
         PQclear(r);
 }
 
 /* A file that fails does not hold up the later ones: it may be in the archive already, which some commands refuse. */
-static void archive_on_replica(struct data *d, unsigned int outside, bool may_begin)
+static void archive_spooled(struct data *d, unsigned int outside, bool may_begin)
 {
         struct pg_archive *a = &pg_of(d)->archive;
         char path[PG_PATH], next[PG_WAL_NAME];
         unsigned int count = find_next(pg_path(d, SPOOL, path), a->name, next);
 
-        if (count + outside == 0) {
+        a->spooled = count + outside > 0;
+        if (!a->spooled) {
                 if (pg_of(d)->warning[PG_WARN_ARCHIVE][0] != '\0' && rmdir(path) == 0)
                         data_event(
                                 d,
@@ -380,8 +408,9 @@ void pg_archive_look(struct data *d, bool thorough)
         if (!leaving && !pg_is_absent(outside))
                 (void)move_one(outside, pg_path(d, SPOOL, path));
         if (!pg->seen.recovery) {
-                pg_archive_hand_back(d);
-                if (thorough)
+                if (pg->archive.spooled || find_next(pg_path(d, SPOOL, path), "", name) > 0)
+                        archive_spooled(d, 0, true);
+                else if (thorough)
                         report_on_primary(d);
                 return;
         }
@@ -390,6 +419,8 @@ void pg_archive_look(struct data *d, bool thorough)
         /* After the crash of one of its processes, the server has restarted as a standby by itself. */
         if (pg->archive.mode == PG_ARCHIVE_ON && (thorough || pg->archive.copying))
                 pg->archive.copying = spool(d, false, false) > 0;
-        archive_on_replica(d, find_next(outside, "", name),
-                           d->want.goal == DATA_FOLLOW && !leaving && !pg_is_foreign(d));
+        /* Until the histories are compared, the files may have the same names as different files of the primary. */
+        archive_spooled(d, find_next(outside, "", name),
+                        d->want.goal == DATA_FOLLOW && !leaving && !pg_is_foreign(d) &&
+                                !pg_has_mark(d, PG_MARK_PROMOTED));
 }

@@ -273,6 +273,7 @@ static enum pg_verdict compare(struct data *d, PGconn *conn, uint32_t theirs, ui
                 data_text(d, "replaying the local WAL");
                 return PG_OWNER_NOT_YET;
         }
+        pg->archive.conflict = verdict == PG_SAME_NUMBER ? ours : 0;
         if (verdict == PG_SAME_NUMBER)
                 pg->fork = 0;
         else if (verdict == PG_LOG_IS_GONE && pg->seen.position <= pg->fork)

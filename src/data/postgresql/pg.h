@@ -93,6 +93,8 @@ struct pg_archive {
         char name[PG_WAL_NAME];    /* the file for which archive_command ran last */
         char error[160];           /* of that run; "": none */
         uint64_t began, due;       /* of the last and the next run */
+        uint32_t conflict;         /* a timeline whose number the primary uses for different WAL; 0: none */
+        bool spooled;              /* the spool had files at the last check */
         bool copying;              /* more files must be copied to the spool */
 };
 
