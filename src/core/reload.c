@@ -380,8 +380,6 @@ static const char *replace(struct core *core, struct fresh *fresh, span confirm,
                 return others ? "no other difference" : wrong ? NULL : "no difference";
         fresh->config = NULL;
         core_tell(core, "config", CODE_CONFIG_RELOADED, "", 0, "reloaded");
-        if (cluster_document(core->brain)->maintenance)
-                fputs("changes that start or stop resources take effect when maintenance ends\n", r->to);
         return core_confirm_reloaded(core, old);
 }
 
