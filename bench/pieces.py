@@ -8,7 +8,7 @@ import time
 from lab import now, wait_for
 
 # what the taker's log says at the end of a piece; its stamps count milliseconds
-LOG = (("silence", r"node-down alpha: "), ("decision", r"group-moved web: .*-> beta"),
+LOG = (("silence", r"node-down alpha: "), ("decision", r"group-moved web: assigned to beta"),
        ("commit", r"group web: \S+( \S+)? -> (starting|looking)"))
 PIECES = ("silence", "decision", "commit", "address", "neighbour", "answer")
 

@@ -162,7 +162,7 @@ def test_server_crashes(group):
     old = g.epoch
     os.kill(alpha.server(), signal.SIGKILL)
     alpha.until("ended", epoch=None, left=old)
-    alpha.says("waits for a new epoch")
+    alpha.says("waiting for the cluster to choose the next one")
     g.give(alpha)
     alpha.until("leads", role="leader", epoch=g.epoch)
     writer.more()
