@@ -134,7 +134,7 @@ def test_from_the_first_day_to_the_purge(lab, installed):
     print("while haven was removed:", result)
     assert result["lost"] == 0 and set(result["wrong"]) <= {LATE, TOLD}, result
     [gone] = [n for n in json.loads(beta.sh("haven status --json").stdout)["nodes"] if n["name"] == "alpha"]
-    assert "left" in gone["text"], "it handed over, and was not missed first: %s" % gone
+    assert gone["code"] == "node-left", "it handed over, and was not missed first: %s" % gone
     alpha.sh("dpkg -P %s; rm /root/*.deb" % " ".join(PACKAGES))
     left = alpha.sh("find / -xdev -name '*haven*' -not -path '/var/log/*' -not -path '/var/cache/*'").stdout
     assert left == "", "a purge leaves nothing: " + left

@@ -20,7 +20,7 @@ def test_a_node_that_is_told_to_end_hands_over_first(pair, prober):
     c.wait_group("web", "beta")
     wait_for(lambda: not c.machine("alpha").processes(), 5, "nothing is left on alpha")
     assert not c.machine("alpha").holds(c.address)
-    c.wait_status(lambda s: any(n["name"] == "alpha" and n["state"] == "offline" and "left" in n["text"] for n in s["nodes"]),
+    c.wait_status(lambda s: any(n["name"] == "alpha" and n["state"] == "offline" and n["code"] == "node-left" for n in s["nodes"]),
                   "beta says that alpha has left", ["beta"])
     c["alpha"].start()
     c.wait_group("web", "alpha")
