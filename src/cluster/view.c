@@ -418,8 +418,7 @@ static enum group_state owned(const struct cluster *c, uint8_t g, const struct a
                            node_name(c, a->owner));
                 return GROUP_STARTING;
         }
-        if (h.state == HOLD_STUCK ||
-            (a->from != NODE_NONE && !is_self(c, a->from) && hold_of(c, a->from, g)->state == HOLD_STUCK)) {
+        if (h.state == HOLD_STUCK || (a->from != NODE_NONE && hold_on(c, a->from, g).state == HOLD_STUCK)) {
                 set_reason(r, CODE_STOP_FAILED,
                            "could not be stopped on %s; stop it there manually ('haven events --all %s' "
                            "shows the cause); haven retries every 10 s",

@@ -522,7 +522,8 @@ static const char *separator(const struct resource *r, enum resource_event event
         bool alone = (event == RESOURCE_EV_NOTE || event == RESOURCE_EV_STRAY_GONE) &&
                      (kind == RESOURCE_SERVICE || kind == RESOURCE_PROCESS || kind == RESOURCE_SCRIPT ||
                       kind == RESOURCE_OCF || kind == RESOURCE_FILESYSTEM || kind == RESOURCE_NFS ||
-                      kind == RESOURCE_GLUSTER || kind == RESOURCE_REALSERVER || kind == RESOURCE_MARIADB);
+                      kind == RESOURCE_GLUSTER || kind == RESOURCE_REALSERVER || kind == RESOURCE_MARIADB ||
+                      kind == RESOURCE_POSTGRESQL || kind == RESOURCE_DRBD);
 
         return !text[0] ? "" : alone ? ": " : " ";
 }

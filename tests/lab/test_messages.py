@@ -70,6 +70,21 @@ def test_a_service_that_does_not_start(cluster, lab):
     assert refused["code"] == "not-eligible" and "run 'haven clear mail' first" in refused["error"]
 
 
+def test_a_failed_stop_is_reported_on_every_node(cluster, lab):
+    script = os.path.join(lab.directory, "shopd")
+    with open(script, "w", encoding="ascii") as file:
+        file.write("#!/bin/sh\ncase $1 in start) touch /run/up;; status) [ -e /run/up ] || exit 3;; stop) [ ! -e /run/up ];; esac\n")
+    os.chmod(script, 0o755)
+    c = cluster(arbiter="none", timing=CALM, service=None,
+                groups=[group_text("web", ["alpha", "beta"], lab.floating(), first="script shopd { command = %s }" % script)])
+    c.start()
+    c.wait_group("web", "alpha")
+    c.haven("move", "web", "beta", "--no-wait")
+    c.wait_status(lambda s: (s["groups"][0]["state"], s["groups"][0]["code"]) == ("blocked", "stop-failed"), "the failed stop", timeout=60)
+    c.machine("alpha").run("rm", "/run/up")
+    c.wait_group("web", "beta", timeout=60)
+
+
 def test_a_node_with_another_key(cluster):
     c = cluster(arbiter="none", timing=CALM, watch=False)  # with a weak arbiter, both nodes run the group
     c.start()
