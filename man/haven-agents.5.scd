@@ -14,7 +14,7 @@ ocf NAME { agent = PROVIDER:TYPE  parameter = value ... }
 
 OCF resource agents are the programs that Pacemaker uses to start, monitor and stop resources. haven runs them unmodified. Agents exist for
 file systems, volumes, databases, virtual machines, addresses at cloud providers, and about a hundred other resources. Most are in the
-package resource-agents, which must be installed on every node that is to run one of them.
+package resource-agents, which must be installed on every node that will run one of these agents.
 
 The command *haven agents* lists the agents on the local machine, describes an agent, or tests one before the cluster relies on it.
 
@@ -82,13 +82,13 @@ has been demoted or its node is known to be off. Putting a node in standby stops
 During maintenance, replicas are monitored but not started, stopped or demoted.
 
 The agent sets a promotion score to indicate whether an instance may be promoted. A node with no score or a negative score is not eligible
-for the group. While there is no primary, the node with the highest score is preferred. Before and after an instance is started, promoted,
-demoted or stopped, haven calls the agent on all nodes with the *notify* action.
+for the group. While there is no primary, the node with the highest score is preferred. Both before and after an instance is started,
+promoted, demoted or stopped, haven calls the agent on all nodes with the *notify* action.
 
-Pacemaker need not be installed. haven provides crm_master, crm_attribute, attrd_updater, crm_node, crm_mon and crm_resource in a directory
-that is made known only to agents. When one of these commands returns after setting a value, all reachable nodes have that value. If a value
-cannot be queried, the command fails with exit status 124; it never reports the value as missing. As in Pacemaker, the other nodes discard a
-node's transient attributes (*-l reboot*) when they lose contact with that node.
+Pacemaker need not be installed. haven provides crm_master, crm_attribute, attrd_updater, crm_node, crm_mon and crm_resource in a private
+directory that only the agents use. When one of these commands returns after setting a value, all reachable nodes have that value. If a
+value cannot be queried, the command fails with exit status 124; it never reports the value as missing. As in Pacemaker, the other nodes
+discard a node's transient attributes (*-l reboot*) when they lose contact with that node.
 
 Use the host names as node names, because some agents connect to the nodes by name.
 
@@ -104,12 +104,15 @@ An agent reports its result through its exit status:
 The reason that the agent gives appears in *haven status* and *haven events*. If the agent gives none, the last error that it logged is
 shown.
 
-A failing stop is attempted three times. haven then kills the processes that the agent started, and asks the agent whether the resource has
-stopped. The group starts on another node only if the agent confirms this.
+If a stop fails, haven makes up to three attempts in total. It then kills the processes that the agent started, and asks the agent whether
+the resource has stopped. The group starts on another node only if the agent confirms this.
 
-An error is not such a confirmation, with one exception for nodes on which the agent cannot work. A resource that was never started or
-found running on a node counts as stopped there if the agent is not installed, if *monitor* exits with 5, or if *monitor* exits with 2 to
-6 and *stop* then exits with 2, 5 or 6.
+An error from the agent does not count as confirmation that the resource has stopped. There is one exception, for nodes on which the agent
+cannot work. If the resource was never started or found running on a node, it counts as stopped there in these cases:
+
+- The agent is not installed.
+- The *monitor* action exits with status 5.
+- The *monitor* action exits with a status from 2 to 6, and the *stop* action then exits with status 2, 5 or 6.
 
 # ENVIRONMENT
 

@@ -12,14 +12,14 @@ This page describes how a failure becomes a notification, and then lists the set
 # SERVICE STATES
 
 A watched service has a separate state on each host. The service is *down* when any of its health checks is down, and *up* when all of them
-are up. Otherwise it keeps its previous state. A service that has not been checked is *unknown*.
+are up. In any other case, the service keeps its previous state. A service that has not been checked is *unknown*.
 
-When a node takes over a watch, it shows a service as unknown until its own checks find the service up. A service that was down stays down,
-with its original failure time, until it is found to be up.
+When a node takes over a watch, that node shows each service as unknown until its own checks find the service up. A service that was down
+stays down, with its original failure time, until it is found to be up.
 
-A service that was up also becomes *unknown* when a check cannot be performed *fall* times in a row. This happens, for example, when a
-plugin returns UNKNOWN or has been uninstalled, or when a certificate file is unreadable. haven sends a notification in this case, because a
-failure of the service would now go unnoticed.
+A service that was up also becomes *unknown* when a check cannot be performed several times in a row. The check's *fall* setting gives the
+number of times. This happens, for example, when a plugin returns UNKNOWN or has been uninstalled, or when a certificate file is unreadable.
+haven sends a notification in this case, because a failure of the service would now go unnoticed.
 
 # WHEN NOTIFICATIONS ARE SENT
 
@@ -27,36 +27,37 @@ An alert sends one *down* notification for the failure of a watched service, as 
 
 - The failure has lasted as long as the alert's *after* and *unacknowledged* settings require.
 - The current time is within a *period* of the service and within a *period* of the alert.
-- Nothing that the service *depends* on is failing.
+- No dependency of the service (see the *depends* setting) is failing.
 - The service is neither silenced nor disabled, and nobody has acknowledged the failure.
 - The service is not *flapping*.
 
-The failure of a dependency may be detected later than the failure of the service. The notification is therefore delayed until the slowest
-check of the dependencies would also have failed. When a dependency recovers, the dependent service is given the time that its own checks
-need to find it up. If the watch moves to another node during either delay, that node starts the delay again.
+The failure of a dependency may be detected later than the failure of the service. The notification is therefore delayed for as long as the
+slowest check of the dependencies needs to detect a failure. When a dependency recovers, the notification is delayed for as long as the
+checks of the dependent service need to find that service up. If the watch moves to another node during either delay, the delay starts again
+on the new node.
 
 After *down*, the alert sends these notifications:
 
-- *failing*, each time the interval *every* has passed, until the failure is acknowledged.
+- *failing*, as a reminder at the interval given by the *every* setting, until the failure is acknowledged.
 - *acknowledged*, when an operator acknowledges the failure.
 - *up*, when the service recovers, provided that the alert reported the failure and its *on* setting includes *up*. Periods, dependencies,
   silencing, disabling and acknowledgements do not suppress this notification.
 
-A service that becomes unknown causes an *unknown* notification under the same rules. *up* or *down* follows when the service can be checked
-again.
+A service that becomes unknown causes an *unknown* notification under the same rules. An *up* or *down* notification follows when the
+service can be checked again.
 
 Events of nodes and groups are reported when they occur: *down*, *up*, *moved*, *split*, *blocked*, *fenced* and *quorum*. An alert that
 sets *unacknowledged* does not report these events.
 
 # BATCHING AND RATE LIMITS
 
-One mail or webhook request contains all notifications that arrive within *gather*. A failed network switch therefore causes one message,
-even if no *depends* setting describes the dependency. Programs are called once for each notification, and the system log receives one entry
-for each notification.
+One mail or webhook request contains all notifications that arrive within the batching window (the *gather* setting). A failed network
+switch therefore causes one message, even if no *depends* setting describes the dependency. Programs are called once for each notification,
+and the system log receives one entry for each notification.
 
-When an alert has sent as many messages as *most* allows, further notifications wait and are then combined into one message. Informational
-notifications (*up*, *moved* and *acknowledged*) may use only three quarters of the limit, and failures are sent first. This keeps the
-startup of a large cluster from holding back the report of a later failure.
+When an alert has sent as many messages as its rate limit (the *most* setting) allows, further notifications wait and are then combined into
+one message. Informational notifications (*up*, *moved* and *acknowledged*) may use only three quarters of the limit, and failures are sent
+first. As a result, the many notifications at the startup of a large cluster cannot delay the report of a later failure.
 
 # DELIVERY, RETRIES AND FAILOVER
 
@@ -67,25 +68,26 @@ If delivery fails, for example because the mail server is down or the program fa
 second and doubles up to 15 minutes. *haven status* shows what is pending and why.
 
 A new leader waits at least one second, so that the previous leader can report what it has delivered. A node that has seen no leader for ten
-seconds delivers the notifications that no other node has.
+seconds delivers those pending notifications that exist only on that node.
 
 A message that is rejected permanently is not sent again in the same form. A permanent rejection is a 5xx reply from a mail server after the
 message body, or a 4xx status from a webhook that concerns the message itself. haven sends the other notifications without the rejected one,
-and sends the rejected one without its text.
+and then sends the rejected notification separately, without its text.
 
 If a mail server temporarily rejects one recipient, for example because the mailbox is full, the other recipients still receive the mail.
 haven retries that recipient separately for five days. Both kinds of rejection appear in the log and as events.
 
 A duplicate is possible if the leader fails after the mail server has accepted a mail but before the other nodes are informed. This window
-is about one heartbeat long. The next leader then sends the mail again with the same Message-ID. Programs can recognize a duplicate by
-*HAVEN_ID*.
+is about one heartbeat interval long. The next leader then sends the mail again with the same Message-ID. Programs can recognize a duplicate
+by *HAVEN_ID*.
 
 After a failover, counters and timers continue where the previous node left off, based on the clocks of both nodes. This applies to the
-consecutive failures for *after*, to *every* and *most*, and to the state changes for *flapping*.
+count of consecutive failures (the *after* setting), the reminder interval (*every*), the rate limit (*most*), and the count of state
+changes (*flapping*).
 
-At most 512 notifications can be pending. When the queue is full, one is dropped for each new one. Retries for a single recipient are
-dropped first, then the oldest informational notifications, then the oldest failures. Each drop is logged, and *HAVEN_DROPPED* gives the
-number.
+At most 512 notifications can be pending. When the queue is full, each new notification causes a queued notification to be dropped. Retries
+for a single recipient are dropped first, then the oldest informational notifications, then the oldest failures. Each drop is logged, and
+*HAVEN_DROPPED* gives the number of dropped notifications.
 
 # JSON
 
@@ -114,16 +116,16 @@ same state: which services have failed and since when, who acknowledged the fail
 lists all watched services. See also *WHEN NOTIFICATIONS ARE SENT*.
 
 *hosts* = _LIST_
-	Hosts to monitor. Each service is checked on each host. A host is an IP address, or a name if the checks accept names, as a url does.
-	Required.
+	Hosts to monitor. Each service is checked on each host. A host is given by its IP address. A host name is allowed if the checks accept
+	names, as the *url* setting of an HTTP check does. Required.
 
 *on* = _PLACE_
 	Node that runs the checks: *leader* for the cluster leader, or *"group NAME"* for the node that runs that group. Default: leader.
 
 *depends* = _LIST_
-	Services through which the hosts are reached, each written as _WATCH_:_SERVICE_ or _WATCH_:_SERVICE_@_HOST_. Failures in this watch are
-	not reported while a dependency is failing. A dependency is failing if it is down on all of its hosts (or on the named host), or if one
-	of its own dependencies is failing. Default: none.
+	Services that must work for these hosts to be reachable, such as a router, each written as _WATCH_:_SERVICE_ or
+	_WATCH_:_SERVICE_@_HOST_. Failures in this watch are not reported while a dependency is failing. A dependency is failing if it is down
+	on all of its hosts (or on the named host), or if one of its own dependencies is failing. Default: none.
 
 ## watch service
 
@@ -142,8 +144,8 @@ brackets automatically.
 	Dependencies of this service only. The syntax and effect are those of *depends* in *watch*. Default: none.
 
 *flapping* = "_NUMBER_ in _TIME_"
-	Flap detection. A service that changes state _NUMBER_ times within _TIME_ is flapping. This is reported once. Nothing more is reported
-	until the state has been stable for _TIME_. Range of _NUMBER_: 1 to 16. Default: 6 in 10m.
+	Flap detection. A service that changes state _NUMBER_ times within _TIME_ is flapping. Flapping is reported once. Nothing more is
+	reported until the state has been stable for _TIME_. Range of _NUMBER_: 1 to 16. Default: 6 in 10m.
 
 ## alert
 
@@ -180,8 +182,8 @@ succeeds; see *DELIVERY, RETRIES AND FAILOVER*. The following settings apply to 
 *after* = _NUMBER_, _TIME_ or *"*_NUMBER_ *in* _TIME_*"*
 	Threshold for reporting the failure of a watched service. It has three forms:
 
-	- _NUMBER_ (1 to 1000): one of the service's checks has failed this many times in a row. Individual probes are counted, and the
-	  check's *fall* is the effective minimum.
+	- _NUMBER_ (1 to 1000): one of the service's checks has failed this many times in a row. Individual probes are counted. A value below
+	  the check's *fall* setting has the same effect as that setting.
 	- _TIME_: the failure has lasted this long.
 	- "_NUMBER_ in _TIME_" (1 to 16 failures): the failures need not be consecutive. With *"3 in 30m"*, a failing service is reported once
 	  it has failed three times within half an hour, like *alertafter 3 30m* in mon. This count restarts when another node takes over the

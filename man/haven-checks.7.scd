@@ -12,15 +12,16 @@ A health check probes a service repeatedly to find out whether it works. Checks 
 check KIND { setting = value }
 ```
 
-All checks of a node run in one unprivileged process, _haven-checker_, except that each director has a separate process for its checks. No check waits for another. Responses are parsed only in the checker,
-and within fixed limits: 64 KiB of headers, 1 MiB of body, and *timeout*.
+All checks of a node run in one unprivileged process, _haven-checker_, except that each director has a separate process for its checks. No check waits for another. Responses are parsed only in the checker
+process. A response is limited to 64 KiB of headers and 1 MiB of body, and must arrive within the check's *timeout*.
 
 ## States
 
-A check is _unknown_ until *rise* consecutive successes make it _up_ or *fall* consecutive failures make it _down_.
+A check starts in the state _unknown_. It becomes _up_ after the number of consecutive successes given by the *rise* setting, and _down_
+after the number of consecutive failures given by the *fall* setting.
 
-A local error, such as no free file descriptor, a missing source address or a checker that is not running, is not a failure of the service and leaves the state unchanged. After *fall* consecutive local
-errors, the check becomes _unknown_. A probe is repeated if the node itself hung during it.
+A local error, such as no free file descriptor, a missing source address or a checker that is not running, is not a failure of the service and leaves the state unchanged. When the number of consecutive
+local errors reaches the *fall* setting, the check becomes _unknown_. A probe is repeated if the node itself hung while the probe was running.
 
 When a group has just started, a refused connection does not count as a failure of the group. This grace period ends when the check is up for the first time, or when the longest *start-timeout* of the
 group's services expires.
@@ -42,8 +43,8 @@ group's services expires.
 ## Host names
 
 A _HOST_ is an IP address or a host name. A name is resolved before each probe, within *timeout*, according to the system configuration (_/etc/hosts_, _/etc/resolv.conf_). If *source* is set, only
-addresses of the same family are used. Several addresses are tried in turn, each with its share of the remaining time, until one accepts the connection. The connectionless checks *icmp*, *dns*, *sip* and
-*radius* try the next address only if the previous one is unreachable.
+addresses of the same family are used. If the name has several addresses, they are tried in turn until one accepts the connection. Each address gets a share of the remaining time. The connectionless checks
+*icmp*, *dns*, *sip* and *radius* try the next address only if the previous one is unreachable.
 
 The check fails if the name has no address (*name-not-found*) or the name servers do not respond (*no-lookup*), even though the service itself may be healthy. Use IP addresses to avoid this dependency.
 
@@ -70,18 +71,18 @@ These settings apply to all check types.
 	Name that distinguishes the check from others in the same section. Default: the check type.
 
 *penalty* = _NUMBER_
-	For checks in a *node* section only. While the check is down, the node remains eligible to run groups, but its *preference* in each group is lowered by this amount. With 0, the node becomes ineligible
-	instead. Range: 0 to 1000. Default: 0.
+	For checks in a *node* section only. While the check is down, the node remains eligible to run groups, but its *preference* in each
+	group is lowered by this amount. With the value 0, a check that is down makes the node ineligible instead. Range: 0 to 1000. Default: 0.
 
 *interval* = _TIME_
-	Time between probes. A probe may be delayed by a twentieth of the interval, at most 100ms, so that many probes can start together. Range: 50ms to 24h. Default: 1s.
+	Time between probes. A probe may be delayed by up to 5% of the interval, but by no more than 100ms, so that many probes can start together. Range: 50ms to 24h. Default: 1s.
 
 *quick* = _TIME_
-	Time between probes while the latest result disagrees with the state, or there is no state yet. This detects a change in less than *fall* or *rise* full intervals. It must not exceed *interval*; in a
-	director's pool, a longer value has no effect. Range: 50ms to 24h. Default: the value of *interval*.
+	Shorter time between probes, used while the check has no state yet or while the latest result differs from the current state. A state change is then detected sooner than at the normal interval. The value
+	must not exceed *interval*. In a director's pool, a longer value is accepted but has no effect. Range: 50ms to 24h. Default: the value of *interval*.
 
 *timeout* = _TIME_
-	Time after which a probe fails. It must not exceed *interval*, except in a director's pool. Range: 10ms to 1h. Default: 1s. If *interval* is shorter than that, the default is *interval*.
+	Time after which a probe fails. It must not exceed *interval*, except in a director's pool. Range: 10ms to 1h. Default: 1s. If *interval* is shorter than 1s, the default is *interval*.
 
 *fall* = _NUMBER_
 	Number of consecutive failures after which the check is down. Range: 1 to 64. Default: 3.
@@ -134,13 +135,13 @@ Fetches a URL, using a new connection for each probe. The response is not decomp
 	Accepted status codes, each a code such as 200 or a range such as 200-399. At most 8. Default: 200-399.
 
 *expect* = _REGEX_
-	Expression that the first MiB of the body must match. If the first 64 KiB match an expression that is not in Perl syntax, the rest is not read. Default: any body is accepted.
+	Expression that the first MiB of the body must match. If the first 64 KiB already match, the rest of the body is not read, unless the expression uses Perl syntax. Default: any body is accepted.
 
 *redirect* = *stay*|*follow*
-	*stay* evaluates a redirect response itself. *follow* follows up to 5 redirects and evaluates the final response. Default: stay.
+	With *stay*, the check does not follow a redirect, and evaluates the redirect response. *follow* follows up to 5 redirects and evaluates the final response. Default: stay.
 
 *version* = *1.1*|*2*
-	HTTP version. *2* is negotiated by ALPN for https and used directly for http; any other version then fails. Default: 1.1.
+	HTTP version. *2* is negotiated by ALPN for https and used directly for http; the check then fails if the server responds with another version. Default: 1.1.
 
 *verify* = yes|no
 	For https, whether the server certificate must be valid for the host in *url*. Default: no.
@@ -197,7 +198,7 @@ Performs a TLS handshake and inspects the server certificate. A certificate that
 
 ## check dns
 
-Queries a name server. The query is repeated if no response arrives within a third of *timeout*, and over TCP if the response is truncated.
+Queries a name server. The query is repeated if no response arrives within a third of *timeout*. If the response is truncated, the query is repeated over TCP.
 
 *address* = _HOST_
 	Name server to query. Required.
@@ -216,7 +217,7 @@ Queries a name server. The query is repeated if no response arrives within a thi
 	first string for TXT. At most 16. Default: any answer is accepted, but there must be one.
 
 *others* = yes|no
-	Whether other answers may accompany one that is in *expect*. For example, an SPF record is one of several TXT records. Default: no.
+	Whether the response may contain additional answers, as long as one answer is listed in *expect*. For example, an SPF record is one of several TXT records. Default: no.
 
 ## check command
 
@@ -225,8 +226,8 @@ _/dev/null_. The only privilege that it can gain from its executable file is CAP
 the environment, so put passwords in a file that the command reads.
 
 haven shows the first line of standard output or, if there is none, of standard error. For *mon* monitors the two streams are merged. Further output is read and discarded, up to a limit of 16 MiB. When
-*timeout* expires, the command's session receives SIGTERM, and SIGKILL one second later. Processes that a command leaves behind are killed. While a command that cannot be killed still exists, the check
-starts no other.
+*timeout* expires, the command's session receives SIGTERM, and SIGKILL one second later. Processes that a command leaves behind are killed.
+If a command cannot be killed, the check starts no new command until the old one has exited.
 
 At most 512 commands run at the same time. Exceeding this limit is a local error, and so is a program that cannot be started. On a busy machine, a command seldom finishes within the default *timeout* of
 one second, so set a longer one.
@@ -242,8 +243,8 @@ one second, so set a longer one.
 	Default: exit.
 
 *hosts* = _LIST_
-	Hosts to append to the arguments. If this is not set in a *watch* or a pool, the host being checked is appended, unless the command contains *%h*. With *style* = mon, that host is appended even then.
-	Write {} to append nothing. At most 64. Default: none.
+	Hosts to append to the arguments. In a *watch* or a pool, if *hosts* is not set, the host being checked is appended, unless the command contains *%h*. With *style* = mon, that host is appended even if the
+	command contains *%h*. Write {} to append nothing. At most 64. Default: none.
 
 *warning* = *works*|*fails*
 	How a Nagios WARNING counts. *works*: as a success, with its message shown. *fails*: as a failure (reason *limit*). Default: works.
@@ -253,8 +254,8 @@ one second, so set a longer one.
 
 *weight* = *yes*|*no*
 	Whether the command sets the weight of a real server; ignored outside a director. The first line of output begins with a percentage of the server's configured weight, such as _75%_. The rest of the
-	line is informational. 0% stops new connections to the server but is not a failure. If several checks report a weight, the lowest applies. Without a number, or with *no*, the server has its full
-	weight. Default: no.
+	line is informational. 0% stops new connections to the server but is not a failure. If several checks report a weight, the lowest
+	applies. If the output does not begin with a number, or if this setting is *no*, the server has its full weight. Default: no.
 
 ## check file
 
@@ -271,8 +272,8 @@ Checks that a file exists and, optionally, that it is recent and large enough. T
 
 ## check heartbeat
 
-Detects a program that hangs. The program regularly updates the modification time of a file, with _haven_beat()_ from libhaven, *touch*(1) or any other method. If the updates stop for too long, the check
-is down and its group is restarted or moved, even though the process exists and its port is open. The file is examined as the checker user.
+Detects a program that hangs. The monitored program must regularly update the modification time of a file, with _haven_beat()_ from libhaven, *touch*(1) or any other method. If the updates stop for too
+long, the check is down and its group is restarted or moved, even though the process exists and its port is open. The file is examined as the checker user.
 
 *path* = _PATH_
 	File that the program updates, preferably on a memory file system, such as _/run/shop/alive_. Required.
@@ -294,7 +295,7 @@ Checks the free space of a file system.
 	Minimum free inodes, in percent. A file system that does not count inodes always passes. Range: 0 to 100. Default: 0.
 
 *space* = _BYTES_
-	Minimum free space as an absolute size. The suffixes K, M, G and T are powers of 1024. *free* applies as well; set *free = 0* to use this limit alone. Default: 0.
+	Minimum free space as an absolute size. The suffixes K, M, G and T are powers of 1024. The percentage in the *free* setting applies as well. Set *free = 0* to use only the absolute limit. Default: 0.
 
 ## check load
 
@@ -344,10 +345,10 @@ Logs in to an FTP server. If *path* is set, the file is downloaded over a passiv
 	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Encryption: none, after the greeting, or from the first byte. With *tls*, set *port* to the server's TLS port. Default: none.
+	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With the value *tls*, set *port* to the server's TLS port. Default: none.
 
 *server-name* = _NAME_
-	Server name to request in TLS (SNI), if *address* is an IP address or a different name. Default: none.
+	Server name to request in TLS (SNI). Set it if *address* is an IP address or differs from the name of the server. Default: none.
 
 *days* = _NUMBER_
 	Minimum number of days until the certificate expires. Range: 0 to 1000. Default: 0.
@@ -382,10 +383,10 @@ if that login is rejected.
 	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Encryption: none, after the greeting, or from the first byte. With *tls*, set *port* to the server's TLS port. Default: none.
+	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With the value *tls*, set *port* to the server's TLS port. Default: none.
 
 *server-name* = _NAME_
-	Server name to request in TLS (SNI), if *address* is an IP address or a different name. Default: none.
+	Server name to request in TLS (SNI). Set it if *address* is an IP address or differs from the name of the server. Default: none.
 
 *days* = _NUMBER_
 	Minimum number of days until the certificate expires. Range: 0 to 1000. Default: 0.
@@ -413,10 +414,10 @@ Checks that an IMAP server sends its greeting and responds to NOOP.
 	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Encryption: none, after the greeting, or from the first byte. With *tls*, set *port* to the server's TLS port. Default: none.
+	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With the value *tls*, set *port* to the server's TLS port. Default: none.
 
 *server-name* = _NAME_
-	Server name to request in TLS (SNI), if *address* is an IP address or a different name. Default: none.
+	Server name to request in TLS (SNI). Set it if *address* is an IP address or differs from the name of the server. Default: none.
 
 *days* = _NUMBER_
 	Minimum number of days until the certificate expires. Range: 0 to 1000. Default: 0.
@@ -445,10 +446,10 @@ then gives the reason _denied_.
 	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Encryption: none, after the greeting, or from the first byte. With *tls*, set *port* to the server's TLS port. Default: none.
+	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With the value *tls*, set *port* to the server's TLS port. Default: none.
 
 *server-name* = _NAME_
-	Server name to request in TLS (SNI), if *address* is an IP address or a different name. Default: none.
+	Server name to request in TLS (SNI). Set it if *address* is an IP address or differs from the name of the server. Default: none.
 
 *days* = _NUMBER_
 	Minimum number of days until the certificate expires. Range: 0 to 1000. Default: 0.
@@ -476,11 +477,11 @@ Queries an LDAP server for one entry, which must exist.
 	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
 
 *tls* = *none*|*starttls*|*tls*
-	Encryption: none, by a StartTLS request, or from the first byte. *tls* needs a different *port*, usually 636. *starttls* is rejected if haven was built with libcurl 7.87 to 8.5 (Debian 12), in which it
-	is broken. Default: none.
+	Encryption mode: *none* for no encryption, *starttls* to start TLS with a StartTLS request, or *tls* for TLS from the first byte. The value *tls* needs a different *port*, usually 636. *starttls* is
+	rejected if haven was built with libcurl 7.87 to 8.5 (Debian 12), because StartTLS for LDAP is broken in these versions. Default: none.
 
 *server-name* = _NAME_
-	Server name to request in TLS (SNI), if *address* is an IP address or a different name. Default: none.
+	Server name to request in TLS (SNI). Set it if *address* is an IP address or differs from the name of the server. Default: none.
 
 *verify* = yes|no
 	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
@@ -493,7 +494,7 @@ Queries an LDAP server for one entry, which must exist.
 
 ## check redis
 
-Checks that a Redis server responds to PING with PONG. A server that is still loading its data, or requires a password that was not given, fails.
+Checks that a Redis server responds to PING with PONG. The check fails if the server is still loading its data, or if it requires a password that was not given.
 
 *address* = _HOST_
 	Server to connect to. Required.
@@ -511,7 +512,7 @@ Checks that a Redis server responds to PING with PONG. A server that is still lo
 	Encryption: none, or TLS from the first byte. Default: none.
 
 *server-name* = _NAME_
-	Server name to request in TLS (SNI), if *address* is an IP address or a different name. Default: none.
+	Server name to request in TLS (SNI). Set it if *address* is an IP address or differs from the name of the server. Default: none.
 
 *verify* = yes|no
 	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
@@ -604,11 +605,11 @@ server's error message.
 ## check trap
 
 A passive check: another program does the monitoring and reports the result in a *mon*(8) trap, for example with mon's trap.alert or from *bash*(1) (see *EXAMPLES*). Each probe evaluates the latest trap.
-_sta_ 0 is success, any other value is failure, and _sum_ is shown as the message. Traps must reach the node that runs the check, so send them to all nodes, or to the virtual IP of the group that the
-*watch* runs with.
+The value 0 in the trap's _sta_ field means success, and any other value means failure. The _sum_ field is shown as the message. Traps must
+reach the node that runs the check, so send them to all nodes, or to the virtual IP of the group that the *watch* runs with.
 
-There is no result before the first trap. The latest trap survives a restart of the checker. In a *watch*, it is also passed to the next node that runs the watch, so *within* and *lasts* keep counting.
-*haven checks --try* waits up to *timeout* for a trap. Traps, including the password, are not encrypted, and the sender address of a UDP datagram can be forged.
+There is no result before the first trap. The latest trap survives a restart of the checker. In a *watch*, the latest trap is also passed to the next node that runs the watch, so the timers of the *within*
+and *lasts* settings continue. *haven checks --try* waits up to *timeout* for a trap. Traps, including the password, are not encrypted, and the sender address of a UDP datagram can be forged.
 
 *group* = _NAME_
 	Group that the trap must name (_grp_). Required.
@@ -617,7 +618,7 @@ There is no result before the first trap. The latest trap survives a restart of 
 	Service that the trap must name (_svc_). Required.
 
 *address* = _HOST_
-	Sender from which traps are accepted. If this is not set in a *watch*, it is the watched host. Default: any sender.
+	Sender from which traps are accepted. In a *watch*, the watched host is used if *address* is not set. Default: any sender.
 
 *port* = _NUMBER_
 	Local UDP port to listen on. If *source* is set, the check listens only on that address. Range: 1 to 65535. Default: 2583.
@@ -658,8 +659,8 @@ ignored.
 ## check radius
 
 Checks that a RADIUS server accepts a password login (PAP, RFC 2865). The request is retransmitted after 500 ms, 1 s and 2 s, and then every 4 s. The server must list this node's address as a client. The
-request is signed (Message-Authenticator), and the response must be signed too. If only other responses arrive, the probe ends with the reason *bad-answer*. Most servers ignore a client with the wrong
-secret, which gives the reason *silent*.
+request is signed (Message-Authenticator), and the response must be signed too. If no correctly signed response arrives, but other responses
+do, the probe ends with the reason *bad-answer*. Most servers ignore a client with the wrong secret, which gives the reason *silent*.
 
 *address* = _HOST_
 	Server to connect to. Required.

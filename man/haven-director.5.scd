@@ -14,7 +14,7 @@ The director on the node that runs the group is the _active director_. The direc
 directors_. The _table_ is the kernel's list of virtual services and their real servers.
 
 Every node of the group runs health checks on the real servers continuously. A server that fails is removed from the table, and a node that
-takes over already knows which servers are healthy. A server that has not been checked yet is used.
+takes over already knows which servers are healthy. A server that has not been checked yet is treated as healthy.
 
 Write the director before the *address* resources of the group, so that the table is in place before packets arrive at the virtual IP
 addresses. With IPVS, a node that is eligible to take over already has the table (see *FAILOVER*).
@@ -28,8 +28,8 @@ addresses. With IPVS, a node that is eligible to take over already has the table
 
 *direct*
 	Direct routing. The director forwards packets unchanged to a server on the same network. The server replies to the client directly,
-	from the virtual IP address. The server must have that address on its loopback interface and must not advertise it. If haven also runs
-	on the server, the *realserver* resource sets this up. The server must use the same port as the virtual service.
+	from the virtual IP address. The server must have the virtual IP address on its loopback interface and must not answer ARP requests for
+	it. If haven also runs on the server, the *realserver* resource sets this up. The server must use the same port as the virtual service.
 
 *tunnel*
 	Like *direct*, but the packets are encapsulated (*ipip*, *gue* or *gre*), so the server can be on any network. The server decapsulates
@@ -43,9 +43,9 @@ resource *realserver* _ADDRESS_ and the service. The other group contains the *d
 Both the active and the standby director then act as real servers. The virtual IP address is always on the loopback interface of both
 nodes. On the active director it is also on the network interface, and only that node answers ARP requests and neighbor solicitations.
 
-While such a node is the standby director, its table lists the node itself as the only server of that service. Otherwise the standby
-director would balance the packets from the active director a second time, and the two would send packets back and forth. A node
-recognizes itself among the real servers by the addresses of its interfaces and by its *realserver* resources.
+On the standby director, the table lists only the local node as a real server for that service. Otherwise the standby director would balance
+the packets from the active director a second time, and the two would send packets back and forth. A node recognizes itself among the real
+servers by the addresses of its interfaces and by its *realserver* resources.
 
 Before *realserver* adds the address, it raises *net.ipv4.conf.all.arp_ignore* to 1 and *arp_announce* to 2. When the last *realserver*
 resource on a node stops, it restores the previous values, even after a crash. If the address is removed or a value is lowered while the
@@ -56,8 +56,8 @@ resource runs, haven restores it within 10 seconds. For tunnels, the tunnel inte
 A server is healthy while all checks of its pool are up for that server. With *failed = remove*, a failed server is removed from the table.
 With *failed = quiesce*, it is _quiesced_: it stays in the table with weight 0.
 
-A virtual service goes down when fewer than *quorum-down* of its servers are healthy. It comes up again when *quorum* servers are healthy.
-Drained servers do not count. This quorum is unrelated to the cluster quorum.
+A virtual service goes down when the number of its healthy servers falls below the *quorum-down* setting. It comes up again when that number
+reaches the *quorum* setting. Drained servers do not count. This quorum is unrelated to the cluster quorum.
 
 While a service that has a *fallback* is down, the fallback server receives the new connections, and the remaining healthy servers finish
 their open connections. Without a fallback, the remaining healthy servers continue to receive connections.
@@ -67,22 +67,23 @@ Draining applies only to the node on which you run the command, so run it on the
 
 # PERSISTENT AND UDP CLIENTS
 
-IPVS remembers the server to which it sent a client. It remembers a client of a persistent service for *persistence* seconds. It remembers
-a UDP client that sends from one port for five minutes after the last packet. By default, the kernel keeps sending such a client to the
-same server even if that server has failed or is drained.
+IPVS remembers the server to which it sent a client. For a persistent service, IPVS keeps this assignment for the time given by the
+*persistence* setting. For a UDP client that sends from one port, it keeps the assignment for five minutes after the last packet. By
+default, the kernel keeps sending such a client to the same server even if that server has failed or is drained.
 
 To prevent this, a director sets *net.ipv4.vs.expire_nodest_conn* and *net.ipv4.vs.expire_quiescent_template* to *1*. The effects are:
 
-- When a server is removed from the table, both types of client move to another server immediately.
+- When a server is removed from the table, both persistent clients and UDP clients move to another server immediately.
 - When a server is drained or quiesced, a persistent client moves with its next connection. Open connections continue.
-- A drained server keeps a UDP client that continues to send from the same port.
+- A UDP client stays on a drained server as long as it continues to send from the same port.
 
-A failed server is removed from a UDP service even with *failed = quiesce*, because a UDP client never opens a new connection. Services
-with *one-packet* are the exception.
+A failed server is removed from a UDP service even with *failed = quiesce*, because a UDP client never opens a new connection. This does not
+apply to services that have the *one-packet* setting.
 
 Both kernel settings affect every user of IPVS in the network namespace. haven sets them once, when it creates the first table after IPVS
 was loaded, and does not reset them on exit. To keep persistent clients on a drained server until their session ends, set
-*expire_quiescent_template* to *0* afterwards. haven leaves that value unchanged until the machine is rebooted or the module is reloaded.
+*expire_quiescent_template* to *0* after haven has set it. haven leaves that value unchanged until the machine is rebooted or the module is
+reloaded.
 
 # TABLE OWNERSHIP
 
@@ -90,8 +91,8 @@ haven owns the virtual services that are named in the configuration. Every ten s
 configuration, reverts outside changes, and logs that it did so. Other virtual services are left alone, unless *sweep = yes*.
 
 When the group is stopped with *haven stop*, its virtual services are removed on all nodes, and nothing else is removed. The services are
-also removed from a node that is put in standby mode (*haven standby*) and from a node on which haven stops. With IPVS, a director whose
-group moves to another node keeps the services in its table.
+also removed from a node that is put in standby mode (*haven standby*) and from a node on which haven stops. With IPVS, when the group moves
+to another node, the previous node keeps the virtual services in its table.
 
 A reload applies only the differences. Connections to servers that remain in the configuration are not affected.
 
@@ -113,7 +114,8 @@ node. The director reads the file once it has been corrected.
 
 With IPVS, every node that is eligible to take over keeps the table in its kernel, based on its own health checks. On such a node,
 *haven lvs* reports that the director is ready to take over. No client packets reach this table, because the virtual IP addresses are on
-another node. The exception is a connection that the standby node itself makes to a virtual service: it goes directly to a real server.
+another node. The exception is a connection that the standby node itself makes to a virtual service: that connection goes directly to a real
+server.
 
 If a standby node has the virtual IP address for any reason other than its own *realserver* resource, the service is left out of that
 node's table. *haven lvs* reports this.
@@ -126,8 +128,8 @@ A connection is synchronized when it is established, so that new connections als
 is in use. Each update takes about 40 bytes. For this purpose haven sets *net.ipv4.vs.sync_threshold* to *0 0*, *sync_refresh_period* to
 *10* and *sync_retries* to *1*.
 
-A standby director that returns does not receive the updates that it missed. A connection that was opened during its absence is
-synchronized when the connection is next used. To let active connections survive a failback too, delay the failback by 15 seconds
+When a standby director comes back after an outage, it does not receive the updates that it missed. A connection that was opened during the
+outage is synchronized the next time it carries traffic. To let active connections survive a failback too, delay the failback by 15 seconds
 (*failback = after 15s*).
 
 The schedulers *sh* and *mh* choose the same server for the same client on every director. If any service uses one of them, haven sets
@@ -141,18 +143,19 @@ nftables table, _haven.GROUP.DIRECTOR_. It requires a kernel with nftables and c
 settings, health checks and commands are the same as with IPVS, with these exceptions:
 
 - The schedulers are *rr*, *wrr* (the default), *sh* and *mh*, because nftables does not count connections. *sh* and *mh* are identical:
-  both use a hash of the client address that moves few other clients when a server is added or removed.
+  both use a consistent hash of the client address, so adding or removing a server reassigns few of the other servers' clients.
 - *haven check* rejects firewall marks, services on all ports, *one-packet*, *persistence-engine*, *connections*, direct routing and
-  tunnels. With *backend = auto*, these are rejected when the director starts, and only if it selects nftables. In that case the schedulers
-  *lc*, *wlc*, *sed* and *nq* distribute connections by weight.
+  tunnels. With *backend = auto*, these features are rejected only when the director starts and selects nftables. If *auto* selects
+  nftables, the schedulers *lc*, *wlc*, *sed* and *nq* are accepted, but they distribute connections only by weight.
 - A virtual service can have at most 1023 real servers, or 508 with *sh* and *mh*. A fallback server counts toward this limit.
 - A server with weight 0, whether drained or quiesced, keeps its connections. The connections of a removed server are terminated, and the
   client notices this when it sends its next packet. A persistent client of such a server is assigned to another server.
-- *sync-interface* is rejected, because connections are not synchronized. The node that takes over learns of each connection from its next
-  packet. A packet from the server is sufficient if that server belongs to only one service. With *sh* and *mh*, a packet from the client
-  is also sufficient. As a result, most TCP connections survive a failover with these two schedulers, and many survive with the others.
-  Connections do not survive with *masquerade* or with persistence.
-- A fallback on a loopback address means the director node itself. The fallback server must listen on all addresses of the node.
+- *sync-interface* is rejected, because connections are not synchronized. The node that takes over reconstructs each connection from the
+  next packet of that connection. A packet from the server is sufficient if that server belongs to only one service. With *sh* and *mh*, a
+  packet from the client is also sufficient. As a result, most TCP connections survive a failover with *sh* and *mh*, and many survive with
+  the other schedulers. Connections do not survive with *masquerade* or with persistence.
+- If the fallback is a loopback address, connections go to the director node itself. The fallback server must then listen on all addresses
+  of the node.
 - Packets and bytes are not counted. Connections are counted from the conntrack table (*net.netfilter*). Make sure that this table is large
   enough (*nf_conntrack_max*).
 
@@ -162,7 +165,7 @@ settings, health checks and commands are the same as with IPVS, with these excep
 
 *director* _NAME_ { } defines a load balancer. The kernel's table on a node is set up while the group runs there, and is updated according
 to the health checks of the pools. Write the director before the addresses of the group. The director then starts before packets arrive,
-and stops after they have ceased.
+and stops only after packets have stopped arriving.
 
 *backend* = _WORD_
 	Kernel facility that distributes the connections. *ipvs* selects IPVS. *nft* selects nftables, which is intended for kernels without
@@ -211,8 +214,8 @@ connection settings of a pool apply to every server in it that does not override
 
 A pool accepts the same health checks as a group (*check tcp* and so on), but each check is written once for all servers. Omit the address
 to connect to, and omit the port if it is the port of the server. In any other value, *%h* is replaced by the address of the server and
-*%p* by its port, as in url = "http://%h:%p/health". A server is healthy while all its checks are up. A server that has not been checked
-yet is used.
+*%p* by its port, as in url = "http://%h:%p/health". A server is healthy while all its checks are up. A server that has not been checked yet
+is treated as healthy.
 
 *forward* = _WORD_
 	Forwarding method. With *masq*, the director rewrites packets to the address and port of the server, and replies pass through the
@@ -238,8 +241,9 @@ yet is used.
 	Range: 0 to 1000000000. Default: 0.
 
 *connections-again* = _NUMBER_
-	Lower connection threshold. A server that has reached *connections* receives new connections again when it has no more than this
-	many. The value must not exceed *connections*. 0 means three quarters of *connections*. Range: 0 to 1000000000. Default: 0.
+	Lower connection threshold. A server that has reached the upper threshold (the *connections* setting) receives new connections again
+	when its connection count has fallen to this value. The value must not exceed *connections*. 0 means three quarters of *connections*.
+	Range: 0 to 1000000000. Default: 0.
 
 ## real
 
@@ -271,8 +275,9 @@ pool omits it too.
 	Range: 0 to 1000000000. Default: 0.
 
 *connections-again* = _NUMBER_
-	Lower connection threshold. A server that has reached *connections* receives new connections again when it has no more than this
-	many. The value must not exceed *connections*. 0 means three quarters of *connections*. Range: 0 to 1000000000. Default: 0.
+	Lower connection threshold. A server that has reached the upper threshold (the *connections* setting) receives new connections again
+	when its connection count has fallen to this value. The value must not exceed *connections*. 0 means three quarters of *connections*.
+	Range: 0 to 1000000000. Default: 0.
 
 ## virtual
 
@@ -291,8 +296,8 @@ all ports and requires *persistence*.
 
 *scheduler* = _NAME_
 	Algorithm that chooses the server for a new connection, given as the name of a kernel scheduler: *wlc*, *wrr*, *lc*, *rr*, *sed*,
-	*nq*, *sh*, *mh*, *dh*, *fo*, *ovf*, *lblc* or *lblcr*. With *sh*, *mh* and *dh*, IPVS assigns no server to a client whose server has
-	weight 0 (drained or quiesced). With *sh* and *mh*, the scheduler flag *fallback* assigns another server to such a client.
+	*nq*, *sh*, *mh*, *dh*, *fo*, *ovf*, *lblc* or *lblcr*. With *sh*, *mh* and *dh*, a client whose hash selects a server with weight 0
+	(drained or quiesced) is not served. With *sh* and *mh*, set the scheduler flag *fallback* to send these clients to another server.
 	Default: wlc; wrr with backend = nft.
 
 *scheduler-flags* = _LIST_
@@ -324,8 +329,8 @@ all ports and requires *persistence*.
 
 *failed* = _WORD_
 	Action for a server that fails its health checks. With *remove*, the server is removed from the table and its connections end. With
-	*quiesce*, the server stays in the table with weight 0 and receives no new connections. A UDP service without *one-packet* removes the
-	server in both cases. Default: remove.
+	*quiesce*, the server stays in the table with weight 0 and receives no new connections. For a UDP service without *one-packet*, the
+	server is removed regardless of this setting. Default: remove.
 
 *slow-start* = _TIME_
 	Time over which the weight of a recovered server rises to its configured value. Range: 0s to 1h. Default: 0s.

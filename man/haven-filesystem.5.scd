@@ -26,7 +26,7 @@ be powered off. The file system is never mounted on two nodes at once.
 ## filesystem
 
 *filesystem* _PATH_ in a group defines a file system that is mounted at _PATH_. haven creates the mount point if it does not exist.
-Remove the file system from _/etc/fstab_, or give it the *noauto* option there. See *NESTED MOUNT POINTS* for paths that contain one
+Remove the file system from _/etc/fstab_, or give it the *noauto* option there. See *NESTED MOUNT POINTS* if one mount point is below
 another.
 
 *device* = _PATH_
@@ -41,9 +41,10 @@ another.
 	Options for *mount*(8), such as "noatime,discard". Default: none.
 
 *guard* = _WORD_
-	How a node that is presumed to have failed is kept from writing. *cluster* requires proof that the node is powered off.
-	With *reservation*, the disk itself rejects the node's writes. *lease* requires the same proof as *cluster* and adds a disk
-	heartbeat. See *FENCING AND SPLIT BRAIN PROTECTION*. Default: cluster.
+	Selects how haven prevents writes from a node that is presumed to have failed. With *cluster*, another node mounts the file system only
+	after the failed node is confirmed to be powered off. With *reservation*, the disk itself rejects the failed node's writes. With
+	*lease*, haven requires the same confirmation as with *cluster*, and also uses a disk heartbeat. See
+	*FENCING AND SPLIT BRAIN PROTECTION*. Default: cluster.
 
 *lease* = _PATH_
 	The partition for the disk heartbeat of *guard = lease*. It must be empty, at least one megabyte in size, and visible to all
@@ -110,10 +111,10 @@ Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disa
 	Default: .nfs-NAME on the group's first file system.
 
 *lease* = _TIME_
-	The NFS lease time: how long a disconnected client keeps its locks. After that, programs that hold the locks get errors. After a
-	failover, the server grants new locks once all clients have reclaimed theirs. If a client does not return, the server waits for
-	the lease time plus 30 seconds (the grace period). A value below 10s is treated as 10s, because clients do not renew their leases
-	more often. A value above 2m is treated as 2m. Range: 5s to 1h. Default: 30s.
+	The NFS lease time: how long a disconnected client keeps its locks. When the lease expires, programs that hold the locks get errors.
+	After a failover, the server grants new locks once all clients have reclaimed theirs. If a client does not return, the server waits for
+	the lease time plus 30 seconds (the grace period). A value below 10s is treated as 10s, because clients do not renew their leases more
+	often. A value above 2m is treated as 2m. Range: 5s to 1h. Default: 30s.
 
 *monitor-interval* = _TIME_
 	The interval between health checks. If the server exits, haven notices immediately. Range: 1s to 24h. Default: 10s.
@@ -132,8 +133,8 @@ Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disa
 A group with a file system on a shared disk implicitly has *exclusive = data*. A cluster with an even number of nodes requires a strong
 arbiter (quorum tiebreaker) or fence devices, and *accept-split* is rejected.
 
-When the active node stops responding, another node mounts the disk only after the former is confirmed to be powered off. A *watchdog* or
-*fence* section provides this proof (see *haven.conf*(5)). Otherwise an operator must provide it with *haven confirm-off*.
+When the active node stops responding, another node mounts the disk only after the unresponsive node is confirmed to be powered off. A
+*watchdog* or *fence* section provides this proof (see *haven.conf*(5)). Otherwise an operator must provide it with *haven confirm-off*.
 
 ## SCSI reservations
 
@@ -142,18 +143,18 @@ other proof is needed that an unresponsive node is off, and failover does not wa
 write to the disk. Fibre Channel, SAS and iSCSI arrays can provide these reservations. *haven status* shows this mode as "protected by
 a SCSI reservation".
 
-- A two-node cluster needs a third vote for this (*arbiter* witness, disk, etcd or fence). With a weak arbiter, the two sides of a
-  network partition would keep taking the disk from each other. In that case, an unresponsive node is therefore powered off first, as
-  with *guard = cluster*.
+- A two-node cluster needs a third vote to fail over with reservations alone (*arbiter* witness, disk, etcd or fence). With a weak arbiter,
+  the two sides of a network partition would keep taking the disk from each other. With a weak arbiter, haven therefore powers off an
+  unresponsive node first, as with *guard = cluster*.
 - The file system needs a disk of its own, because a reservation covers the whole disk and not a partition.
 - A multipath device is reserved over all its paths, including paths that appear later.
 - Everything that the group writes must be on file systems with a reservation. If the group also contains a file system with another
-  *guard*, or a volume that a resource agent activates, proof that the node is off is required again.
+  *guard*, or a volume that a resource agent activates, failover still requires proof that the unresponsive node is off.
 - A node that loses its reservation stops the group immediately.
 - A machine on which the disk was mounted manually is locked out as well.
 - If the group stops while there is no proof that an unresponsive node has released the disk, the disk stays reserved, and no other
-  machine can write to it. The next start takes over the reservation. A stop releases it once that node has returned, or after
-  *haven confirm-off*.
+  machine can write to it. The node that next starts the group takes over the reservation. Stopping the group releases the reservation only
+  after the unresponsive node has returned, or after *haven confirm-off*.
 - All nodes must run a release that supports *guard = reservation* before you add it to the configuration. Change the setting only while
   the group is stopped.
 
@@ -166,9 +167,9 @@ With *guard = lease*, the node that has the file system mounted writes a heartbe
 Before a node of this or another cluster mounts the file system, it watches that partition for 1.5 seconds. It refuses to mount while
 another machine is writing heartbeats.
 
-This mode is meant for disks without reservations and for file systems without multiple mount protection, such as xfs. It does not lock
-out any machine. Proof that an unresponsive node is off is required, as with *guard = cluster*. If the heartbeat cannot be written, the
-file system stays mounted, and an event reports it as degraded.
+This mode is meant for disks without reservations and for file systems without multiple mount protection, such as xfs. It does not make the
+disk reject writes from any machine. Proof that an unresponsive node is off is required, as with *guard = cluster*. If the heartbeat cannot
+be written, the file system stays mounted, and an event reports it as degraded.
 
 ## Multiple mount protection in ext4
 
@@ -177,27 +178,27 @@ protection (MMP), run this command while the file system is unmounted:
 
 	tune2fs -O mmp -E mmp_update_interval=1 _DEVICE_
 
-haven then watches the MMP block for two seconds and refuses a disk that another machine has mounted. If the block was left by a node
-that is confirmed to be off, haven clears it. The kernel on its own would wait ten times as long. *haven status* shows which protections
-are in effect.
+haven then watches the MMP block for two seconds and refuses to mount a disk that another machine has mounted. If the MMP block was last
+written by a node that is confirmed to be off, haven clears the block. Without this step, the kernel would wait ten times as long before
+mounting. *haven status* shows which protections are in effect.
 
 # NESTED MOUNT POINTS
 
 A mount hides everything below its mount point, including other mounts. Within a group, list _/srv/data_ before _/srv/data/db_.
 
-If two groups have a node in common, *haven check* reports an error when a mount point of one contains a mount point of the other. The
-rule covers *filesystem*, *gluster* and the agent heartbeat:Filesystem. There are two exceptions:
+If two groups have a node in common, *haven check* reports an error when a mount point of one group is below a mount point of the other
+group. The rule covers *filesystem*, *gluster* and the agent heartbeat:Filesystem. There are two exceptions:
 
 - The group with the inner mount point names the other group in both *with* and *after*. If the other group runs *everywhere*, *after*
   is sufficient.
-- The groups are *apart*.
+- The *apart* setting keeps the two groups on different nodes.
 
 A mount point also must not contain a directory in which another group keeps data on each of its nodes: a *mirror*, the *data* directory
 of a database, or a Gluster brick.
 
-Symbolic links are resolved only on the node itself. haven therefore checks again at run time, and does not mount a *filesystem* above an
-existing mount. A node with such a mount is not eligible for the group until it is unmounted. Kernel interfaces that hold no data, such as
-rpc_pipefs, nfsd and proc, are exempt.
+Symbolic links are resolved only on the node itself. haven therefore checks again at run time, and does not mount a *filesystem* if that
+would hide an existing mount. The node is not eligible for the group until the existing mount is removed. Kernel interfaces that hold no
+data, such as rpc_pipefs, nfsd and proc, are exempt.
 
 A *filesystem* that another mount hides counts as failed. It cannot be unmounted, so the group is blocked until you
 unmount the file system that hides it.
@@ -223,8 +224,8 @@ file on every node with *lvmdevices --adddev* _DISK_.
 
 An encrypted device is open, as /dev/mapper/haven-..., while its file system is mounted. Every node needs the package _cryptsetup-bin_.
 
-The device needs no entry in _/etc/crypttab_. If such an entry has opened the device at boot, haven closes that mapping before opening
-its own, unless the mapping is in use. An event identifies the entry.
+The device needs no entry in _/etc/crypttab_. If such an entry has opened the device at boot, haven closes that mapping, unless it is in
+use, and then opens its own mapping. An event identifies the entry.
 
 The key is fetched when a node takes over, so a key server must remain available when the active node fails. By design, LUKS takes a
 second or two to process a passphrase.
@@ -243,7 +244,7 @@ the file system, the group moves to another node or waits for an operator.
 ## Busy file systems
 
 When a file system must be unmounted, haven lists the processes that have files open on it in *haven events*. It sends them SIGTERM, and
-SIGKILL five seconds later. Other processes are not affected. The same applies to processes that still use the file system after a lazy
+SIGKILL five seconds later. Other processes are not affected. haven also terminates processes that still use the file system after a lazy
 unmount (*umount -l*). haven also unmounts the file system in containers and services that have their own mount namespace.
 
 If the file system remains busy, the group is *blocked*, and the reason shows what is using the file system.
@@ -251,8 +252,9 @@ If the file system remains busy, the group is *blocked*, and the reason shows wh
 ## Manual mounts
 
 If the disk is mounted manually on a node that does not run the group, *haven events* and *haven status* report it, but haven leaves the
-mount in place. A file system is destroyed if two machines write to it. As long as such a mount is writable, no other node starts
-this file system or the resources after it, except to restart them where they are running. Manual mounts on standby nodes are unmounted when havend starts and when maintenance ends.
+mount in place. A file system is destroyed if two machines write to it. As long as the manual mount is writable, no other node starts this
+file system or the resources that follow it in the group. A node on which these resources are already running may still restart them. Manual
+mounts on standby nodes are unmounted when havend starts and when maintenance ends.
 
 # EXAMPLES
 

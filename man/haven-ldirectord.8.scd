@@ -19,7 +19,7 @@ _/etc/ha.d/resource.d/ldirectord_ a link to *haven-ldirectord*. _docs/from-ldire
 how to replace heartbeat as well.
 
 _CONFIG_ is searched for as _/etc/ha.d/CONFIG_, _/etc/ha.d/conf/CONFIG_ and _CONFIG_, in that order. The default is _ldirectord.cf_. Every
-command reads the file. Each file has its own daemon, so one file can be changed without affecting the others.
+command reads the file. Each configuration file is served by its own daemon, so one file can be changed without affecting the others.
 
 # INTERACTION WITH HAVEND
 
@@ -31,8 +31,9 @@ with that director:
   *haven* commands to use instead.
 - If havend is starting, *haven-ldirectord* waits for it. If havend is running but does not answer, all commands are refused.
 
-A *haven-ldirectord* daemon that started before havend, for example at boot, exits within *checkinterval* and leaves the table to havend.
-The daemon keeps running if havend maintains no table on this node, because the group is stopped or can never run there.
+A *haven-ldirectord* daemon that started before havend, for example at boot, exits within one check interval (*checkinterval*), and havend
+takes over the table. The daemon keeps running if havend maintains no table on this node, because the group is stopped or can never run
+there.
 
 # OPTIONS
 
@@ -49,11 +50,11 @@ The daemon keeps running if havend maintains no table on this node, because the 
 
 *start*
 	Start the daemon if it is not running. The command returns when the table is set up, so a virtual IP address can be added immediately
-	afterwards. If the kernel rejects part of the table, the command also returns, and the daemon retries every 3 seconds.
+	afterwards. If the kernel rejects part of the table, the command returns anyway, and the daemon retries every 3 seconds.
 
 *stop*
-	Stop the daemon. Its virtual services are removed from the table, except those with *cleanstop = no*. Unlike ldirectord,
-	this works even if the file is invalid; the error is only printed.
+	Stop the daemon. Its virtual services are removed from the table, except those with *cleanstop = no*. Unlike in ldirectord, the command
+	works even if the configuration file is invalid: it prints the error and stops the daemon anyway.
 
 *restart*, *try-restart*
 	Stop the daemon and start it again. *try-restart* does so only if the daemon is running.
@@ -72,7 +73,8 @@ The daemon keeps running if havend maintains no table on this node, because the 
 
 1
 	Failure: the file does not exist, *reload* found no running daemon, the command is invalid, or the kernel has no IPVS. For *status*,
-	the process named in _/run/ldirectord.NAME.pid_ is dead, or havend does not answer whether it has a director for the file.
+	the process named in _/run/ldirectord.NAME.pid_ is dead, or havend did not respond when asked whether one of its directors uses the
+	file.
 
 2
 	The file is invalid, and the command is not *stop*. "Error [PID] reading file FILE at line N: ..." is printed on standard error.
@@ -88,10 +90,10 @@ section, *#* starts a comment even inside quotes. *quiescent* defaults to *no*.
 _docs/director.md_ lists the differences from ldirectord. Where a difference matters, a warning is printed at startup. The main differences
 are:
 
-- Trailing blanks and Windows carriage returns at the end of a line are ignored. So is a byte-order mark.
+- Trailing blanks and Windows carriage returns at the end of a line are ignored. A byte-order mark is also ignored.
 - A file that is empty, damaged (contains NUL bytes), not a regular file or larger than 8 MiB is rejected, and the previous table stays in
   effect.
-- *receive* is matched against the first MiB of a page.
+- The *receive* pattern is matched against the first MiB of a page.
 - Clients do not stay with a failed server. *net.ipv4.vs.expire_nodest_conn* and *expire_quiescent_template* are set to *1* (see
   *haven-director*(5)), and a failed server is removed from a UDP service even with *quiescent = yes*.
 - External checks run as an unprivileged user.
@@ -102,23 +104,23 @@ The following directives send notifications, run programs or control the daemon:
 *emailalert*, *emailalertfrom*, *emailalertfreq*, *emailalertstatus*, *smtp*
 	Email alerts. One message is sent to all recipients whenever a server is removed, quiesced or restored. A reminder is sent every
 	*emailalertfreq* seconds for each server that is still down; the daemon checks for due reminders every *checkinterval*. Messages are
-	sent through the server named by *smtp*. If *smtp* is not set, _/usr/sbin/sendmail_ is used, and if that is missing, the mail server on
-	_localhost_. Messages are sent one at a time, in the order of the events.
+	sent through the server named by *smtp*. If *smtp* is not set, _/usr/sbin/sendmail_ is used. If that program is missing, the mail server
+	on _localhost_ is used. Messages are sent one at a time, in the order of the events.
 
 *callback*
 	Program to run when the file has changed, with the path of the file as its argument. With *autoreload = yes*, it runs after the file
 	has been read again. The daemon does not wait for the program.
 
 *execute*
-	Another configuration file, whose daemon is started, reloaded and stopped together with this one. This daemon sets up its own table
-	first. The directive can be given several times.
+	Names another configuration file. The daemon for that file is started, reloaded and stopped together with this daemon. This daemon sets
+	up its own table first. The directive can be given several times.
 
 *fallbackcommand*
 	Command to run when a virtual service goes down or comes up. Its arguments are *start* (down) or *stop* (up), _ADDRESS:PORT_ and the
 	protocol.
 
 *monitorfile*
-	File that records health check results. A line is appended when a result changes, and occasionally in between.
+	File that records health check results. A line is appended when a result changes, and occasionally while the result stays the same.
 
 *supervised*
 	Keeps the daemon in the foreground. It logs to standard output and writes no PID file.
@@ -133,7 +135,7 @@ _/var/log/ldirectord.log_
 	The log file, unless *logfile* names another.
 
 _/run/ldirectord.NAME.pid_
-	PID file of the daemon for each configuration file. A running daemon of the original ldirectord is also recognized by this file.
+	PID file of the daemon for each configuration file. A running daemon of the original ldirectord is also detected through this PID file.
 
 _/run/haven-ldirectord/_
 	Saved health check results, from which a restarted daemon resumes.

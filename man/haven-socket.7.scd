@@ -20,7 +20,8 @@ _locks.sock_
 	Accepts lock requests from the *lockers*, the operators and root. See *LOCKS*.
 
 _haven.sock_ and _view.sock_ each serve up to 32 clients at a time. A client that neither sends a request nor reads a response for 30 s is
-disconnected, unless it has read everything and is waiting for havend. The requests of each client are answered in order.
+disconnected. This does not apply to a client that has read all responses and is waiting for havend to send more. The requests of each
+client are answered in order.
 
 A program that only needs to know whether a group is active on this node does not need a socket. It can use *haven active* (see *haven*(8))
 or the libhaven library (_haven.h_).
@@ -61,9 +62,9 @@ For *events*, *count* is the number of most recent events to return (0 to 1000, 
 the given event number. If *all* is true, the events of all nodes are returned; this cannot be combined with *follow* or *after*.
 
 The *foresee* query reports which groups would move to which nodes, and why. With *node* alone, it simulates the failure of that node
-(*what* is "loss") and putting the node in standby (*what* is "standby"). Without members, it does so for every node. With both *group* and
-*node*, it simulates moving the group to that node (*what* is "move"). If the move is not possible, the case has the members *refused*, a
-message, and *code*.
+(*what* is "loss") and putting the node in standby (*what* is "standby"). If the request has neither member, the query simulates both cases
+for every node. With both *group* and *node*, it simulates moving the group to that node (*what* is "move"). If the move is not possible,
+the case has two additional members: *refused*, which contains a message, and *code*.
 
 ## Commands
 
@@ -100,19 +101,19 @@ These requests correspond to the commands of the same name in *haven*(8). havend
 |  drill
 :  group, [text, for, who]
 
-The member *for* is a duration such as "2h"; for *reload*, it is the time allowed for *confirm*. The members *on* and *accept_loss* are
-Booleans. The member *who* names the person who gives the command, *about* names a monitored object such as "web:http", and *server* is an
-address with an optional port.
+The member *for* is a duration such as "2h"; in a *reload* request, it is the time within which the *confirm* command must follow. The
+members *on* and *accept_loss* are Booleans. The member *who* names the person who gives the command, *about* names a monitored object such
+as "web:http", and *server* is an address with an optional port.
 
 # RESPONSES
 
-A successful response has *ok*: true. A failed one has *ok*: false and the members *error* and *code*. Both end with *version*, the release
-of the responding havend.
+A successful response has *ok*: true. A failed one has *ok*: false and the members *error* and *code*. Both types of response end with the
+member *version*, the release of the responding havend.
 
 *error* is a message that gives the reason and what to do. Its wording may change between releases. *code* is a stable name for the error,
 such as *unknown-command*, *permission-denied*, *not-found* or *no-leader*. Events, nodes, groups and the quorum have a *code* too. The
-document _events-and-metrics.md_ lists all codes. Earlier releases send none, and later releases may add more, so a client must tolerate a
-missing or unknown code.
+document _events-and-metrics.md_ lists all codes. Earlier releases send no codes, and later releases might add new codes, so a client must
+tolerate a missing or unknown code.
 
 The response to *status* also has *api*, the protocol version, which is 1. Within a protocol version, members may be added, but they are
 never renamed and their meaning never changes. Clients should ignore members that they do not know.
@@ -133,7 +134,8 @@ one hour, and the default is 10000. havend responds with { lock, state }, where 
 	The lock has not been granted yet. The member *node* names the node that holds it, or is "" if no node does.
 
 *held*
-	The program holds the lock. The member *token* is the fencing token, a number in a string, which increases with each holder.
+	The program holds the lock. The member *token* is the fencing token, a number encoded as a JSON string. The token increases each time
+	the lock is granted.
 
 *leaving*
 	The program must finish its work and close the connection.
@@ -142,12 +144,13 @@ On an error, havend sends { ok: false, error, code } and closes the connection. 
 must reconnect within 5 s and add the *token* to its request.
 
 On a separate connection, the request { *confine*: "@_NAME_" } moves the process that sends it into the cgroup of a lock that is held on
-this node. havend kills all processes in that cgroup before the lock can pass to another holder. root can also give the name of a group. The
-response is { ok, confine }, with *error* on failure. *haven lock* and *haven run* use this request if they cannot create a cgroup.
+this node. havend kills all processes in that cgroup before the lock can pass to another holder. A client that runs as root can also give
+the name of a group instead of a lock. The response is { ok, confine }, with *error* on failure. *haven lock* and *haven run* use this
+request if they cannot create a cgroup.
 
 The protocol does not report when the lock expires. That time is published in shared memory, which *haven_lock()* in libhaven reads (see
-_haven.h_). A program that relies on the socket alone therefore continues to work for too long if havend hangs. Its only protection in that
-case is the token, which its data store should check.
+_haven.h_). A program that relies on the socket alone might therefore keep working after its lock has expired if havend hangs. The only
+protection in that case is the fencing token, which the program's data store should check.
 
 # EXAMPLES
 

@@ -22,7 +22,8 @@ The dashboard at _http://NODE:6942/_ shows whether the cluster is healthy, where
 and where groups would move if a node failed. It updates as the cluster changes and loads nothing from other sites.
 
 The dashboard is read-only unless *users* is set. A user who has logged in over TLS can move groups, put nodes in standby and start
-maintenance, and is shown the effect of the command beforehand. Each command is recorded in *haven events* with the user's name.
+maintenance, and the dashboard previews the effect of each command before running it. Each command is recorded in *haven events* with the
+user's name.
 
 # SECTIONS
 
@@ -31,8 +32,9 @@ maintenance, and is shown the effect of the command beforehand. Each command is 
 The *web* { } section has no name and may appear once. Changes take effect with *haven reload*.
 
 *address* = _LIST_
-	Addresses to listen on. Because all nodes share one file, list an address of each node. An address that a node does not have causes no
-	error, and is served if the node acquires it later. The default allows only local connections. At most 8 addresses. Default: 127.0.0.1.
+	Addresses to listen on. Because all nodes share one file, list an address of each node. It is not an error if a node does not have one
+	of the addresses. The node starts to listen on that address if it acquires the address later. The default allows only local connections.
+	At most 8 addresses. Default: 127.0.0.1.
 
 *port* = _NUMBER_
 	TCP port for HTTP. Range: 1 to 65535. Default: 6942.
@@ -48,7 +50,7 @@ The *web* { } section has no name and may appear once. Changes take effect with 
 
 *certificate* = _PATH_
 	PEM file containing the server certificate and its chain. If it is set, the dashboard and all other paths are also available over TLS. The
-	file is read again when it changes. If the new certificate is unusable, the previous one stays in effect. Default: none.
+	file is read again when it changes. If the new certificate is unusable, the previous certificate stays in effect. Default: none.
 
 *key* = _PATH_
 	File containing the private key of the certificate. It only needs to be readable by root. Default: the *certificate* file.
@@ -58,9 +60,9 @@ The *web* { } section has no name and may appear once. Changes take effect with 
 
 *users* = _PATH_
 	File of users who may log in, and can then read everything and give commands. It contains one _NAME:HASH_ line per user, as printed by
-	*haven password* or *htpasswd -B*. The file is read again when it changes, and a user whose line has changed must log in again. A session
-	ends when none of its pages has been open for one hour, and at the latest after twelve hours. Sessions survive *haven reload* and a restart
-	of havend. This setting requires *certificate*. Without a users file, no commands are accepted over HTTP. Default: none.
+	*haven password* or *htpasswd -B*. The file is read again when it changes, and a user whose line has changed must log in again. A
+	session ends one hour after its last dashboard page was closed, and at the latest after twelve hours. Sessions survive *haven reload*
+	and a restart of havend. This setting requires *certificate*. Without a users file, no commands are accepted over HTTP. Default: none.
 
 # PATHS
 
@@ -72,8 +74,8 @@ These paths are available to all clients. They return one line of text with stat
 *404* if the group does not exist.
 
 */group/*_NAME_*/active*
-	The group is running on this node. The result is the same as that of *haven active* (see *haven*(8)), and is also correct while havend is
-	being replaced or has died.
+	The group is running on this node. The result is the same as that of *haven active* (see *haven*(8)). It remains correct while havend is
+	being replaced and after havend has crashed.
 
 */group/*_NAME_*/replica*
 	This node has a replica of the group's database that is replicating from the primary and has all acknowledged writes. Use this path to
@@ -129,8 +131,8 @@ backend db
 	server beta 10.0.0.2:5432 check
 ```
 
-Configure Prometheus to scrape the nodes. Its address must be listed in *trusted*. Use a separate job for each cluster. The directory
-_docs/examples_ contains alert rules and a Grafana dashboard.
+Configure Prometheus to scrape the nodes. The address of the Prometheus server must be listed in *trusted*. Use a separate job for each
+cluster. The directory _docs/examples_ contains alert rules and a Grafana dashboard.
 
 ```
 scrape_configs:

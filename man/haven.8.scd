@@ -31,9 +31,9 @@ _leader_ is the node that makes decisions for the cluster; it need not be the pr
 # STATUS AND HEALTH CHECKS
 
 *status* [*--json*] [*--links*]
-	Prints an overview of the cluster: the leader, whether there is a quorum and what it guarantees, every node, and every group with the
-	time since which it has run on its node. For each problem, the output gives the cause and the command that fixes it. In maintenance
-	mode, it also shows who enabled the mode and why.
+	Prints an overview of the cluster: the leader, whether there is a quorum and what the quorum guarantees, every node, and every group
+	with the time at which it started on its current node. For each problem, the output gives the cause and the command that fixes it. In
+	maintenance mode, it also shows who enabled the mode and why.
 
 	*--links* shows in which directions each link works. *--json* prints machine-readable output; see *JSON*.
 
@@ -46,10 +46,11 @@ _leader_ is the node that makes decisions for the cluster; it need not be the pr
 	the events about that group or node. *-f* continues to print new events, even across restarts of havend. *--json* prints one object
 	per line. The document _events-and-metrics.md_ lists all event kinds. These need explanation:
 
-	- *timing*: the cluster has adjusted *heartbeat* and *dead* automatically.
-	- *held*: haven's own work delayed heartbeats for a quarter of the lease.
+	- *timing*: the cluster has automatically adjusted the heartbeat interval (the *heartbeat* setting) and the failure timeout (the *dead*
+	  setting).
+	- *held*: haven was busy with its own work and delayed its heartbeats by a quarter of the lease duration.
 	- *disk-down*: a node cannot write its persistent state because the disk is full, read-only or broken. The node cannot vote or be the
-	  leader until *disk-up*.
+	  leader until a *disk-up* event reports that the disk works again.
 
 *events* *-a*|*--all* [_GROUP_|_NODE_] [*--json*] [*-n*|*--count* _NUMBER_]
 	Merges the events of all reachable nodes into one timeline of at most 200 events, ordered by the nodes' own clocks. Each event names
@@ -61,22 +62,24 @@ _leader_ is the node that makes decisions for the cluster; it need not be the pr
 	the group's nodes. It also lists the groups that this group must run with, run apart from, or wait for.
 
 *checks* [*--json*]
-	Lists the health checks of every group, with their states and the age of each state, followed by the checks of this node itself. It
-	then lists every service of every monitored host, with anything that suppresses its alerts and the comments of operators. *unknown*
-	is a separate state, which means that there is no result yet. For checks that run on another node, this node knows only the failures.
+	Lists the health checks of every group, with the state of each check and how long it has been in that state. The checks of this node
+	itself follow. The command then lists every service of every monitored host, together with operators' comments and anything that
+	suppresses alerts for the service. *unknown* is a separate state, which means that there is no result yet. For checks that run on
+	another node, the output shows only failures.
 
 *checks* *--try* _CHECK_ [*--json*]
 	Runs a health check once and prints the result. _CHECK_ is written as described in *haven-checks*(7). havend need not be running. The
 	exit status is 1 if the check fails. Example: haven checks --try 'http { url = http://10.0.0.111/ }'
 
 *agents* [_AGENT_] [*--json*]
-	Lists the resource agents on this machine, or describes one agent with its parameters and times. havend need not be running.
+	Lists the resource agents on this machine, or describes one agent with its parameters, timeouts and intervals. havend need not be
+	running.
 
 *agents* *--try* _SECTION_ [*--yes*] [_FILE_]
 	Tests whether a resource agent behaves as a cluster requires (see *haven-agents*(5)). The command starts, monitors and stops the
-	resource, twice each. _SECTION_ is an *ocf* section, or the name of one in _FILE_. A resource that is already running, on this machine
-	or in the cluster, is left alone. The exit status is 1 if the agent fails the test.
-	Example: haven agents --try 'ocf web { agent = heartbeat:nginx }'
+	resource, twice each. _SECTION_ is an *ocf* section, or the name of an *ocf* section in _FILE_. A resource that is already running, on
+	this machine or in the cluster, is left alone. The exit status is 1 if the agent fails the test. Example: haven agents --try 'ocf web {
+	agent = heartbeat:nginx }'
 
 *lvs* [*--json*]
 	Prints the load-balancing tables of this node's directors (see *haven-director*(5)). For each virtual service, it lists the real
@@ -86,9 +89,9 @@ _leader_ is the node that makes decisions for the cluster; it need not be the pr
 	For large tables and for tables in nftables, the counters can be up to two seconds old. With *--json*, *read_ms_ago* gives their age.
 
 *version*
-	Prints the version of the installed *haven* and of the *havend* that is running on this node, each with its git revision if
-	the build knew it. The revision ends in *-dirty* if the source had uncommitted changes. The two versions differ between the
-	installation of a release and *haven restart*; this command and *status* then report the difference.
+	Prints the version of the installed *haven* and of the *havend* that is running on this node, each with its git revision if that was
+	recorded at build time. The revision ends in *-dirty* if the source had uncommitted changes. After you install a new release, the two
+	versions differ until you run *haven restart*. This command and *status* report the difference.
 
 # ACKNOWLEDGING AND SILENCING ALERTS
 
@@ -101,14 +104,14 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 	alerted are notified of the acknowledgment and of who made it.
 
 *silence* _DURATION_ _WHAT_... [_TEXT_]
-	Suppresses alerts during planned work. If a failure persists when _DURATION_ ends, its alert is sent then. The last argument is taken
-	as the reason if it contains a space.
+	Suppresses alerts during planned work. If a failure still exists when _DURATION_ ends, the alert is sent at that time. The last argument
+	is taken as the reason if it contains a space.
 
 *disable* _WHAT_ [_TEXT_]
 	Suppresses alerts as *silence* does, but without a time limit.
 
 *enable* _WHAT_
-	Cancels a *disable*, *silence* or *ack* that was given for exactly this _WHAT_.
+	Cancels an earlier *disable*, *silence* or *ack* command. _WHAT_ must be exactly the same as in that command.
 
 # APPLICATIONS AND LOCKS
 
@@ -123,14 +126,16 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 	root can use *run*. To run _COMMAND_ as another user, use: haven run shop -- runuser -u www-data -- php worker.php
 
 	Before the group leaves the node in an orderly way (*move*, *standby*, or a stop of havend), _COMMAND_ and the processes that it
-	started receive SIGTERM, followed by SIGKILL after _DURATION_ (default: 10s). The group waits for them to exit, so the command cannot
-	start on another node before it has ended on this one. If this node loses its right to the group because it is cut off or hangs, the
-	processes are killed before another node may take the group. Processes that _COMMAND_ leaves behind are terminated when it exits.
+	started receive SIGTERM, followed by SIGKILL after _DURATION_ (default: 10s). The group does not move until these processes have exited,
+	so _COMMAND_ cannot start on another node while it is still running on this node. If this node loses its lease because it is cut off or
+	hangs, the processes are killed before another node may take the group. Processes that _COMMAND_ leaves behind are terminated when it
+	exits.
 
-	The environment contains *HAVEN_GROUP* and *HAVEN_EPOCH*, as for the processes of a group. *HAVEN_TOKEN* is the epoch as a single
-	number, which increases with each new owner.
+	The environment contains *HAVEN_GROUP* and *HAVEN_EPOCH*, as for the processes of a group. The epoch identifies one period of ownership
+	of the group. *HAVEN_TOKEN* is the epoch expressed as a single number, which increases each time the group gets a new owner.
 
-	The exit status is that of _COMMAND_, 128 plus the number of the signal that terminated it, or one of the following:
+	The exit status is normally that of _COMMAND_. If a signal terminated _COMMAND_, the status is 128 plus the signal number. These
+	statuses have a special meaning:
 
 	- *124*: the group has left this node.
 	- *125*: _COMMAND_ was not run because the group is not on this node.
@@ -149,19 +154,19 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 	SIGTERM, followed by SIGKILL after _DURATION_. When this node is cut off or hangs, _COMMAND_ is killed before another program may
 	acquire the lock.
 
-	_COMMAND_ runs in a cgroup of havend, whichever user starts it, so that havend can kill it if *haven* itself is killed or suspended.
-	The resource limits of the caller's own cgroup therefore do not apply to it. If havend has no cgroup, as in some containers, *lock* and
-	*run* print a warning, and _COMMAND_ is terminated only by *haven* itself.
+	_COMMAND_ runs in a cgroup of havend, regardless of which user starts it. This allows havend to kill _COMMAND_ if the *haven* process
+	itself is killed or suspended. The resource limits of the caller's own cgroup therefore do not apply to _COMMAND_. If havend has no
+	cgroup, as in some containers, *lock* and *run* print a warning, and _COMMAND_ is terminated only by *haven* itself.
 
-	The environment contains *HAVEN_LOCK* and the fencing token *HAVEN_TOKEN*, which increases with each holder. A system that _COMMAND_
-	writes to should reject a token that is lower than one it has already seen. The exit statuses are those of *run*; *125* also means
-	that another program holds the lock.
+	The environment contains *HAVEN_LOCK* and the fencing token *HAVEN_TOKEN*, which increases each time the lock is granted. A system that
+	_COMMAND_ writes to should reject any token that is lower than the highest token that it has seen. The exit statuses are those of *run*;
+	*125* also means that another program holds the lock.
 
 	The command is available to root and to the *operators* and *lockers* of *haven.conf*(5). *status* lists the locks, and *events* shows
 	who held them.
 
 *unlock* _NAME_
-	Revokes a lock. The program that holds the lock is asked to exit, and is killed if it does not. The lock then passes to the next
+	Revokes a lock. The program that holds the lock is asked to exit, and is killed if it does not exit. The lock then passes to the next
 	waiting program.
 
 # MIRRORED FILES
@@ -171,8 +176,8 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 	another node was the owner, or if a former owner failed before it had replicated the change. See *haven-mirror*(5). Snapshots of DRBD
 	disks are also listed; see *haven-databases*(5).
 
-	*--accept-loss* lets the group continue with the files on this node, although newer files are lost. *--force* declares that the
-	directory is on a new disk, which haven should fill again.
+	*--accept-loss* lets the group continue with the files on this node, even though newer files that exist only elsewhere are lost.
+	*--force* declares that the directory is on a new disk, so that haven copies the files to it again.
 
 *files* *--receiver* _NAME_
 	Prints the configuration file with which the server _NAME_, which is not a cluster node, receives mirrored directories. See
@@ -182,14 +187,15 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 
 *move* _GROUP_ [_NODE_] [*--no-wait*] [*--accept-loss*]
 	Performs a switchover: moves the group, and the groups that must run with it, to _NODE_. Without _NODE_, the target is the node that
-	the group would fail over to. A node without enough capacity is refused. The request remains in effect until the next failure or until
-	*clear*; it leaves no permanent constraint.
+	the group would fail over to. The command is refused if the target node does not have enough free capacity. The request remains in
+	effect until the next failure or until *clear*; it leaves no permanent constraint.
 
 	The command waits until the group has started on the target, or reports why it will not start. With *--no-wait*, it returns as soon as
 	the cluster has recorded the request.
 
 	*--accept-loss* is for a database whose latest writes exist only on unreachable nodes (see *haven-databases*(5)). The database
-	continues with the data that _NODE_ has. The option is refused while a copy that has all writes is in service.
+	continues with the data that _NODE_ has, and the missing writes are lost. The option is refused while an instance of the database that
+	has all writes is in service.
 
 *switchover* _GROUP_ [_NODE_] [*--no-wait*] [*--accept-loss*]
 	Another name for *move*.
@@ -200,14 +206,17 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 	time, the nodes and the result of the last drill.
 
 	The test client opens TCP connections to the first virtual IP of the group. It uses _PORT_, or else the port of the group's first
-	*tcp* or *tls* check. If there is neither, any response from the node counts. The measured time does not include the failure timeout
-	*dead*, which must also elapse when a node fails without warning.
+	*tcp* or *tls* check. If there is no such port, any response from the node counts as success. The measured time does not include the
+	failure timeout (the *dead* setting). When a node fails without warning, the outage is longer by that timeout.
 
-	A drill is refused, and nothing is changed, if no other node is eligible for the group, in maintenance mode, and within 10 s after the
-	group has moved.
+	A drill is refused, and nothing is changed, in these cases:
+
+	- No other node is eligible for the group.
+	- The cluster is in maintenance mode.
+	- The group has moved within the last 10 s.
 
 *stop* _GROUP_
-	Stops the group and keeps it stopped, even across reboots, until *start*.
+	Stops the group and keeps it stopped, even across reboots, until you run *haven start*.
 
 *start* _GROUP_
 	Allows a stopped group to run again.
@@ -218,7 +227,7 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 
 *standby* _NODE_ [*for* _DURATION_]
 	Moves all groups off the node and prevents groups from starting there. The node continues to vote. The standby state ends after
-	_DURATION_, if given, or with *online*.
+	_DURATION_, if given, or when you run *haven online*.
 
 *online* _NODE_
 	Allows a node in the standby state to run groups again.
@@ -226,18 +235,19 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 *fence* _NODE_ [*-y*, *--yes*]
 	Makes the leader power off the node through its fence devices (see *fence* in *haven.conf*(5)), and waits until a status query
 	confirms that the node is off. The node's groups then start on other nodes. The command asks for confirmation unless *--yes* is given.
-	A storage or fabric agent only cuts the node off. The status on the leader shows whether the device was switched on again.
+	A storage or fabric agent only disconnects the node and does not power it off. *haven status* on the leader shows whether the fence
+	device has switched the node on again.
 
 *confirm-off* _NODE_ [*-y*, *--yes*]
-	Declares that an unreachable node is powered off. Verify this first: if the node is still running, data can be destroyed. Everything
-	that the node may have held is considered released until the node sends heartbeats again. The command is refused for a node whose
+	Declares that an unreachable node is powered off. Verify this first: if the node is still running, data can be destroyed. Until the node
+	sends heartbeats again, the cluster assumes that it has released all of its resources. The command is refused for a node whose
 	heartbeats are arriving. An event records who gave the confirmation.
 
 *drain* _SERVER_
 	Stops this node's directors from sending new connections to a real server, in every virtual service that contains it. _SERVER_ is an
 	address, with or without a port. Existing connections continue, and *haven lvs* shows how many remain. The server stays drained until
-	*undrain* or until this node reboots. The command does not affect other nodes. Run it there as well, so that the server stays drained
-	after a failover.
+	*undrain* or until this node reboots. The command does not affect other nodes. Run the command on the other nodes as well, so that the
+	server stays drained after a failover.
 
 *undrain* _SERVER_
 	Cancels *drain*.
@@ -247,37 +257,42 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 	failure. With _DURATION_, the mode ends automatically. _TEXT_ and the user who enabled the mode appear in the status of every node and
 	are recorded in an event.
 
-	A node refuses a reload that changes the resources of one of its groups, and postpones such a rollback of *reload --confirm* until
-	maintenance ends. haven still stops resources in three cases, because the other nodes rely on it to prevent split brain:
+	In maintenance mode, a node refuses a reload that changes the resources of one of its groups. If the automatic rollback of
+	*reload --confirm* would change these resources, the rollback is postponed until maintenance ends. haven still stops resources in three
+	cases, because the other nodes rely on this behavior to prevent split brain:
 
-	- havend is stopped. A node that leaves assures the others that it runs nothing, so it stops its groups. They start again when
-	  maintenance ends. To replace havend while resources keep running, use *restart*.
-	- A node loses its lease, for example without a quorum. It stops its exclusive groups.
-	- havend starts, or a reload adds a group. The node stops whatever it finds running of the groups that are new to it.
+	- havend is stopped. A node that leaves the cluster guarantees to the other nodes that it runs no resources, so it must stop its groups.
+	  The groups start again when maintenance ends. To replace havend while resources keep running, use *restart*.
+	- A node loses its lease, for example because it has no quorum. The node stops its exclusive groups.
+	- havend starts, or a reload adds a group. If resources of a group that havend did not previously manage are already running on the
+	  node, havend stops them.
 
 	When maintenance ends, every node probes the groups that it may run. A resource that was started manually on a standby node is stopped
 	there, and a file system is unmounted. Systemd units and *warm* resources are exempt unless the group has *exclusive = data*. The active
-	node restarts what is missing only after the other online nodes have confirmed that the group is not running there. If one of them cannot
-	stop a resource, that resource and those after it keep waiting, even if maintenance is turned on again, and the active node reports
-	this. Until the resource has stopped, a switchover to a third node does not begin, and the active node refuses a reload that changes the
-	resources of the group. Resources that have been running on the active node since maintenance ended are still restarted there after a
-	failure. Nodes that are offline are not probed.
+	node restarts stopped resources only after the other online nodes have confirmed that the group is not running there.
+
+	If another node cannot stop a resource, the active node reports this and starts neither that resource nor the resources that follow it
+	in the group. Turning maintenance mode on again does not end this wait. Until the resource has stopped on the other node, a switchover
+	to a third node does not begin, and the active node refuses a reload that changes the resources of the group. Resources that have been
+	running on the active node since maintenance ended are still restarted there after a failure. Nodes that are offline are not probed.
 
 # RELOAD AND RESTART
 
 *reload* [*--confirm* _DURATION_]
 	Reloads the configuration and the key file. If the file contains errors, nothing is changed. Unchanged parts of the configuration
-	continue to run undisturbed. Changes to *heartbeat* and *dead* take effect once all nodes have reloaded. Changes that cannot be made
-	while the cluster is running are refused.
+	continue to run undisturbed. Changes to the *heartbeat* and *dead* settings take effect once all nodes have reloaded. Changes that
+	cannot be made while the cluster is running are refused.
 
-	A reload keeps the order of a group. If a resource is changed, added, removed or moved, the resources after it are stopped first, in
-	reverse order, and started again afterwards. Unchanged addresses stay up, and a change to an address does not restart databases,
-	mirrors or directors. To add a resource without interrupting the others, put it last. Changes to timeouts and intervals restart nothing.
+	A reload respects the start order of the resources in a group. If a resource is changed, added, removed or moved, the resources after it
+	are stopped first, in reverse order, and started again afterwards. Unchanged addresses stay up, and a change to an address does not
+	restart databases, mirrors or directors. To add a resource without interrupting the others, put it last. Changes to timeouts and
+	intervals restart nothing.
 
-	Groups on the same node that start *after* the changed group are stopped before it and started after it, unless only addresses are
-	affected. If the changed group does not start again, they fail as well. If one of them cannot be stopped, the change is postponed until
-	it has stopped: the changed group keeps its previous resources, and the other groups are started again. If the changed group breaks in the
-	meantime, it fails without a restart.
+	A reload also affects dependent groups: groups on the same node that name the changed group in their *after* setting. Unless only
+	addresses have changed, the dependent groups are stopped before the changed group and started again after it. If the changed group does
+	not start again, the dependent groups fail as well. If a dependent group cannot be stopped, the change is postponed until that group has
+	stopped. In the meantime, the changed group keeps its previous resources, and the other dependent groups are started again. If the
+	changed group breaks while the change is postponed, it is marked as failed and is not restarted.
 
 	With *--confirm*, the previous configuration is restored automatically unless *confirm* is run within _DURATION_. ldirectord
 	configuration files are not rolled back.
@@ -293,9 +308,9 @@ a single line of at most 63 bytes. A non-ASCII character takes two to four bytes
 
 	- The new havend cannot use the configuration, the node's persistent state, or the shared memory state of the running havend.
 	- A group that runs on this node is missing from the configuration file.
-	- A database has a different name.
+	- A database has been renamed in the configuration file.
 	- An ldirectord configuration file is invalid.
-	- etcd is full while the other node is offline.
+	- The storage of the etcd arbiter is full, and the other node is offline.
 
 ## Adding and removing nodes
 
@@ -310,10 +325,10 @@ remove nodes only while all nodes are stopped.
 
 To change a node's own address, or the network that carries heartbeats, change one link at a time. Add the new address to the machine
 alongside the old one, put the new address in the configuration, and reload on all nodes. During the change, the nodes communicate over
-another link. A configuration that would leave them no link is refused. Running groups stay where they are.
+another link. A configuration that would leave the nodes without a common link is refused. Running groups stay where they are.
 
-If the cluster has only one link, first add a temporary one. Give each machine an additional address, list it after the first one in
-*address* of every node, and reload on all nodes. Remove the temporary addresses in the same way when you are done.
+If the cluster has only one link, first add a temporary link. Give each machine an additional address, add that address as the second entry
+of the node's *address* setting, and reload on all nodes. Remove the temporary addresses in the same way when you are done.
 
 ## Key rotation
 
@@ -326,9 +341,9 @@ node. Do this three times. To rotate the key manually, edit the key file as foll
 
 Two nodes can communicate as long as they have one key in common, regardless of which node received the new key first.
 
-A witness reads its key files only at startup. Restart it before the second step, before the third step, and after the third step. The
-cluster does not need the witness during these restarts. With *arbiter disk*, all nodes must be up for one second after the second step
-before you perform the third, because each node rewrites its data on the disk with the new key.
+A witness reads its key files only at startup. Restart the witness before the second step, before the third step, and after the third step.
+The cluster does not need the witness during these restarts. With *arbiter disk*, wait at least one second between the second and the third
+step, with all nodes up, because each node rewrites its data on the disk with the new key.
 
 # VALIDATING AND IMPORTING A CONFIGURATION
 
@@ -342,8 +357,8 @@ before you perform the third, because each node rewrites its data on the disk wi
 	units and files that the configuration requires but that this machine currently lacks.
 
 	*--print* prints the complete configuration, including all defaults. Each password, and each value that might be one, is replaced by
-	three asterisks so that the output can be shared. With *--secrets* as well, the output is a usable configuration file. That file sets
-	*heartbeat* and *dead* explicitly, so they stay fixed unless it contains *profile = auto*.
+	three asterisks so that the output can be shared. With *--secrets* as well, the output is a usable configuration file. The printed file
+	contains explicit *heartbeat* and *dead* settings, so the timing stays fixed unless the file also contains *profile = auto*.
 
 *check* *--against-running* [*-n*|*--node* _NODE_] [_FILE_]
 	Compares the configuration with the current state of this machine, which may be managed by another program such as keepalived,
@@ -352,25 +367,26 @@ before you perform the third, because each node rewrites its data on the disk wi
 	changed, and havend need not be running.
 
 *prove* [*--json*] [_FILE_]
-	Simulates every failure of one node, and of two nodes in succession. The simulation starts from a healthy cluster and uses the
-	placement rules of havend. Strong arbiters are assumed to be available.
+	Simulates every failure of one node, and every failure of two nodes in succession. The simulation starts from a healthy cluster and uses
+	the placement rules of havend. Strong arbiters are assumed to be available.
 
 	For each case, one line shows which node runs each group, how much of each node's capacity is used, and which groups stop and why. If
-	the order of two failures matters, there is a line for each order. For groups with data, the output states what must be confirmed
-	before another node may write the data, and whether that requires an operator.
+	the order of two failures matters, there is a line for each order. For groups with exclusive data, the output states what must be
+	confirmed before another node may write the data, and whether an operator must give that confirmation.
 
-	The exit status is 1 if a group has no node in the healthy cluster or after the failure of a single node.
+	The exit status is 1 if a group cannot run on any node, either in the healthy cluster or after the failure of a single node.
 
 *import* *keepalived* _NODE_=_FILE_... [*-o*|*--output* _NEW_]
 	Converts a keepalived configuration to an equivalent _haven.conf_. The result is printed, or written to _NEW_, which must not exist.
 	keepalived has one file per node. Specify all of them, each with the host name of its node. The priorities in the files determine the
 	order of the nodes. See _docs/from-keepalived.md_.
 
-	Standard error lists, with file and line, what was converted to something different, what was omitted and why, and what you must still
-	add. Passwords are not imported. Node addresses that the files do not contain are taken from _/etc/hosts_ and from this machine's
-	interfaces. If an address is still unknown, *haven check* reports where it is missing. The exit status is 1 if a file could
-	not be read, if the result is incomplete, or if it is less safe than the original. The result is less safe if a resource, a virtual
-	IP or a mandatory constraint is lost, or if fencing or quorum is weaker. An incomplete or less safe result is still written.
+	Standard error lists, with file and line, which settings were converted to something that behaves differently, what was omitted and why,
+	and what you must still add. Passwords are not imported. Node addresses that the files do not contain are taken from _/etc/hosts_ and
+	from this machine's interfaces. If an address is still unknown, *haven check* reports the place in the result where you must add it. The
+	exit status is 1 if a file could not be read, if the result is incomplete, or if it is less safe than the original. The result is less
+	safe if a resource, a virtual IP or a mandatory constraint is lost, or if fencing or quorum is weaker. An incomplete or less safe result
+	is still written.
 
 *import* *heartbeat* [_DIR_] [*-o*|*--output* _NEW_]
 	Converts _ha.cf_ and _haresources_ in _DIR_ (default: _/etc/ha.d_) in the same way. Run the command on one of the nodes if possible,
@@ -378,7 +394,7 @@ before you perform the third, because each node rewrites its data on the disk wi
 
 *import* *mon* _FILE_ [*-o*|*--output* _NEW_]
 	Converts the hosts, services, periods and alerts in _mon.cf_ to *watch* and *alert* sections. A file that defines macros is first
-	processed by *m4*(1), which may not run programs for it.
+	processed by *m4*(1), which is not allowed to run other programs.
 
 *import* *ldirectord* _FILE_... [*-o*|*--output* _NEW_]
 	Converts the virtual services of ldirectord to the syntax of *haven-director*(5).
@@ -386,12 +402,12 @@ before you perform the third, because each node rewrites its data on the disk wi
 *import* *pacemaker* _FILE_ [_COROSYNC_] [_NAME.res_...] [*-o*|*--output* _NEW_]
 	Converts Pacemaker resources, groups, clones, constraints and fence devices. _FILE_ is a _cib.xml_, the output of *crm configure show*,
 	or a script of *crm configure* commands. Resource agents are kept (see *haven-agents*(5)), except that a DRBD disk becomes a *drbd*
-	section in the group that uses it. The node addresses are read from _corosync.conf_, and the disk from DRBD's _NAME.res_. This
-	machine's copies of these files are used unless you specify others.
+	section in the group that uses it. The node addresses are read from _corosync.conf_, and the DRBD disk settings are read from DRBD's
+	_NAME.res_. This machine's copies of these files are used unless you specify others.
 
-	A fenced two-node cluster gets *arbiter fence*. Secret parameters of fence agents are never printed: they are copied only with *-o*,
-	which then creates _NEW_ with mode 600. Finally, the result is compared with the input, and every resource, constraint and fencing
-	setting that is missing from it is reported. See _docs/from-pacemaker.md_.
+	A two-node cluster that uses fencing is given *arbiter fence*. Secret parameters of fence agents are never printed: they are copied only
+	with *-o*, which then creates _NEW_ with mode 600. Finally, the result is compared with the input, and every resource, constraint and
+	fencing setting that is missing from the result is reported. See _docs/from-pacemaker.md_.
 
 # SETTING UP NODES
 
@@ -418,15 +434,16 @@ before you perform the third, because each node rewrites its data on the disk wi
 
 *init* [*-n*|*--node* _NODE_] [*--state-dir* _DIR_] [*--force*]
 	Creates the node's persistent state in _DIR_ (default: _/var/lib/haven_). Run it once, before havend starts for the first time. A node
-	without persistent state may have forgotten a commitment to the cluster, so it waits until the other nodes have readmitted it.
+	without persistent state might have lost the record of its earlier votes and commitments, so it waits until the other nodes have
+	readmitted it.
 
 	*--force* replaces existing state, provided that no havend is using it. The data of the node's databases is kept, and is treated as
 	data that existed before haven was set up.
 
 *invite* [*--within* _DURATION_] [*-n*|*--node* _NODE_]
 	Allows a new server to join the cluster. The command prints a *haven join* command line, with an address and a one-time token, to run
-	on that server. It then waits for _DURATION_ (default: ten minutes; maximum: one hour). *-n* specifies which node the local server is.
-	If the cluster has no key yet, one is created.
+	on that server. It then waits for _DURATION_ (default: ten minutes; maximum: one hour). *-n* specifies the node name of the local
+	server. If the cluster has no key yet, one is created.
 
 	The server that runs the printed command receives the configuration, the files that it includes, and the key. Its host name must be the
 	name of a configured node that is not currently in the cluster. Afterwards, *invite* prints the steps that remain on the local server.
@@ -435,8 +452,8 @@ before you perform the third, because each node rewrites its data on the disk wi
 	Invites only the specified node. If the node is not in the configuration, it is added with its addresses, one for each link. It is
 	also appended to the node list of each group that may run on all nodes. The configuration is changed only after the node has joined.
 
-	If *havend* is running on the local server, it reloads. The other nodes also need the new file, and *invite* prints the command for
-	each of them.
+	If *havend* is running on the local server, it reloads the configuration. The other nodes also need the new configuration file, and
+	*invite* prints the command to run for each of them.
 
 	To grow a two-node cluster with an arbiter to three nodes, *havend* must be stopped on both nodes. A three-node cluster has no arbiter,
 	and the arbiter cannot be removed while the cluster is running. *invite* reports this before it begins.
@@ -447,19 +464,20 @@ before you perform the third, because each node rewrites its data on the disk wi
 	standard input. An existing key, configuration, or persistent state from another cluster is saved as _FILE_.before-join. If there is
 	any error, nothing is changed.
 
-	The token can be used once, and five wrong tokens cancel the invitation. The token is never transmitted. Both sides prove that they
-	know it and agree on keys (X25519) that encrypt and authenticate the transfer, so a third party can neither read nor modify it.
+	The token can be used once, and five wrong tokens cancel the invitation. The token is never transmitted. Both sides prove that they know
+	the token. They also agree on keys (X25519) that encrypt and authenticate the transfer, so a third party can neither read nor modify the
+	data.
 
 	The unprivileged program _haven-join_ listens only while an invitation is open. It listens on the first address of the inviting node,
-	on the TCP port given by *port* in the configuration (default: 694). If that port is in use, it chooses another, which then appears in
-	the printed command line. Firewalls must allow the new server to reach this port.
+	on the TCP port given by *port* in the configuration (default: 694). If that port is in use, haven-join chooses another port, which then
+	appears in the printed command line. Firewalls must allow the new server to reach this port.
 
 # QUORUM DISK
 
 *disk* *init* _DEVICE_ [*-c*|*--config* _FILE_] [*--nodes* _NUMBER_] [*--force*]
 	Formats _DEVICE_ as the area of this cluster's disk arbiter (see *haven.conf*(5)). _DEVICE_ is a block device that all nodes share, or
 	a file on a shared file system. A file that does not exist is created. Run the command once, on one node, while havend is stopped on
-	all nodes, because it erases the commitments that nodes have recorded there.
+	all nodes, because formatting erases the votes and commitments that nodes have recorded there.
 
 	The area takes 64 KiB, plus 576 KiB per node. *--nodes* reserves room for more nodes than the configuration has, up to 16, so that
 	nodes can be added while the cluster is running. Node numbers are never reused, so removing a node does not free its slot.
@@ -468,21 +486,22 @@ before you perform the third, because each node rewrites its data on the disk wi
 	system, a partition table, the area of a cluster, or any other content.
 
 *disk* *show* _DEVICE_ [*--json*]
-	Prints which cluster the area belongs to, and the last record that each node wrote: whether it is a ballot or a lease renewal, its
-	term, number and age, and the version of the replicated state that it carries.
+	Prints which cluster the area belongs to, and the last record that each node wrote. For each record, the output shows its type (election
+	ballot or lease renewal), its election term, its number, its age, and the version of the replicated state that it contains.
 
 *disk* *measure* _DEVICE_ [*-c*|*--config* _FILE_] [*--json*]
 	Measures the latency of the device by writing and reading as the arbiter does, 200 times or for ten seconds. The test uses a separate
 	block, so nodes can use the area at the same time.
 
-	The command prints the median, the 99th percentile and the maximum. It reports whether *heartbeat* and *dead* of the cluster, and
-	*dead* of the arbiter, allow for this latency. If they do not, it suggests values and fails. Storage is slower while it fails over
-	between paths than in normal operation, so remove one path during the measurement.
+	The command prints the median, the 99th percentile and the maximum. It reports whether the timing settings allow for this latency:
+	*heartbeat* and *dead* in the *cluster* section, and *dead* in the *arbiter* section. If they do not, the command suggests values and
+	exits with an error. Storage is slower while it fails over between paths than in normal operation, so disconnect one storage path during
+	the measurement.
 
 *disk* *clear* _DEVICE_ _NUMBER_ [*-c*|*--config* _FILE_]
 	Removes the pending poison pills (see *agent = disk* in *haven.conf*(5)) for the node with that number, as shown by *disk show*. A
-	pill becomes invalid once its target has rebooted, and the sender withdraws a pill that the target does not take. This command is for
-	the case where the sender failed before it could do so. Do not run it while a node is sending a pill to that target.
+	pill becomes invalid once its target has rebooted, and the sender withdraws a pill that the target does not act on. Use this command if
+	the sender failed before it could withdraw the pill. Do not run it while a node is sending a pill to that target.
 
 # HELP
 
@@ -541,8 +560,8 @@ A duration is a number followed by one of the units *us*, *ms*, *s*, *m*, *h* or
 	True if the configuration has *heartbeat* and *dead* values that are not in effect yet.
 
 *unavailable*
-	The protections and features that this node lacked the privileges for when its core started. *text* gives the cause and the remedy;
-	the names are listed under RUNNING IN A CONTAINER in *havend*(8).
+	The protections and features that are unavailable because this node lacked the necessary privileges when the haven-core process started.
+	*text* gives the cause and the remedy; the names are listed under RUNNING IN A CONTAINER in *havend*(8).
 
 *survives*, *stops*
 	*survives* describes the failures that the quorum can tolerate. *stops* names the groups that would stop nevertheless, because no

@@ -17,16 +17,16 @@ node. When a node fails, its groups fail over: another node takes over their vir
 
 Before havend starts for the first time, the node needs the cluster key and its persistent state. See *keygen* and *init* in *haven*(8).
 
-havend consists of several small processes. The _supervisor_ starts and restarts the others. It also releases the node's resources when the
-node's _lease_ expires. The lease is a time-limited right to hold these resources, which the cluster renews continuously. The _core_
-communicates with the other nodes and runs the resources. If the core crashes, it is restarted within the lease, and the services are not
-affected.
+havend consists of several small processes. The _supervisor_ starts and restarts the others. The supervisor also releases the node's
+resources when the node's _lease_ expires. The lease is a time-limited right to hold these resources, which the cluster renews continuously.
+The _core_ communicates with the other nodes and runs the resources. If the core crashes, it is restarted before the lease expires, and the
+services are not affected.
 
 Work that can hang, or that parses responses from untrusted peers, runs in separate helper processes. A helper runs only if the
-configuration needs it. The helpers include the following, which run without privileges, except for *haven-nft*:
+configuration needs it. The helpers include the following. All of them except *haven-nft* run without privileges.
 
 *haven-checker*
-	Runs health checks. Each director has an additional instance.
+	Runs health checks. Each director runs its own additional haven-checker process.
 
 *haven-look*
 	Runs checks of files, disks, load and processes.
@@ -71,16 +71,16 @@ In addition, a *haven-guard* process supervises each *process* resource of a gro
 	Prints the version.
 
 *--can-take-over* _LAYOUT_
-	Only tests whether this havend could replace a running one. The test covers the configuration, the node's persistent state, and
-	_LAYOUT_, the format version of the shared memory state (called the _ledger_ in messages). The exit status is 0 if the replacement is
-	possible. *haven restart* runs this test on the program that it is about to start.
+	Tests whether this havend program could replace the running havend, without replacing it. The test covers the configuration, the node's
+	persistent state, and _LAYOUT_, the format version of the shared memory state (called the _ledger_ in messages). The exit status is 0 if
+	the replacement is possible. *haven restart* runs this test on the program that it is about to start.
 
 # WITNESS
 
 *havend --witness* runs a quorum tiebreaker, which provides the deciding vote for clusters with an even number of nodes (see
-*arbiter witness* in *haven.conf*(5)). Run it on a machine that is not one of their nodes and that fails independently of them. A witness
-runs no resources and never becomes the leader. It drops root privileges after it has read the keys and bound its sockets. One witness can
-serve up to 256 clusters.
+*arbiter witness* in *haven.conf*(5)). Run it on a machine that is not a node of these clusters and that does not share a point of failure
+with their nodes. A witness runs no resources and never becomes the leader. It drops root privileges after it has read the keys and bound
+its sockets. One witness can serve up to 256 clusters.
 
 The default configuration file is _/etc/haven/witness.conf_:
 
@@ -100,45 +100,45 @@ cluster mail { key = /etc/haven/mail.key }
 *cluster* _NAME_ { *key* = _FILE_ }
 	A cluster to serve, and the absolute path of its key file. The name and the key must be the same as on the cluster's nodes.
 
-The witness records its commitments before it sends any reply. It keeps one file per cluster in its state directory, by default
-_/var/lib/haven-witness_. A witness without that file, including a new witness, cannot vote until it has been readmitted by a leader that
-holds its lease without the witness's vote. With all nodes up, readmission takes about one second.
+The witness saves its votes and commitments to disk before it sends any reply. It keeps one file per cluster in its state directory, by
+default _/var/lib/haven-witness_. A witness without that file, including a new witness, cannot vote until the cluster leader has readmitted
+it. The leader can do so only while it has quorum without the witness's vote. With all nodes up, readmission takes about one second.
 
-Never restore such a file from a backup; delete it instead. The witness detects an outdated file if a node has received newer information
-from the witness than the file contains. It then treats the file as lost and logs this.
+Never restore a witness state file from a backup; delete it instead. The witness detects an outdated file if a node has received newer
+information from the witness than the file contains. The witness then treats the file as lost and logs this.
 
-*haven -s /run/haven/witness.sock status* shows which clusters the witness serves, when it last received a message from each, and what it
-rejected and why.
+*haven -s /run/haven/witness.sock status* shows which clusters the witness serves, when it last received a message from each cluster, and
+which messages it rejected and why.
 
 # UPGRADING
 
 To perform a rolling upgrade, install the new release and run *haven restart* on one node at a time, in any order, including the leader.
 The supervisor executes the new program in the same process, stops the old core, and starts the new one. The new core continues from the
-shared memory state and adopts the running resources within the lease. Services, virtual IPs and group owners stay as they are.
+shared memory state and adopts the running resources before the lease expires. Services, virtual IPs and group owners stay as they are.
 
 The new program is tested first. The running havend is left unchanged if the new program does not start, if the configuration contains
 errors, or if the new program cannot read the persistent state or the shared memory state. If the new core fails immediately, the previous
 core is started again.
 
 Nodes that run two different releases can work together for as long as necessary. New features that all nodes must support take effect when
-the last node has been upgraded. *haven events* then shows "all nodes support feature level". From then on, a node with the older
-release does not follow the leader, and reports why.
+the last node has been upgraded. *haven events* then shows "all nodes support feature level". From then on, a node that runs the previous
+release no longer follows the cluster leader, and it reports the reason.
 
-Until then, you can downgrade in the same way, provided that both releases use the same layout of the shared memory state. If the layouts
-differ, *haven restart* refuses, and you must stop and start havend on the node.
+Until the last node has been upgraded, you can downgrade in the same way, provided that both releases use the same layout of the shared
+memory state. If the layouts differ, *haven restart* refuses, and you must stop and start havend on the node.
 
-*systemctl restart havend* is different. It stops havend, which first moves its groups to other nodes, and then starts it again. Packages
-therefore use *haven restart*.
+*systemctl restart havend* is different. It stops havend and then starts it again, and havend moves its groups to other nodes before it
+stops. Packages therefore use *haven restart*.
 
 # THE LEASE GATE
 
 A node holds its virtual IPs under a lease, which lasts less than half a second with the default timing and is renewed continuously by the
 cluster. When the lease expires, havend releases all resources.
 
-The lease gate is an eBPF filter in the kernel that protects against split brain if all havend processes hang at that moment. It consists
-of two programs on every interface. Once the lease has expired, they drop packets to and from each virtual IP, as well as address
-resolution requests and replies for it. *tc filter show dev* _DEVICE_ *ingress* shows the ingress program as _haven_gate_in_. With *egress*,
-the command shows _haven_gate_out_.
+The lease gate is an eBPF filter in the kernel that protects against split brain if all havend processes are hung when the lease expires.
+The filter consists of two programs on every interface. Once the lease has expired, these programs drop packets to and from each virtual IP,
+as well as address resolution requests and replies for these addresses. *tc filter show dev* _DEVICE_ *ingress* shows the ingress program as
+_haven_gate_in_. With *egress*, the command shows _haven_gate_out_.
 
 The filter has these requirements:
 
@@ -159,7 +159,7 @@ At startup it logs one warning for each protection or feature that is unavailabl
 
 The container must be on the network of the virtual IPs: use the host's network, or a bridged or macvlan interface. Keep
 _/var/lib/haven_ on a persistent volume. For Docker, add CAP_NET_ADMIN to the default set; for Podman, also add CAP_NET_RAW.
-This command adds the optional capabilities that matter most, too:
+The following command also adds the most important optional capabilities:
 
 ```
 docker run --init --network host --stop-timeout 100 \\
@@ -173,7 +173,8 @@ Under systemd, capabilities are granted by *CapabilityBoundingSet=* and, for a u
 
 ## Required capabilities
 
-Only a missing CAP_NET_RAW prevents the start. Without any other capability in this table, the features that need it fail.
+havend does not start without CAP_NET_RAW. If any other capability in this table is missing, havend starts, but the features that need that
+capability fail.
 
 [[ *Capability*
 :[ *Name in the status*
@@ -219,10 +220,10 @@ Only a missing CAP_NET_RAW prevents the start. Without any other capability in t
 :  There is no eBPF lease filter; see THE LEASE GATE. With *gate = require*, no virtual IP starts.
 |  CAP_SYS_ADMIN
 :  pid-namespace
-:  A *process* resource has no PID namespace. If its *haven-guard* is killed, the command ends but its children may not.
+:  A *process* resource has no PID namespace. If its *haven-guard* is killed, the command ends, but its children might keep running.
 |  Writable cgroup v2
 :  cgroup
-:  A process that detaches from its parent can outlive its group.
+:  A process that detaches from its parent might keep running after its group has stopped.
 |  CAP_SETPCAP
 :  bounding-set
 :  A check command can gain privileges from a setuid program.
@@ -230,9 +231,9 @@ Only a missing CAP_NET_RAW prevents the start. Without any other capability in t
 :  -
 :  A *mirror* is not notified of changes and finds them by scanning.
 
-Without a cgroup, run *havend* under an init process (*--init*). As process 1 it cannot distinguish the descendants of its
-resources from other orphans in the container. When a lease expires while the core hangs, it then kills only the commands of
-*process* resources, and not their children or what scripts have started.
+Without a cgroup, run *havend* under an init process (*--init*). If havend itself runs as process 1, it cannot distinguish the descendants
+of its resources from other orphaned processes in the container. If a lease then expires while the core hangs, havend kills only the main
+commands of *process* resources. Their child processes, and processes that scripts have started, keep running.
 
 If _/proc/sys_ is read-only, set these parameters on the host or with *--sysctl*: _promote_secondaries_ for the interfaces of
 IPv4 virtual IPs, _arp_ignore_ and _arp_announce_ for *realserver* resources, and _net.ipv4.vs_ settings for IPVS directors.
@@ -240,9 +241,9 @@ IPv4 virtual IPs, _arp_ignore_ and _arp_announce_ for *realserver* resources, an
 ## User namespaces
 
 In a user namespace (unprivileged LXC, rootless Podman), capabilities apply only to what the namespace owns. CAP_IPC_LOCK,
-CAP_SYS_NICE, CAP_SYS_RESOURCE and CAP_BPF have no effect. A *mirror* cannot run. Raise RLIMIT_MEMLOCK and RLIMIT_RTPRIO from outside
-instead. The container needs its own network namespace, because CAP_NET_RAW and CAP_NET_ADMIN do not apply to the host's network. The
-namespace must also map the user *haven* or *nobody*, which the helper processes run as.
+CAP_SYS_NICE, CAP_SYS_RESOURCE and CAP_BPF have no effect. A *mirror* cannot run. Raise RLIMIT_MEMLOCK and RLIMIT_RTPRIO from outside the
+container instead. The container needs its own network namespace, because CAP_NET_RAW and CAP_NET_ADMIN do not apply to the host's network.
+The namespace must also map the user *haven* or *nobody*, which the helper processes run as.
 
 # SIGNALS
 
@@ -268,13 +269,13 @@ _/run/haven/view.sock_, _/run/haven/locks.sock_
 	The read-only socket, and the socket for cluster-wide locks. See *haven-socket*(7).
 
 _/run/haven/running.conf_
-	The configuration that is in effect. A core that is restarted after a crash uses this copy if a group that runs on this node is missing
-	from the configuration file. During maintenance, any new core also uses this copy if the file changes the resources of a group of this
-	node. An event reports this.
+	The configuration that is in effect. If the core is restarted after a crash and the configuration file lacks a group that runs on this
+	node, the core uses this copy instead. In maintenance mode, any newly started core also uses this copy if the configuration file would
+	change the resources of a group on this node. An event reports that the copy is in use.
 
 _/run/haven/unconfirmed.conf_
 	The configuration that *haven reload --confirm* rolls back to, and the time of the rollback. A core that is restarted after a crash
-	honors this file until the next reload, until the configuration file changes, or until havend is started again.
+	still obeys this file. The file stops applying at the next reload, when the configuration file changes, or when havend is started again.
 
 _/run/haven/web.logins_
 	The login sessions of the dashboard (see *haven-web*(5)). Only root can read this file.
@@ -287,7 +288,8 @@ _/run/haven/checks_, and files whose names begin with _/run/haven/director._
 	these files. They are valid only until the machine reboots.
 
 _/run/haven/disk.lock_, _/run/haven/pill.lock_, _/run/haven/pill.taken_
-	The lock files of the processes that access the shared disk, and the marker that this machine has taken a poison pill.
+	The lock files of the processes that access the shared disk, and a marker file that records that this machine has accepted a poison
+	pill.
 
 _/var/lib/haven/boot_, _/var/lib/haven/cluster_
 	The node's persistent state: the number of times that havend has started, the node's votes and commitments, and the replicated state of
