@@ -134,8 +134,8 @@ bool agent_exit_is_hopeless(int status)
 static const char *meaning(int code)
 {
         switch (code) {
-        case AGENT_ARGUMENTS: return "invalid parameters for this node";
-        case AGENT_NOT_IMPLEMENTED: return "action not implemented by the agent";
+        case AGENT_ARGUMENTS: return "the agent reports invalid parameters for this node";
+        case AGENT_NOT_IMPLEMENTED: return "the agent does not implement this action";
         case AGENT_NOT_PERMITTED: return "insufficient privileges";
         case AGENT_NOT_INSTALLED: return "required software is not installed";
         case AGENT_NOT_CONFIGURED: return "invalid configuration";

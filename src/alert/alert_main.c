@@ -104,8 +104,8 @@ static bool read_message(struct message *m)
         m->json = text ? json_loadb(text, n, 0, &error) : NULL;
         free(text);
         if (!json_is_object(m->json)) {
-                fail("message", "not a JSON object; haven-alert is an internal helper of havend; do not "
-                                "run it directly");
+                fail("message",
+                     "the input is not a JSON object; haven-alert is an internal helper of havend; do not run it directly");
                 return false;
         }
         return true;
@@ -197,7 +197,7 @@ static int call_webhook(struct message *m)
         if (status == 0)
                 return fail(origin, m->error[0] ? m->error : curl_easy_strerror(r));
         bool words = answer.words[0] != '\0' && answer.words[0] != '<'; /* not a page for browsers */
-        printf("%s: status %ld, expected 200-299%s%s\n", origin, status, words ? ": " : "",
+        printf("%s: HTTP status %ld, expected 200-299%s%s\n", origin, status, words ? ": " : "",
                words ? text_clean(answer.words) : "");
         return is_final(status) ? TELL_REFUSED : TELL_LATER;
 }

@@ -175,7 +175,7 @@ static json_t *forbidden(const struct api *api, const struct client *c, const st
         if (c->right == API_MAY_MOVE)
                 return r->who[0] ? NULL
                                  : api_refusal(API_ERROR_INVALID_REQUEST,
-                                               "the member 'who' is required and must name the user");
+                                               "the JSON member 'who' is required and must name the user");
         if (c->right != API_MAY_ORDER)
                 return api_refusal(
                         API_ERROR_PERMISSION_DENIED,
@@ -230,9 +230,11 @@ void api_answer(struct api *api, struct client *c, const char *line, size_t n)
         case REQUEST_EXPLAIN: answer_explain(api, c, &r); return;
         case REQUEST_FORESEE: answer_foresee(api, c, &r); return;
         case REQUEST_LVS:
-                client_send(c, api->hooks.lvs
-                                       ? json_pack("{s:b, s:o}", "ok", 1, "lvs", api->hooks.lvs(api->user))
-                                       : api_refusal(API_ERROR_NOT_SUPPORTED, "this node has no directors"));
+                client_send(c,
+                            api->hooks.lvs
+                                    ? json_pack("{s:b, s:o}", "ok", 1, "lvs", api->hooks.lvs(api->user))
+                                    : api_refusal(API_ERROR_NOT_SUPPORTED,
+                                                  "no director (load balancer) is configured on this node"));
                 return;
         default:
                 if (api->hooks.ordered)

@@ -428,7 +428,7 @@ static const char *refusal_hint(const char *reason)
         static const struct {
                 const char *reason, *hint;
         } hints[] = {
-                {"stranger", "the sender's address belongs to no node"},
+                {"stranger", "the sender's address does not belong to any configured node"},
                 {"not haven", "another program sends to this port"},
                 {"future version", "the sender runs a newer release"},
                 {"other cluster", "the sender has a different cluster name"},
@@ -437,7 +437,7 @@ static const char *refusal_hint(const char *reason)
                 {"bad document", "the cluster state in the packet is invalid"},
                 {"other membership", "the sender has a different list of nodes"},
                 {"not for us", "the packet is addressed to another node"},
-                {"old incarnation", "a delayed packet, or the sender has lost its state"},
+                {"old incarnation", "the packet was delayed, or the sender has lost its persistent state"},
         };
 
         for (size_t i = 0; i < COUNT(hints); i++)
@@ -482,7 +482,7 @@ static void print_locks(const struct page *p, const struct view *v, int width)
                 fputs(l->node[0] ? "held on " : "free", p->to);
                 text_print(p->to, l->node);
                 if (l->waiting[0])
-                        fputs("; programs are waiting on ", p->to);
+                        fputs("; programs are waiting for it on ", p->to);
                 text_print(p->to, l->waiting);
                 fputc('\n', p->to);
         }
@@ -557,7 +557,7 @@ void view_print_status(const struct view *v, bool colour, FILE *to)
         for (int i = 0; i < v->group_count; i++)
                 print_group(&p, &v->group[i], width);
         if (v->group_count == 0)
-                fputs("  the configuration has no group\n", to);
+                fputs("  no group is configured\n", to);
         print_locks(&p, v, width);
         print_watches(&p, v, width);
         if (v->refusal_count > 0)

@@ -20,19 +20,21 @@ static const struct {
 } catalog[PROTECTION_COUNT] = {
         [PROTECTION_MEMORY_LOCK] = {"memory-lock", "memory locking", "paging can delay heartbeats"},
         [PROTECTION_REALTIME] = {"realtime-priority", "real-time priority", "CPU load can delay heartbeats"},
-        [PROTECTION_OOM] = {"oom-protection", "OOM protection", "the kernel may kill the supervisor"},
-        [PROTECTION_CGROUP] = {"cgroup", "cgroup tracking", "a process that detaches can outlive its group"},
+        [PROTECTION_OOM] = {"oom-protection", "OOM protection",
+                            "the kernel might kill havend when memory runs out"},
+        [PROTECTION_CGROUP] = {"cgroup", "cgroup tracking",
+                               "a process that detaches might keep running after its group stops"},
         [PROTECTION_PID_NAMESPACE] = {"pid-namespace", "PID namespace isolation",
-                                      "a process resource can outlive a killed haven-guard"},
+                                      "a process resource might keep running if haven-guard is killed"},
         [PROTECTION_BOUNDING_SET] = {"bounding-set", "capability bounding",
                                      "a check command can gain privileges from a setuid program"},
         [PROTECTION_NETWORK_ADMIN] = {"network-admin", "network administration",
                                       "virtual IPs, routes and directors cannot start"},
         [PROTECTION_USER_SWITCH] =
                 {"user-switch", "switching to an unprivileged user",
-                 "health checks, alerts, the dashboard, disk and etcd arbiters and resources with a user cannot run"},
+                 "health checks, alerts, the dashboard, disk and etcd arbiters, and resources that set 'user' cannot run"},
         [PROTECTION_SIGNALS] = {"signals", "signaling other users' processes",
-                                "hung helpers and resources with a user cannot be stopped"},
+                                "hung helper processes and resources that set 'user' cannot be stopped"},
 };
 
 const char *protection_name(enum protection which)
@@ -125,8 +127,7 @@ static void note_realtime(struct protections *p, int error)
         else if (error == -EPERM && privilege_has(CAP_SYS_NICE))
                 text_copy(
                         cause, sizeof(cause),
-                        "the kernel refuses it although CAP_SYS_NICE is granted; give the cgroup a real-time "
-                        "budget (cpu.rt_runtime_us), or check the security policy");
+                        "the kernel refuses real-time scheduling although CAP_SYS_NICE is granted; give the cgroup a real-time budget (cpu.rt_runtime_us), or check the security policy");
         else
                 privilege_explain(CAP_SYS_NICE, error, cause);
         note(p, PROTECTION_REALTIME, cause);
@@ -158,7 +159,7 @@ void protection_note_cgroup(struct protections *p, int error)
                 cause, sizeof(cause),
                 "cannot create a cgroup (%s); provide a writable cgroup v2 hierarchy with --systemd=always "
                 "(Podman) or Delegate=yes (systemd)",
-                error ? strerror(-error) : "the log has the cause");
+                error ? strerror(-error) : "see the log of havend for the cause");
         note(p, PROTECTION_CGROUP, cause);
 }
 

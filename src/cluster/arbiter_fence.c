@@ -25,11 +25,11 @@ static bool wanted(struct arbiter_fence *f, const struct cluster_sight *other, i
         *ret_why = "is being powered off";
         if (f->running)
                 return false;
-        *ret_why = "has not been seen since havend started here; if it is off, run 'haven "
-                   "confirm-off' for it";
+        *ret_why =
+                "has not been seen since havend started on this node; if that node is powered off, run 'haven confirm-off' for it";
         if (!other->met)
                 return false;
-        *ret_why = "has not yet exceeded the failure timeout";
+        *ret_why = "has not yet been unreachable for longer than the failure timeout";
         if (span_between(other->silent_from, now).us < f->dead.us) {
                 f->due = INSTANT_LONG_AGO;
                 return false;

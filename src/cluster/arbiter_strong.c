@@ -93,8 +93,7 @@ static void tell_silence(struct cluster *c, const char *text)
                 return;
         c->arbiter.silent_told = true;
         note(c, NOTE_QUORUM, CODE_ARBITER_UNREACHABLE, "",
-             "the arbiter does not respond%s%s; groups keep running as long as the nodes "
-             "alone have a quorum",
+             "the arbiter does not respond%s%s; groups keep running as long as the nodes have a quorum without the arbiter's vote",
              text ? ": " : "", text ? text : "");
 }
 
@@ -106,7 +105,7 @@ static void tell_answer(struct cluster *c, const struct arbiter_answer *a, const
                 note(c, NOTE_QUORUM, CODE_ARBITER_REACHABLE, "", "the arbiter responds again");
         if (a->lost && !c->arbiter.lost)
                 note(c, NOTE_QUORUM, a->older ? CODE_ARBITER_STATE_OUTDATED : CODE_ARBITER_STATE_LOST, "",
-                     "%s; it cannot vote until the leader readmits it",
+                     "%s; the arbiter cannot vote until the cluster leader readmits it",
                      a->older ? "the arbiter's state is outdated, possibly restored from a backup"
                               : "the arbiter has lost its state");
         else if (!a->lost && c->arbiter.lost)

@@ -338,8 +338,7 @@ static void notice_pause(struct cluster *c)
         if (gap.us <= c->timing.dead.us)
                 return;
         note(c, NOTE_PAUSED, CODE_NODE_PAUSED, node_name(c, c->settings->self),
-             "haven did not run on this node for %s, which exceeds the failure timeout; its "
-             "lease has expired, so it stops its groups",
+             "haven did not run on this node for %s, which exceeds the failure timeout; the node's lease has expired, so the node stops its groups",
              duration_readable(gap, text));
 }
 
@@ -366,7 +365,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
         case CLUSTER_EV_LEAVE:
                 c->leaving = c->changed = true;
                 note(c, NOTE_MEMBER, CODE_NODE_LEAVING, node_name(c, c->settings->self),
-                     "havend is stopping; moving this node's groups away first");
+                     "havend is stopping; first moving this node's groups to other nodes");
                 break;
         case CLUSTER_EV_FENCED: fencing_ended(c, event); break;
         case CLUSTER_EV_LOCK: lock_ask(c, event->text, event->yes); break;
@@ -376,8 +375,8 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
                 c->changed |= c->penalty != event->penalty;
                 c->penalty = event->penalty;
                 note(c, NOTE_LINK, CODE_NODE_PENALTY, node_name(c, c->settings->self),
-                     "%s; this node's preference is now lowered by %u", event->text ? event->text : "",
-                     event->penalty);
+                     "%s; this node's preference for running groups is now lowered by %u",
+                     event->text ? event->text : "", event->penalty);
                 break;
         case CLUSTER_EV_WATCHDOG:
                 c->changed |= c->watchdog.us != event->wait.us;

@@ -5,8 +5,10 @@
 #include "cluster/append.h"
 
 static const char *const copy_texts[COPY_STATES] = {
-        [COPY_UNKNOWN] = "has not reported the state of its data yet", [COPY_NONE] = "has no data",
-        [COPY_FOUND] = "has data that the group has not adopted yet",  [COPY_MARKED] = "has a copy",
+        [COPY_UNKNOWN] = "has not reported the state of its data yet",
+        [COPY_NONE] = "has no data",
+        [COPY_FOUND] = "has data that the group has not yet accepted as its own",
+        [COPY_MARKED] = "has a copy",
         [COPY_STALE] = "has data that was restored or replaced",
 };
 
@@ -58,7 +60,7 @@ static void append_loss(const struct cluster *c, uint8_t g, const struct assignm
                        unit[0] ? " " : "", unit);
         else
                 append(text, size,
-                       "it has all writes that are known here, but may lack the most recent ones");
+                       "it has all writes that this node knows of, but might lack the most recent ones");
 }
 
 static void append_order(const struct cluster *c, uint8_t g, uint8_t node, char *text, size_t size)
@@ -89,11 +91,10 @@ static void tell_doubt(const struct cluster *c, uint8_t g, char *text, size_t si
         if (away) {
                 append(text, size, "waiting for ");
                 append_nodes(c, away, text, size);
-                append(text, size, ", which may have accepted writes while another node was offline");
+                append(text, size, ", which might have accepted writes while another node was offline");
         } else {
                 append(text, size,
-                       "one node may have accepted writes while another was offline; an operator "
-                       "must choose which data to keep");
+                       "one node might have accepted writes while another was offline; an operator must choose which data to keep");
         }
         if (node == NODE_NONE)
                 return;
@@ -198,7 +199,8 @@ void copies_explain(const struct cluster *c, uint8_t g, const struct assignment 
         if (a->owner != NODE_NONE)
                 owner = copy_on(c, a->owner, g);
         if (owner.asked && owner.asked != a->current && epoch_equal(owner.epoch, a->epoch)) {
-                append(text, size, "%s requests that these copies be in sync: ", node_name(c, a->owner));
+                append(text, size,
+                       "%s is asking the cluster to mark these copies as in sync: ", node_name(c, a->owner));
                 append_nodes(c, owner.asked, text, size);
                 append(text, size, "\n");
         }

@@ -92,8 +92,7 @@ void everywhere_end(struct cluster *c, uint8_t g)
         if (assigned(c, g)->spread == GROUP_EVERYWHERE) {
                 spread(c, g, GROUP_ENDING);
                 note(c, NOTE_GROUP_BLOCKED, CODE_LEAVING_EVERYWHERE, name,
-                     "no longer configured to run everywhere; it will start on one node when all "
-                     "nodes have confirmed that they stopped it");
+                     "no longer configured to run everywhere; the group will start on a single node after all nodes have confirmed that they stopped it");
         } else if (!c->edited && everywhere_runner(c, g) == NODE_NONE) {
                 spread(c, g, GROUP_ON_ONE);
                 note(c, NOTE_TRACE, CODE_NONE, name, "stopped on all nodes; it now runs on a single node");

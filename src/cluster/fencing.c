@@ -77,25 +77,25 @@ void debt_advice(const struct cluster *c, uint8_t group, const struct debt *d, c
         else if (c->state.document.member[d->node].fencing)
                 snprintf(text, size, "%s is being fenced", name);
         else if (watchdog_counts(c, d->node, d->boot))
-                snprintf(text, size,
-                         "the watchdog will reset %s within %s; if you are sure that it is off, run "
-                         "'haven confirm-off %s' to continue sooner",
-                         name, duration_readable(c->state.document.member[d->node].watchdog, wait), name);
+                snprintf(
+                        text, size,
+                        "the watchdog will reset %s within %s; if you are sure that the node is off, run 'haven confirm-off %s' to continue sooner",
+                        name, duration_readable(c->state.document.member[d->node].watchdog, wait), name);
         else if (c->peer[d->node].fencing.failures)
                 snprintf(text, size,
                          "fencing failed; repair the fence device and run 'haven fence %s', or power "
                          "the node off and run 'haven confirm-off %s'",
                          name, name);
         else if (c->settings->fenceable & 1ULL << d->node)
-                snprintf(text, size,
-                         "run 'haven fence %s' to power it off, or 'haven confirm-off %s' if you are "
-                         "sure that it is off",
-                         name, name);
+                snprintf(
+                        text, size,
+                        "run 'haven fence %s' to power the node off, or 'haven confirm-off %s' if you are sure that it is off",
+                        name, name);
         else
-                snprintf(text, size,
-                         "start havend on %s, or run 'haven confirm-off %s' if you are sure that it is "
-                         "off",
-                         name, name);
+                snprintf(
+                        text, size,
+                        "start havend on %s, or run 'haven confirm-off %s' if you are sure that the node is off",
+                        name, name);
 }
 
 static bool needs_data(const struct cluster *c, const struct cluster_group *g)
@@ -291,8 +291,7 @@ static void begin(struct cluster *c, uint8_t node)
 
         note(c, NOTE_FENCE, CODE_FENCE_STARTED, node_name(c, node), "fencing the node: %s",
              f->ordered ? "requested by an operator"
-                        : "it is unreachable and may still be using data that another node must "
-                          "take over");
+                        : "it is unreachable and might still be using data that another node must take over");
         f->running = true;
         f->tries += !f->ordered && f->failures != 1; /* the second try is one with the first */
         f->ordered = false;
@@ -311,8 +310,7 @@ static void notice_alive(struct cluster *c, uint8_t node)
                 return;
         document_edit(c)->member[node].fenced = 0;
         note(c, NOTE_SPLIT, CODE_FENCED_NODE_ALIVE, node_name(c, node),
-             "sends heartbeats although it was fenced or reported to be off; check its fence "
-             "device and any use of 'haven confirm-off'");
+             "sends heartbeats although it was fenced or reported to be off; check its fence device, and whether 'haven confirm-off' was run by mistake");
 }
 
 static void settle_result(struct cluster *c, uint8_t node)

@@ -164,7 +164,8 @@ static void follow_timing(struct cluster *c)
         if (t->dead.us != t->lease_dead.us || t->dead.us == g->told.us)
                 return;
         if (g->told.us && c->role != ROLE_LEADER) /* who leads has said why */
-                note(c, NOTE_TIMING, CODE_TIMING_TUNED, "", "now using heartbeat %s, dead %s (dead was %s)",
+                note(c, NOTE_TIMING, CODE_TIMING_TUNED, "",
+                     "now using heartbeat interval %s and failure timeout %s (the failure timeout was %s)",
                      span_format(t->heartbeat, h), span_format(t->dead, d), span_format(g->told, before));
         g->told = t->dead;
 }
@@ -300,9 +301,9 @@ void pacing_govern(struct cluster *c)
         g->dead = dead;
         g->changed = c->now;
         source_text(c, &p, why);
-        note(c, NOTE_TIMING, CODE_TIMING_TUNED, "", "failure timeout (dead) changed from %s to %s: %s%s",
-             span_format(before, from), span_format(dead, to),
-             dead.us < before.us ? "delays have been low; at worst, " : "",
+        note(c, NOTE_TIMING, CODE_TIMING_TUNED, "",
+             "failure timeout (setting 'dead') changed from %s to %s: %s%s", span_format(before, from),
+             span_format(dead, to), dead.us < before.us ? "recent delays have been short; the longest: " : "",
              p.worst.late.us ? why : "no delay was observed");
 }
 

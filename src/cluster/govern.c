@@ -108,8 +108,8 @@ static void add_debt(struct cluster *c, struct assignment *a, uint8_t node, uint
                 return;
         }
         a->debt[a->debt_count++] = (struct debt){.node = node, .boot = boot, .epoch = epoch};
-        note(c, NOTE_TRACE, CODE_NONE, node_name(c, node), "has not confirmed the release of epoch %u.%u",
-             epoch.term, epoch.n);
+        note(c, NOTE_TRACE, CODE_NONE, node_name(c, node),
+             "has not confirmed that it stopped the group (assignment epoch %u.%u)", epoch.term, epoch.n);
 }
 
 /* Why it does not go to the node that it prefers; "" if it does. */
@@ -253,7 +253,8 @@ void forgive(struct cluster *c, uint8_t g, const struct assignment *a)
                 if (c->settings->group[g].everywhere)
                         everywhere_renew(c, g);
                 note(c, NOTE_TRACE, CODE_NONE, c->settings->group[g].name,
-                     "the failure record for %s has expired", node_name(c, i));
+                     "the failure record for %s has expired; the group no longer avoids that node",
+                     node_name(c, i));
         }
 }
 
@@ -302,7 +303,7 @@ static bool turn_back(struct cluster *c, uint8_t g, uint8_t to)
         a->epoch = a->from_epoch;
         a->from = NODE_NONE;
         note(c, NOTE_GROUP_MOVED, CODE_MOVE_CANCELED, c->settings->group[g].name,
-             "stays on %s, because the target node could not take it", node_name(c, to));
+             "stays on %s, because the target node could not take over the group", node_name(c, to));
         return true;
 }
 
@@ -550,8 +551,7 @@ const struct assignment *govern_known(struct cluster *c, uint8_t g)
         if (make_room(c))
                 return edit_group(c, g);
         note(c, NOTE_GROUP_BLOCKED, CODE_STATE_FULL, c->settings->group[g].name,
-             "cannot be placed: the cluster state is full of removed groups that offline "
-             "nodes may still run; start those nodes, or run 'haven confirm-off NODE'");
+             "cannot be placed: the cluster state has no free entry, because it still tracks removed groups that offline nodes might be running; start those nodes, or run 'haven confirm-off NODE'");
         return NULL;
 }
 

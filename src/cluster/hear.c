@@ -204,7 +204,7 @@ static void notice_up(struct cluster *c, uint8_t node)
         bool was_up = c->known & 1ULL << node && span_between(c->started, c->now).us < c->timing.dead.us;
         note(c, was_up ? NOTE_TRACE : NOTE_NODE_UP, CODE_NODE_ONLINE, node_name(c, node),
              "online: heartbeats pass in both directions%s",
-             p->is.invalid_voter ? "; it cannot vote, because it has no valid state" : "");
+             p->is.invalid_voter ? "; the node cannot vote, because it has no valid persistent state" : "");
 }
 
 static void notice_down(struct cluster *c, uint8_t node)
@@ -222,15 +222,13 @@ static void notice_down(struct cluster *c, uint8_t node)
                 p->flaps++;
         if (p->is.left)
                 note(c, NOTE_NODE_DOWN, CODE_NODE_LEFT, node_name(c, node),
-                     "offline: havend was stopped there");
+                     "offline: havend was stopped on that node");
         else if (instant_before(p->heard, p->met) && span_between(p->met, c->now).us < c->timing.dead.us)
                 note(c, NOTE_NODE_DOWN, CODE_NODE_RESTARTED, node_name(c, node),
-                     "offline: havend was restarted there and has not yet received a heartbeat from "
-                     "this node");
+                     "offline: havend was restarted on that node and has not yet received a heartbeat from this node");
         else if (span_between(p->heard_at_all, c->now).us < c->timing.dead.us)
                 note(c, NOTE_NODE_DOWN, CODE_NODE_ONE_WAY, node_name(c, node),
-                     "offline: its heartbeats arrive, but it does not receive this node's on any "
-                     "link; check the firewalls");
+                     "offline: its heartbeats arrive, but it does not receive this node's heartbeats on any link; check the firewalls");
         else
                 note(c, NOTE_NODE_DOWN, CODE_NODE_UNREACHABLE, node_name(c, node),
                      "offline: no heartbeat on any link for %s; check its power, its network and "
@@ -259,7 +257,7 @@ static void watch_config(struct cluster *c, uint8_t node)
                      "nodes and run 'haven reload'");
         else
                 note(c, NOTE_CONFIG, CODE_CONFIG_MATCHES, node_name(c, node),
-                     "its configuration file is the same as this node's again");
+                     "its configuration file matches this node's file again");
 }
 
 static void watch_link(struct cluster *c, uint8_t node, uint8_t link)

@@ -139,15 +139,12 @@ void document_adopt(struct cluster *c, const struct document *d, uint8_t from)
         if (self_arranged(c, d) && d->member[c->settings->self].boot > c->self.boot && c->valid) {
                 c->valid = false;
                 note(c, NOTE_MEMBER, CODE_STATE_OUTDATED, node_name(c, c->settings->self),
-                     "this node's state is outdated, possibly restored from a backup (the cluster "
-                     "has seen start number %llu, but this is number %llu), so it cannot vote; stop "
-                     "havend, run 'haven init --force', and start havend",
+                     "this node's state is outdated, possibly restored from a backup (the cluster has seen havend start number %llu, but this start is number %llu), so it cannot vote; stop havend, run 'haven init --force', and start havend",
                      (unsigned long long)d->member[c->settings->self].boot, (unsigned long long)c->self.boot);
         }
         if (c->alone.n != 0)
                 note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, node_name(c, from),
-                     "a network partition has ended; this node discards cluster state %u.%u.%u, "
-                     "which it wrote while isolated, and adopts %u.%u.%u",
+                     "a network partition has ended; this node discards cluster state version %u.%u.%u, which it wrote while isolated, and adopts version %u.%u.%u",
                      c->alone.term, c->alone.author, c->alone.n, d->version.term, d->version.author,
                      d->version.n);
         c->alone = (struct version){0};
@@ -283,15 +280,15 @@ static void renew_lease(struct cluster *c)
         }
         if (c->quorum_told && c->lead_lease_end.us != 0) {
                 note(c, NOTE_QUORUM_LOST, CODE_QUORUM_LOST, node_name(c, c->settings->self),
-                     "quorum lost in term %u: no majority responded before the lease expired, so "
-                     "groups cannot run here; 'haven status' shows what is unreachable",
+                     "quorum lost in term %u: a majority of the votes was not reachable before the lease expired, so groups cannot run here; 'haven status' shows what is unreachable",
                      c->state.term);
                 c->quorum_told = false;
         }
         /* an arbiter that answers, if slowly, is waited for */
         span patience = c->arbiter.silent_told ? c->timing.dead : arbiter_dead(c);
         if (span_between(c->lease_missed_since, c->now).us > patience.us)
-                step_down(c, "no majority responded within the failure timeout"); /* rule 3 */
+                step_down(c,
+                          "a majority of the voters did not respond within the failure timeout"); /* rule 3 */
 }
 
 static void count_commit(struct cluster *c)

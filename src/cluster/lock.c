@@ -298,12 +298,15 @@ bool cluster_lock_refused(const struct cluster *c, const char *name, char *text,
                         return true;
                 }
         if (same >= 0 && strcmp(c->settings->group[same].name, name) != 0)
-                text_format(text, size, "the name has the same hash as '%s'; choose another name",
-                            c->settings->group[same].name);
+                text_format(
+                        text, size,
+                        "the lock name has the same hash value as the existing name '%s'; choose another name",
+                        c->settings->group[same].name);
         else if (same < 0 && !has_room(c))
-                text_format(text, size,
-                            "too many locks: the limit is %u locks, and %u locks and groups together",
-                            CLUSTER_LOCKS_MAX, CLUSTER_GROUPS_MAX);
+                text_format(
+                        text, size,
+                        "too many locks: the maximum is %u locks, and the maximum for locks and groups combined is %u",
+                        CLUSTER_LOCKS_MAX, CLUSTER_GROUPS_MAX);
         else
                 return false;
         return true;

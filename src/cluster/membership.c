@@ -83,7 +83,8 @@ static void tell(struct cluster *c, const struct document_timing *from, const st
 {
         char h[SPAN_TEXT], d[SPAN_TEXT], before[SPAN_TEXT];
 
-        note(c, NOTE_CONFIG, CODE_TIMING_CHANGED, "", "%s: heartbeat %s, dead %s (dead was %s)", what,
+        note(c, NOTE_CONFIG, CODE_TIMING_CHANGED, "",
+             "%s: heartbeat interval %s, failure timeout %s (the failure timeout was %s)", what,
              span_format(to->heartbeat, h), span_format(to->dead, d), span_format(from->dead, before));
 }
 
@@ -162,7 +163,7 @@ static void govern_timing(struct cluster *c)
         begin_step(c);
         bool last = next.dead.us == file->dead.us && next.lease_dead.us == file->dead.us;
         if (!pacing_chooses(c)) /* else it was said why */
-                tell(c, &now, &next, last ? "new timing is in effect" : "timing is changing");
+                tell(c, &now, &next, last ? "the new heartbeat timing is in effect" : "timing is changing");
 }
 
 /* --- who is there --- */
@@ -210,7 +211,7 @@ void membership_join(struct cluster *c, const struct document *d, uint8_t from)
         if (!names_us(c, d))
                 return;
         note(c, NOTE_MEMBER, CODE_CLUSTER_JOINED, node_name(c, from),
-             "belongs to a cluster that lists this node; joining that cluster");
+             "belongs to a cluster whose configuration includes this node; this node is joining that cluster");
         document_adopt(c, d, from);
 }
 

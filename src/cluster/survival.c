@@ -110,7 +110,7 @@ static size_t tolerance_text(const struct survival *s, char *text, size_t size)
         if (s->votes == s->needed + 1)
                 return text_format(text, size, "one more %s may fail",
                                    s->arbiter_present ? "node, or the arbiter," : "node");
-        return text_format(text, size, "%d more nodes may fail", s->votes - s->needed);
+        return text_format(text, size, "can tolerate %d more node failures", s->votes - s->needed);
 }
 
 void survival_text(const struct survival *s, char *text, size_t size)

@@ -95,8 +95,7 @@ void lease_expire(struct cluster *c)
                         continue;
                 if (!told)
                         note(c, NOTE_LEASE_LOST, CODE_LEASE_EXPIRED, node_name(c, c->settings->self),
-                             "no leader renewed this node's lease in time, so it stops its groups; check "
-                             "the quorum with 'haven status'");
+                             "no leader renewed this node's lease in time, so the node stops its groups; check the quorum with 'haven status'");
                 told = true;
                 tenure_stop(c, g, "the lease has expired");
         }
@@ -206,8 +205,7 @@ static bool lifetime_runs(struct cluster *c, uint8_t g, const struct assignment 
                 care->owed_epoch = a->epoch;
                 care->owed_since = c->now;
                 note(c, NOTE_TRACE, CODE_NONE, name_of(c, g),
-                     "epoch %u.%u: waiting, because %s may still respond on the address after its "
-                     "lease has expired",
+                     "epoch %u.%u: waiting, because %s might still answer on the virtual IP after its lease has expired",
                      a->epoch.term, a->epoch.n, node_name(c, a->debt[0].node));
         }
         return !instant_reached(c->now, instant_add(care->owed_since, c->settings->ungated_wait));
@@ -289,7 +287,7 @@ static void settle_held(struct cluster *c, uint8_t g, const struct assignment *a
                  (t->hold == HOLD_FAILED || (taker_is_ready(c, a, g) && !dependents_go_too(c, g))))
                 tenure_stop(c, g,
                             a->owner == NODE_NONE ? "the leader requested the stop"
-                                                  : "the new owner is ready");
+                                                  : "the node that takes over is ready");
 }
 
 void tenure_seal_unheld(struct cluster *c, uint8_t g, const struct assignment *a)
@@ -361,7 +359,9 @@ static void settle_group(struct cluster *c, uint8_t g)
                 if (!a || !to_start(c, g, &epoch) || !epoch_equal(epoch, t->epoch))
                         tenure_stop(c, g, "the move was canceled");
                 else if (owes_itself(c, a))
-                        tenure_stop(c, g, "this node must first confirm the release of an earlier epoch");
+                        tenure_stop(
+                                c, g,
+                                "this node must first confirm that it has stopped an earlier run of the group");
                 else if (t->unable && t->files) /* rule 16: the old owner can keep the group */
                         tenure_stop(c, g, "the files on this node are not up to date");
                 else if (t->warm_ready)
@@ -393,9 +393,7 @@ void tenure_decline(struct cluster *c, uint8_t g)
         if (!have_lease(c) || !to_start(c, g, &epoch))
                 return;
         note(c, NOTE_GROUP_FAILED, CODE_EVERYWHERE_MISMATCH, name_of(c, g),
-             "not started (epoch %u.%u): the leader assigned the group to this node alone, "
-             "but this node's configuration runs it everywhere; use the same file on all "
-             "nodes",
+             "not started (epoch %u.%u): the leader assigned the group to this node only, but this node's configuration sets 'everywhere' for the group; use the same file on all nodes",
              epoch.term, epoch.n);
         seal(t, epoch);
         t->start_failed = c->changed = true;
@@ -444,8 +442,7 @@ static void on_stop_failed(struct cluster *c, uint8_t g, const char *text)
         t->retry = instant_add(c->now, span_s(STUCK_RETRY_S));
         if (t->hold != HOLD_STUCK)
                 note(c, NOTE_GROUP_BLOCKED, CODE_STOP_FAILED, name_of(c, g),
-                     "stop failed: %s; the group cannot start elsewhere until it has stopped here; "
-                     "stop it manually; haven retries every %u s",
+                     "stop failed: %s; the group cannot start elsewhere until it has stopped here; stop the resource manually; haven retries every %u s",
                      text, STUCK_RETRY_S);
         set_hold(c, g, HOLD_STUCK);
 }

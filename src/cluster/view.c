@@ -21,10 +21,10 @@ static const char *const order_errors[] = {
         [ORDER_BUSY] = "too many commands are in progress; try again",
         [ORDER_ALIVE] = "the node is still sending heartbeats, so it is not off",
         [ORDER_NO_DEVICE] = "no fence section in the configuration lists that node",
-        [ORDER_SELF] = "the node is the cluster leader and cannot fence itself; stop havend on it "
-                       "first",
-        [ORDER_SERVED] = "no data loss is necessary, because the group runs on an up-to-date copy; move "
-                         "it without --accept-loss",
+        [ORDER_SELF] =
+                "the node is the cluster leader and cannot fence itself; stop havend on that node first",
+        [ORDER_SERVED] =
+                "no data loss is necessary, because the group runs on an up-to-date copy; move the group without --accept-loss",
         [ORDER_EARLIER] = "a node runs an older release that does not support replicated data; upgrade "
                           "all nodes",
         [ORDER_NO_DATA] = "the node has no data for the group, or has not examined its data yet; see "
@@ -91,9 +91,9 @@ static void explain_offline(const struct cluster *c, uint8_t node, instant now, 
         else if (p->is.left)
                 set_reason(r, CODE_NODE_LEFT, "havend was stopped there");
         else if (p->heard_at_all.us && span_between(p->heard_at_all, now).us < c->timing.dead.us)
-                set_reason(r, CODE_NODE_ONE_WAY,
-                           "its heartbeats arrive, but it does not receive this node's; check the "
-                           "firewalls");
+                set_reason(
+                        r, CODE_NODE_ONE_WAY,
+                        "its heartbeats arrive, but it does not receive this node's heartbeats; check the firewalls");
         else if (p->fencing.failures)
                 set_reason(r, CODE_FENCE_FAILED,
                            "unreachable, and fencing it failed; 'haven events' shows the cause");
@@ -112,13 +112,13 @@ static void explain_present(const struct cluster *c, uint8_t node, instant now, 
         bool self = is_self(c, node);
 
         if (self ? !c->valid : p->is.invalid_voter)
-                set_reason(r, CODE_STATE_INVALID,
-                           "no valid state, so it cannot vote until the leader readmits it; in a new "
-                           "cluster, run 'haven init' and restart havend");
+                set_reason(
+                        r, CODE_STATE_INVALID,
+                        "no valid state, so the node cannot vote until the leader readmits it; in a new cluster, run 'haven init' and restart havend");
         else if (!self && p->is.members != members(c))
-                set_reason(r, CODE_MEMBERS_DIFFER,
-                           "ignored, because its configuration has different nodes or timing; use the "
-                           "same file on all nodes");
+                set_reason(
+                        r, CODE_MEMBERS_DIFFER,
+                        "ignored, because its configuration has a different node list or different heartbeat timing; use the same file on all nodes");
         else if (self && !is_voter(c, node) && nobody_speaks_to_us(c, now))
                 set_reason(r, CODE_VOTER_REMOVED,
                            "removed from the cluster; stop havend here, or add this node to the "
@@ -128,9 +128,9 @@ static void explain_present(const struct cluster *c, uint8_t node, instant now, 
                            "no contact with any other node since havend started; check the other nodes, "
                            "the network, the cluster key, and that their configuration lists this node");
         else if (!is_voter(c, node))
-                set_reason(r, CODE_VOTE_PENDING,
-                           "has no vote yet; it gets one when the configuration of every voting node "
-                           "lists it");
+                set_reason(
+                        r, CODE_VOTE_PENDING,
+                        "has no vote yet; the node becomes a voting member when every voting node lists it in its configuration");
         else if (cannot_write(c, node)) {
                 uint8_t error = self ? c->memory.error : p->is.disk_error;
                 set_reason(r, CODE_STATE_UNWRITABLE, "cannot write its state: %s; it cannot vote until %s",
@@ -240,10 +240,10 @@ static bool tell_conflict(const struct cluster *c, uint8_t g, struct state_reaso
 {
         if (!c->tenure[g].conflict)
                 return false;
-        set_reason(r, CODE_ADDRESS_CONFLICT,
-                   "duplicate IP address: another host uses the group's address; remove it from "
-                   "that host ('haven events --all %s' identifies the host); haven keeps retrying",
-                   c->settings->group[g].name);
+        set_reason(
+                r, CODE_ADDRESS_CONFLICT,
+                "duplicate IP address: another host uses the group's address; remove the address from that host ('haven events --all %s' identifies the host); haven keeps retrying",
+                c->settings->group[g].name);
         return true;
 }
 
@@ -259,15 +259,14 @@ static enum group_state ownerless(const struct cluster *c, uint8_t g, const stru
         uint8_t runner = a->spread == GROUP_ON_ONE ? NODE_NONE : everywhere_runner(c, g);
         if (runner != NODE_NONE) {
                 if (c->settings->vacant & 1ULL << runner)
-                        set_reason(r, CODE_LEAVING_EVERYWHERE,
-                                   "it ran everywhere, and a node that was removed from the cluster may "
-                                   "still run it; if that node is permanently off, run 'haven confirm-off "
-                                   "NODE'");
+                        set_reason(
+                                r, CODE_LEAVING_EVERYWHERE,
+                                "the group used to run on all nodes and might still be running on a node that was removed from the cluster; if that node is permanently off, run 'haven confirm-off NODE'");
                 else
-                        set_reason(r, CODE_LEAVING_EVERYWHERE,
-                                   "it ran everywhere, and %s has not confirmed that it stopped the group; "
-                                   "start havend there, or remove that node from the cluster",
-                                   node_name(c, runner));
+                        set_reason(
+                                r, CODE_LEAVING_EVERYWHERE,
+                                "the group used to run on all nodes, and %s has not confirmed that it stopped the group; start havend on that node, or remove that node from the cluster",
+                                node_name(c, runner));
                 return GROUP_BLOCKED;
         }
         placement_ask(c, &q);
@@ -361,7 +360,8 @@ static bool tell_owed(const struct cluster *c, uint8_t g, const struct assignmen
         if (everywhere_may_begin(a))
                 return false;
         if (a->debt_count == 0)
-                set_reason(r, CODE_ENTERING_EVERYWHERE, "will run everywhere once %s has stopped it",
+                set_reason(r, CODE_ENTERING_EVERYWHERE,
+                           "will start on all of its nodes after %s has stopped it",
                            node_name(c, a->from != NODE_NONE ? a->from : a->owner));
         else
                 tell_unconfirmed(c, g, &a->debt[0], r);
@@ -498,7 +498,7 @@ enum group_state cluster_group_status(const struct cluster *c, uint8_t group, in
         if (ret_reason->code == CODE_OWNER_UNREACHABLE) {
                 /* The owner may still run the group on the other side of a partition. */
                 set_reason(ret_reason, CODE_NO_QUORUM,
-                           "its owner %s is unreachable, and no failover is possible without a quorum",
+                           "its active node %s is unreachable, and no failover is possible without a quorum",
                            node_name(c, a->owner));
                 return GROUP_BLOCKED;
         }

@@ -101,7 +101,7 @@ void core_ask_arbiter(struct core *core)
                 core_arbiter_etcd_ask(core, &core->todo.question);
         else if (cut_off(core))
                 answer(core, false, instant_now(),
-                       "no interface of this node has a carrier, so this node is the isolated one");
+                       "no interface of this node has a carrier, so this node considers itself isolated");
         else if (core->config->arbiter.kind == ARBITER_PING)
                 ask_ping(core);
         else

@@ -43,9 +43,9 @@ void core_arbiter_fence_ask(struct core *core, const struct arbiter_question *q)
                          core->fence_answer.yes ? "granted" : "refused", name, text);
         uv_timer_start(&core->fence_timer, on_timer, 0, 0);
         if (begin) {
-                core_tell(core, "fence", CODE_FENCE_STARTED, name, 0,
-                          "fencing the node: it is unreachable, and this node cannot have a "
-                          "quorum until it is off");
+                core_tell(
+                        core, "fence", CODE_FENCE_STARTED, name, 0,
+                        "fencing the node: it is unreachable, and this node cannot have a quorum until the unreachable node is powered off");
                 core_fence(core, other(core));
         }
 }

@@ -64,11 +64,11 @@ static void go_back(uv_timer_t *timer)
         struct config *unconfirmed = core_put_in_place(core, before, NULL, NULL);
         if (!unconfirmed) {
                 forget(core);
-                core_tell(core, "config", CODE_REVERT_FAILED, "", ALERT_BLOCKED,
-                          fits ? "the reload was not confirmed, but cannot be reverted: groups that exist "
-                                 "only in the new configuration are running"
-                               : "the reload was not confirmed, but cannot be reverted: the previous "
-                                 "groups and the current locks together would exceed the limit");
+                core_tell(
+                        core, "config", CODE_REVERT_FAILED, "", ALERT_BLOCKED,
+                        fits ? "the reload was not confirmed, but cannot be reverted: groups that exist "
+                               "only in the new configuration are running"
+                             : "the reload was not confirmed, but cannot be reverted: the groups of the previous configuration plus the locks in use would exceed the maximum number of groups");
                 config_free(before);
                 return;
         }
@@ -103,7 +103,9 @@ const char *core_confirm_reloaded(struct core *core, struct config *old)
                 wait_until(core, core->before_at);
         else
                 config_free(old);
-        return core->before ? "reloaded; run 'haven confirm' in time, or the reload is reverted" : "reloaded";
+        return core->before
+                       ? "reloaded; run 'haven confirm' before the --confirm timeout expires, or the reload is reverted"
+                       : "reloaded";
 }
 
 int core_confirm(struct core *core)

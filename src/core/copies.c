@@ -93,10 +93,9 @@ void core_copies_recall(struct core *core)
                 data_memory_find(&s, core->data_dir, name);
                 if (!name[0])
                         continue;
-                log_warning("group %s: %s %s was renamed to %s in %s, but its existing data is "
-                            "registered under the old name; continuing as %s; restore that name in the "
-                            "file",
-                            g->name, resource_kind_name(r->kind), name, r->name, core->options.config, name);
+                log_warning(
+                        "group %s: %s %s was renamed to %s in %s, but its existing data is registered under the old name; continuing as %s; restore the old name in the file",
+                        g->name, resource_kind_name(r->kind), name, r->name, core->options.config, name);
                 text_copy(r->name, sizeof(r->name), name);
         }
 }

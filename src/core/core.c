@@ -59,8 +59,7 @@ static int arrange(struct core *core)
         int error = config_arrange(core->config, ids, s.document.member_count);
         if (error) {
                 fprintf(stderr,
-                        "the cluster has had more than %d nodes over its lifetime; stop havend on "
-                        "all nodes, run 'haven init --force' on each, and start havend again\n",
+                        "the cluster has had more than the maximum of %d nodes, counting removed nodes; stop havend on all nodes, run 'haven init --force' on each, and start havend again\n",
                         NODES_MAX);
                 return error;
         }
@@ -123,7 +122,7 @@ static void on_link(void *user, int node, int link, int error)
         if (error == -EACCES && node < 0 && core->config->port < IPPORT_RESERVED &&
             !privilege_has(CAP_NET_BIND_SERVICE))
                 log_error(
-                        "link %d (%s): cannot bind UDP port %u for heartbeats: %s; or set a port above 1023",
+                        "link %d (%s): cannot bind UDP port %u for heartbeats: %s; alternatively, set a port above 1023",
                         link, name, core->config->port,
                         privilege_explain(CAP_NET_BIND_SERVICE, error, cause));
         else if (error)

@@ -48,7 +48,7 @@ void core_fence(struct core *core, int node)
         if (error)
                 on_fenced(core, node, false, instant_now(),
                           error == -EALREADY ? "the previous fencing attempt is still running"
-                          : error == -ENODEV ? "no fence section lists the node"
+                          : error == -ENODEV ? "no fence section in the configuration lists the node"
                                              : strerror(-error));
 }
 

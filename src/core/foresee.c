@@ -57,7 +57,7 @@ static uint8_t goes_to(const struct core *core, const struct placement *to, int 
         if (to[group].to == NODE_NONE || from == NODE_NONE || !(lost & 1ULL << from) ||
             !stays_blocked(core, &core->settings->group[group], from))
                 return to[group].to;
-        *ret_why = "nothing could confirm that the failed node stopped using the data";
+        *ret_why = "the cluster could not confirm that the failed node has stopped using the data";
         return NODE_NONE;
 }
 
@@ -126,7 +126,9 @@ int core_foresee(void *user, const struct request *r, char *text, size_t size, j
         if ((r->node[0] && node < 0) || (r->group[0] && group < 0))
                 return -ENOENT;
         if (r->group[0] && !r->node[0]) {
-                snprintf(text, size, "foresee needs the member 'node' as the target for group %s", r->group);
+                snprintf(text, size,
+                         "foresee requires the JSON member 'node', which names the target node for group %s",
+                         r->group);
                 return -EINVAL;
         }
         *ret_cases = json_array();

@@ -27,7 +27,7 @@ static bool guard_held(struct core *core)
         }
         if (error)
                 snprintf(core->gate_text, sizeof(core->gate_text),
-                         "cannot register an address with the filter: %s", strerror(-error));
+                         "cannot register an address with the eBPF lease filter: %s", strerror(-error));
         return !error;
 }
 
@@ -52,13 +52,13 @@ void core_gate_open(struct core *core)
         /* one that an earlier core hung there would shut, and nobody would open it again */
         takeover_gate_close(core->takeover, core_gate_instance(core));
         if (wish == GATE_WISH_REQUIRE)
-                log_error("the eBPF lease filter is unavailable: %s; because of 'gate = require', this "
-                          "node takes no address",
-                          core->gate_text);
+                log_error(
+                        "the eBPF lease filter is unavailable: %s; because of 'gate = require', this node does not bring up any virtual IP",
+                        core->gate_text);
         else if (wish == GATE_WISH_TRY)
-                log_warning("the eBPF lease filter is unavailable: %s; relying on the kernel's address "
-                            "lifetime instead",
-                            core->gate_text);
+                log_warning(
+                        "the eBPF lease filter is unavailable: %s; instead, the kernel removes each virtual IP when its address lifetime expires",
+                        core->gate_text);
 }
 
 void core_gate_view(const struct core *core, struct view *v)

@@ -276,10 +276,11 @@ void core_gather(void *user, int count, struct api_reply *reply)
         char text[NOTE_TEXT];
 
         if (core->gather->asking || count > EVENTS_MAX) {
-                api_reply_send(reply, -EBUSY,
-                               count > EVENTS_MAX
-                                       ? "at most 200 events can be requested from all nodes"
-                                       : "another client is collecting the events of all nodes; try again");
+                api_reply_send(
+                        reply, -EBUSY,
+                        count > EVENTS_MAX
+                                ? "at most 200 events can be requested from all nodes"
+                                : "another client is collecting the events of all nodes; try again in a moment");
                 return;
         }
         struct asking *q = calloc(1, sizeof(*q));

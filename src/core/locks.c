@@ -110,7 +110,7 @@ static void say(struct client *c, json_t *json)
         text[n] = '\n'; /* in place of the end: sent by length */
         uv_buf_t buffer = uv_buf_init(text, (unsigned)n + 1);
         if (uv_try_write((uv_stream_t *)&c->pipe, &buffer, 1) != (int)n + 1)
-                log_debug("lock %s: %s does not read its responses", c->name, c->who);
+                log_debug("lock %s: %s is not reading the responses of havend", c->name, c->who);
         free(text);
 }
 
@@ -275,7 +275,7 @@ static void on_confined(void *user, int error)
 
         c->move = NULL;
         snprintf(why, sizeof(why), "havend cannot put the command into a cgroup: %s",
-                 error == -EOPNOTSUPP ? "it has no writable cgroup on this node" : strerror(-error));
+                 error == -EOPNOTSUPP ? "havend has no writable cgroup on this node" : strerror(-error));
         json_t *response = error ? api_refusal(API_ERROR_FAILED, why) : json_pack("{s:b}", "ok", 1);
         json_object_set_new(response, "confine", json_boolean(!error));
         say(c, response);
@@ -330,7 +330,7 @@ static void take_request(struct client *c, const char *line, size_t n)
                 refuse(c, API_ERROR_INVALID_REQUEST, "each connection can request only one lock");
         else if (!text_is_name(name) || strlen(name) > sizeof(c->name) - 2)
                 refuse(c, API_ERROR_INVALID_REQUEST,
-                       "a lock name must have 1 to 30 letters, digits, '.', '_' and '-'");
+                       "a lock name must consist of 1 to 30 letters, digits, '.', '_' and '-'");
         else if (grace < 0 || grace > span_to_ms(GRACE_MOST))
                 refuse(c, API_ERROR_INVALID_REQUEST, "the grace period must be between 0 and 1 hour");
         else {

@@ -13,16 +13,16 @@ static void describe(const struct core *core, enum packet_refusal why, struct st
 {
         if (why == PACKET_OTHER_CLUSTER) {
                 reason->code = CODE_CLUSTER_MISMATCH;
-                text_copy(reason->text, sizeof(reason->text),
-                          "uses a different cluster name; use the same configuration on all nodes and "
-                          "restart havend where it changed");
+                text_copy(
+                        reason->text, sizeof(reason->text),
+                        "uses a different cluster name; use the same configuration on all nodes and restart havend on each node where the name changed");
                 return;
         }
         reason->code = CODE_KEY_MISMATCH;
-        text_format(reason->text, sizeof(reason->text),
-                    "uses a different cluster key; make %s identical on all nodes and run 'haven "
-                    "reload' where it changed",
-                    core->config->key_path);
+        text_format(
+                reason->text, sizeof(reason->text),
+                "uses a different cluster key; make %s identical on all nodes and run 'haven reload' on each node where the file changed",
+                core->config->key_path);
 }
 
 /* Whether the node's packets were rejected recently, and none has been accepted since. */

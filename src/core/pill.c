@@ -48,8 +48,8 @@ static void reset_if_taken(struct core *core, const char *mark)
                 return;
         if (read(fd, noted, sizeof(noted)) == PILL_BOOT && pill_boot(boot) == 0 &&
             memcmp(noted, boot, PILL_BOOT) == 0) {
-                log_error("pill: this machine has received a poison pill since it booted and must be "
-                          "reset");
+                log_error(
+                        "pill: this machine has received a poison pill (a fencing request on the shared disk) since it booted and must be reset");
                 atomic_store(&core->inherited.ledger->reset_wanted, LEDGER_RESET_PILL);
         }
         close(fd);
@@ -136,9 +136,9 @@ static void hear(struct core *core)
 
         if (recv(core->pill_socket, &from, sizeof(from), MSG_DONTWAIT) != (ssize_t)sizeof(from))
                 return;
-        core_tell(core, "fence", CODE_POISON_PILL, core->config->node[core->self].name, ALERT_DOWN,
-                  "resetting this node: another node has written a poison pill for it to the "
-                  "shared disk");
+        core_tell(
+                core, "fence", CODE_POISON_PILL, core->config->node[core->self].name, ALERT_DOWN,
+                "resetting this node: another node has written a poison pill (a fencing request) for this node to the shared disk");
         if (core->inherited.ledger->watch_fd != -1)
                 eventfd_write(core->inherited.ledger->watch_fd, 1);
 }

@@ -190,8 +190,8 @@ static bool arbiter_has_room(struct core *core, const struct config *fresh, FILE
         size_t needed = numbers_needed(core, fresh);
 
         if (fresh->arbiter.kind == ARBITER_FENCE) {
-                fprintf(to, "nodes cannot be changed by a reload with 'arbiter fence'; stop havend on "
-                            "all nodes, install the new file, and start havend again\n");
+                fprintf(to,
+                        "nodes cannot be changed by a reload while 'arbiter fence' is configured; stop havend on all nodes, install the new file, and start havend again\n");
                 return false;
         }
         if (fresh->arbiter.kind != ARBITER_DISK || (core->disk && disk_slots(core->disk) >= needed))
@@ -201,9 +201,7 @@ static bool arbiter_has_room(struct core *core, const struct config *fresh, FILE
                             "slots for the new nodes\n");
         else
                 fprintf(to,
-                        "the arbiter disk has %u node slots, but %zu are needed (removed nodes keep "
-                        "theirs); stop havend on all nodes, run 'haven disk init --nodes %zu "
-                        "--force', and start havend again\n",
+                        "the arbiter disk has %u node slots, but %zu are needed (removed nodes still occupy their slots); stop havend on all nodes, run 'haven disk init --nodes %zu --force', and start havend again\n",
                         disk_slots(core->disk), needed, needed);
         return false;
 }
@@ -214,8 +212,8 @@ static bool nodes_may_change(struct core *core, const struct config *fresh, span
         bool may = true;
 
         if (config_find_node(fresh, core->options.node) < 0) {
-                fprintf(to, "this node is not in the new configuration; to remove it, stop havend here "
-                            "instead\n");
+                fprintf(to,
+                        "this node is not in the new configuration; to remove this node from the cluster, stop havend here instead\n");
                 may = false;
         }
         may &= arbiter_has_room(core, fresh, to);
@@ -276,9 +274,7 @@ static const char *change_links(struct core *core, const struct config *fresh, s
                 if (is_heard_meanwhile(core, fresh, i))
                         continue;
                 fprintf(to,
-                        "node %s: this change affects every working link to the node and would "
-                        "disconnect it; change one address at a time, and if there is only one, "
-                        "first add a second after it on all nodes (see 'reload' in haven(8))\n",
+                        "node %s: this change affects every working link to the node and would disconnect it; change one address at a time, and if the node has only one address, first append a second address on all nodes (see 'reload' in haven(8))\n",
                         core->config->node[i].name);
                 may = false;
         }
@@ -453,7 +449,7 @@ static void on_read(void *user, struct fresh *fresh)
         if (fresh->config)
                 end = replace(reload->core, fresh, w->confirm, &r);
         else
-                fputs("until this is fixed, havend may fail to start when this machine boots\n", r.to);
+                fputs("until this is fixed, havend might fail to start when this machine boots\n", r.to);
         fclose(r.to);
         cut(text);
         if (asprintf(&whole, "%s%s", text, end ? end : "nothing was changed") == -1)

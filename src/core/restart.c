@@ -140,7 +140,7 @@ void core_restart(struct core *core, struct api_reply *reply)
 
         if (!r) {
                 api_reply_send(reply, -ENOENT,
-                               "havend cannot find its own executable; stop it and start it again");
+                               "havend cannot find its own executable; stop havend and start it again");
                 return;
         }
         *r = (struct rehearsal){.core = core, .reply = reply, .open = 3};

@@ -23,9 +23,9 @@ static void keep(const struct core *core)
                 if (core->started[g].at.us > 0)
                         fprintf(file, LINE, core->config->group[g].id, core->started[g].at.us);
         if (!file || fclose(file) != 0)
-                log_warning("cannot write %s in %s; a service that is still starting when havend "
-                            "restarts may be restarted too",
-                            PATH_STARTED, core->options.run_dir);
+                log_warning(
+                        "cannot write %s in %s; a service that is still starting when havend restarts might be restarted too",
+                        PATH_STARTED, core->options.run_dir);
 }
 
 static void recall(struct core *core, uint32_t id, instant at)

@@ -81,8 +81,8 @@ void core_save(struct core *core)
 static void forget_assignments(const struct core *core, struct document *d)
 {
         if (d->version.n)
-                log_warning("state: the nodes or the timing have changed since the state was saved; "
-                            "groups will be placed again");
+                log_warning(
+                        "state: the nodes or the timing have changed since the state was saved; the leader will assign all groups to nodes again");
         d->members = core->config->members_digest;
         d->group_count = d->member_count = 0;
         memset(d->member, 0, sizeof(d->member));

@@ -48,7 +48,7 @@ static void view_power(struct core *core, int node, struct view_node *v)
         if (node == core->self)
                 core_watchdog_text(core, v->watchdog);
         else if (watchdog.us)
-                snprintf(v->watchdog, sizeof(v->watchdog), "armed, resets it within %s",
+                snprintf(v->watchdog, sizeof(v->watchdog), "armed, resets the node within %s",
                          duration_readable(span_s((watchdog.us + 999999) / 1000000), time));
 }
 

@@ -143,7 +143,8 @@ static void put_record(struct watching *w, size_t i)
         if (n == 0)
                 board_erase(w->board, w->key[i], wall_s());
         else if (board_put(w->board, w->key[i], BOARD_TARGET, bytes, n, wall_s()) == -ENOSPC)
-                log_warning("watch: too many failures; not all of them can be shared with the other nodes");
+                log_warning(
+                        "watch: too many failed checks; some of the failures cannot be sent to the other nodes");
 }
 
 /* What the runner of a watch says of it as a whole: node text, up u16, down u16, unknown u16. */
@@ -556,7 +557,7 @@ static void load(struct watching *w, const char *path)
         span ago = age_of(path);
 
         if (n >= 0 && board_decode(w->board, bytes, (size_t)n) < 0)
-                log_error("%s is damaged; known failures and undelivered alerts are lost", path);
+                log_error("%s is damaged; the recorded check failures and undelivered alerts are lost", path);
         else if (n < 0 && n != -ENOENT)
                 log_error("cannot read %s: %s", path, strerror((int)-n));
         free(bytes);

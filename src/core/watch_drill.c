@@ -133,7 +133,7 @@ static bool refuses(const struct core *core, int group, char *text, size_t size)
         else if (!a || a->owner == NODE_NONE || !started)
                 snprintf(text, size, "%s is not started; see 'haven explain %s'", name, name);
         else if (a->owner != core->self)
-                snprintf(text, size, "%s runs on %s; run 'haven drill %s' there", name,
+                snprintf(text, size, "%s runs on %s; run 'haven drill %s' on that node", name,
                          core->config->node[a->owner].name, name);
         else if (since && watching_time().wall_us - since < SETTLED)
                 snprintf(text, size, "%s started on this node less than 10 s ago; try again later", name);

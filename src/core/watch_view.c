@@ -77,7 +77,7 @@ void core_watch_view(const struct core *core, struct view *v)
                 return; /* on its way */
         text_format(v->alerts_text, sizeof(v->alerts_text), "%zu pending (oldest %s)%s%s%s", desk.waiting,
                     duration_readable(span_us(old), age), desk.trouble[0] ? "; " : "", desk.trouble,
-                    desk.dropped ? "; some were dropped, see the log" : "");
+                    desk.dropped ? "; some alerts were dropped, see the log" : "");
 }
 
 static void set_text(json_t *object, const char *key, const char *text)
@@ -202,10 +202,10 @@ static void enable(struct watching *w, const char *about, const char *who, struc
                 core_tell(w->core, "order", CODE_ALERTS_RESUMED, about, 0, text);
                 taken++;
         }
-        text_format(text, sizeof(text),
-                    "'%s' itself is not acknowledged, silenced or disabled; 'haven checks' shows "
-                    "what is",
-                    about);
+        text_format(
+                text, sizeof(text),
+                "'%s' itself is not acknowledged, silenced or disabled; 'haven checks' shows which objects are",
+                about);
         api_reply_send(reply, taken ? 0 : -ENOENT, taken ? "alerts are enabled again" : text);
 }
 

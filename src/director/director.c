@@ -405,9 +405,9 @@ size_t director_drain(struct director *d, const struct ip *ip, uint16_t port, bo
                 error = keep_drain(director_file(d, "drained", path), &d->drains,
                                    &(struct drained){*ip, port}, drain);
         if (error)
-                log_warning("director: cannot save the list of drained servers to %s: %s; they will be back "
-                            "in service after havend restarts",
-                            director_file(d, "drained", path), strerror(-error));
+                log_warning(
+                        "director: cannot save the list of drained servers to %s: %s; these servers will be back in service after havend restarts",
+                        director_file(d, "drained", path), strerror(-error));
         director_look_soon(d);
         return places;
 }

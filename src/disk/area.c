@@ -249,10 +249,10 @@ static int judge_header(const struct area *a, const struct disk_header *h, const
                         uint8_t node_count, char why[static AREA_TEXT])
 {
         if (strcmp(h->cluster, cluster) != 0)
-                snprintf(why, AREA_TEXT,
-                         "belongs to cluster %s, not to %s; use another device, or reinitialize this one "
-                         "with 'haven disk init'",
-                         h->cluster, cluster);
+                snprintf(
+                        why, AREA_TEXT,
+                        "belongs to cluster %s, not to %s; use another device, or reinitialize this device with 'haven disk init'",
+                        h->cluster, cluster);
         else if (h->node_count < node_count)
                 snprintf(why, AREA_TEXT,
                          "was initialized for %u nodes, but the cluster needs %u; stop the cluster, then "

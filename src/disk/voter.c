@@ -155,7 +155,8 @@ static bool observe_own(struct disk_voter *v, const struct voter_result *result)
                 return true;
         }
         if (there && r->seq > v->last_seq) {
-                say(v, "another machine writes this node's record: duplicate node name or cloned machine");
+                say(v,
+                    "another machine writes this node's record; check for a duplicate node name or cloned machine");
                 return false;
         }
         if (own->there && (!there || r->seq < own->seq)) {
@@ -208,7 +209,7 @@ static bool observe_all(struct disk_voter *v, const struct voter_result *result)
 static const char *obstacle(const struct disk_voter *v, const struct arbiter_question *q)
 {
         if (others_term(v) >= q->term || v->of[v->self].term > q->term)
-                return "the disk has a record of the same or a higher term";
+                return "the disk has a record of the same or a higher election term";
         if (q->ask != ARBITER_RENEW && version_compare(v->newest, q->newest) > 0)
                 return "the disk has a newer cluster state";
         return NULL;
@@ -309,7 +310,9 @@ static bool judge(struct disk_voter *v, const struct voter_result *result, struc
                 break;
         case ARBITER_RENEW: answer->defeated = others_term(v) >= q->term; break;
         }
-        say(v, "%s", in_the_way ? in_the_way : "no other node has written this term or a higher one");
+        say(v, "%s",
+            in_the_way ? in_the_way
+                       : "no other node has written this election term or a higher term to the disk");
         return !in_the_way && (q->ask == ARBITER_PREVOTE || stands(v, q->term));
 }
 

@@ -256,8 +256,8 @@ static int look_whether_full(struct asker *a, long timeout_ms)
                 json_is_string(error) && strstr(json_string_value(error), "NOSPACE");
         json_decref(json);
         if (full)
-                return fail(a,
-                            "etcd is full (alarm NOSPACE) and cannot vote; compact it and disarm the alarm");
+                return fail(
+                        a, "etcd is full (alarm NOSPACE) and cannot vote; compact etcd and disarm the alarm");
         a->looked = time(NULL);
         return 0;
 }

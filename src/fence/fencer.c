@@ -237,16 +237,16 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
                 return "powered off; powering on again failed";
         }
         if (fence_agent_is_fabric(d->agent.needs.program) || d->result == AGENT_NOT_POWER) {
-                text_copy(text, size,
-                          "the agent does not cycle power, so the device stays off and the node may still be "
-                          "running; reboot the node before you switch the device on");
+                text_copy(
+                        text, size,
+                        "the agent does not cycle power, so the device stays off and the node might still be running; reboot the node before you switch the device on");
                 return "device left off; the node may still be running";
         }
         if (d->agent.on_again)
-                text_format(text, size,
-                            "the device stays off, because the agent's metadata is unavailable (%s) and the "
-                            "device may not be a power switch; switch it on manually once the node is down",
-                            d->text);
+                text_format(
+                        text, size,
+                        "the device stays off, because the agent's metadata is unavailable (%s) and the device might not be a power switch; switch the device on manually once the node is down",
+                        d->text);
         else
                 text_copy(text, size, "the device stays off (action = off)");
         return "device left off";

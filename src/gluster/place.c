@@ -233,8 +233,7 @@ bool place_take(const struct work *w)
                          p.silent);
         else if (p.agreeing < p.having || p.agreeing * 2 < w->count)
                 fail(AGENT_FAILED,
-                     "this node was reinstalled, and most other nodes have no brick at %s:%s; check "
-                     "'gluster volume info %s' on them",
+                     "this node was reinstalled, and most other nodes have no brick at %s:%s; check 'gluster volume info %s' on those nodes",
                      w->address[w->self], w->brick, w->volume);
         else if (w->self < COPIES && !is_empty(w->brick))
                 fail_for_files(w);

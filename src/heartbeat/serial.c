@@ -251,9 +251,9 @@ static void line_open(struct line *l)
                 log_warning("serial %s: in use by %s; waiting until it is free", l->device,
                             owner[0] ? owner : "another program");
         else if (!error && owner[0])
-                log_warning("serial %s: also opened by %s, which consumes some of the heartbeats; stop that "
-                            "program, or use another serial line",
-                            l->device, owner);
+                log_warning(
+                        "serial %s: also opened by %s, which reads some of the heartbeats before haven can; stop that program, or use another serial line",
+                        l->device, owner);
         if (error) {
                 start_timer(l, l->retry);
                 l->retry = span_min(span_times(l->retry, 2), RETRY_MAX);

@@ -313,10 +313,10 @@ int state_init(const char *dir, const char *node, bool force, char text[static S
                 return error;
         }
         if (state_exists(dir) && !force) {
-                snprintf(text, STATE_TEXT,
-                         "%s: this node is already initialized; --force erases its votes and is safe only "
-                         "if havend is stopped here and no other node depends on this node's vote",
-                         dir);
+                snprintf(
+                        text, STATE_TEXT,
+                        "%s: this node is already initialized; --force erases the node's saved votes and is safe only if havend is stopped here and no other node depends on this node's vote",
+                        dir);
                 return -EEXIST;
         }
         int lock = state_exists(dir) ? state_lock(dir) : -1;

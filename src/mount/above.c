@@ -31,12 +31,13 @@ bool above_describe(dev_t number, char *text, size_t size)
         else if (is_made_by("LVM-", above))
                 text_format(
                         text, size,
-                        "it holds the logical volume /dev/mapper/%s; specify that volume, as device = /dev/GROUP/NAME",
+                        "it holds the logical volume /dev/mapper/%s; specify that volume instead, in the form device = /dev/GROUP/NAME",
                         name);
         else if (is_made_by("mpath-", above))
-                text_format(text, size,
-                            "it is a path of the multipath device /dev/mapper/%s; specify that as the device",
-                            name);
+                text_format(
+                        text, size,
+                        "it is a path of the multipath device /dev/mapper/%s; set 'device' to the multipath device",
+                        name);
         else
                 text_format(text, size, "it is used by the mapped device /dev/mapper/%s", name);
         return true;
@@ -64,7 +65,6 @@ void above_close(const struct work *w)
         if (!above || !is_made_by("CRYPT-", above) || !is_opened_at_boot(layers_name(above, name)) ||
             !crypt_close(name, said))
                 return;
-        tell("%s was opened as /dev/mapper/%s at boot; "
-             "closed it, because haven opens it only on the active node. Remove the entry %s from " TABLE,
+        tell("%s was opened as /dev/mapper/%s at boot; haven has closed it, because it must be open only on the active node. Remove the entry %s from " TABLE,
              w->device, name, name);
 }

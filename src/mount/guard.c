@@ -65,7 +65,7 @@ static void free_from_dead(const struct work *w, int device, const struct ext *e
                 return;
         if (sight == WRITTEN)
                 fail(AGENT_FAILED,
-                     "%s is mounted on host %s, which is still writing to it; unmount it there first",
+                     "%s is mounted on host %s, which is still writing to it; unmount it on that host first",
                      w->device, e->owner);
         if (!is_shut_out(w) && !names_host(w->gone, e->owner)) {
                 /* the kernel asks for itself, and takes its time */

@@ -157,8 +157,8 @@ static enum reservation_state look_at_reservation(struct work *w)
         w->number = device;
         enum reservation_state state = claim_hold(w, &held, who);
         if (state == RESERVATION_LOST)
-                fail(AGENT_FAILED, "%s was taken over by %s; this node may no longer write to it", w->device,
-                     who);
+                fail(AGENT_FAILED, "%s was taken over by %s; this node must no longer write to the disk",
+                     w->device, who);
         if (!keeper_runs(w))
                 keeper_start(w);
         return state;
@@ -222,8 +222,8 @@ static void monitor(struct work *w)
                                  *cover = listed ? cover_of(&t, listed) : NULL;
         if (cover)
                 fail(AGENT_FAILED,
-                     "the mount of %s on %s is hidden by %s, which is mounted on %s; unmount that", w->device,
-                     listed->point, cover->source, cover->point);
+                     "the mount of %s on %s is hidden by %s, which is mounted on %s; unmount that file system",
+                     w->device, listed->point, cover->source, cover->point);
         if (!is_here && elsewhere)
                 fail(AGENT_FAILED, "%s is mounted on %s instead of %s", w->device, elsewhere->point,
                      w->directory);

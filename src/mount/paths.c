@@ -88,7 +88,8 @@ static int take_disk(struct search *s, const char *directory, const char *name)
                         "the device spans several disks (including %s), but a reservation covers only one",
                         name);
         if (p->count > 0 && !wwid[0] && !s->multipath)
-                return refuse(s, -EMLINK, "%s and %s report no WWID, so they may be different disks",
+                return refuse(s, -EMLINK,
+                              "%s and %s report no WWID, so haven cannot verify that they are the same disk",
                               p->name[0], name);
         if (p->count == PATHS_MAX)
                 return refuse(s, -E2BIG, "the device has too many paths; %s exceeds the limit", name);

@@ -145,7 +145,7 @@ static bool say_who_was_there(const struct work *w, const struct scsi_keys *keys
         for (size_t i = 0; i < keys->count; i++)
                 if (claim_judge(w->claim, keys->key[i]) == CLAIM_OLDER) {
                         claim_name(keys->key[i], w->nodes, who, sizeof(who));
-                        tell("%s was reserved by %s; preempting that reservation, so that the node can no longer write",
+                        tell("%s was reserved by %s; preempting that reservation, so that the other node can no longer write",
                              w->device, who);
                         return true;
                 }

@@ -62,8 +62,7 @@ static bool is_there(const struct work *w)
                      w->directory, at->source, w->directory);
         if (below)
                 fail(AGENT_FAILED,
-                     "mounting on %s would hide %s, which is mounted on %s; "
-                     "unmount that first, or choose another mount point",
+                     "mounting on %s would hide %s, which is mounted on %s; unmount that file system first, or choose another mount point",
                      w->directory, below->source, below->point);
         if (is && (text_has_word(at->super, "ro") || text_has_word(at->options, "ro")))
                 fail(AGENT_FAILED, "%s is already mounted read-only, outside of haven; run 'umount %s'",
@@ -83,8 +82,7 @@ static int open_device(const struct work *w)
                 fail(AGENT_FAILED, "%s is in use on this node: %s", w->device, who);
         if (fd == -1 && errno == EBUSY)
                 fail(AGENT_FAILED,
-                     "%s is in use on this node, although no mount of it is visible; "
-                     "check containers, RAID and swap",
+                     "%s is in use on this node, although no mount of it is visible; check whether a container, a RAID array or swap uses it",
                      w->device);
         if (fd == -1)
                 fail(AGENT_FAILED, "cannot open %s: %s", w->device, strerror(errno));
@@ -175,7 +173,7 @@ static void explain(const struct work *w, const char *said)
                      w->device);
         if (strstr(said, "LVM2_member"))
                 fail(AGENT_ARGUMENTS,
-                     "%s is an LVM physical volume; specify the logical volume, as device = /dev/GROUP/NAME",
+                     "%s is an LVM physical volume; specify the logical volume instead, in the form device = /dev/GROUP/NAME",
                      w->device);
         if (fd != -1 && lease_is_blank(fd))
                 fail(AGENT_ARGUMENTS,

@@ -35,7 +35,7 @@ static bool unmount(const struct work *w, char *busy, size_t size)
                 /* its path leads into the other file system, where it may even name another mount */
                 if (cover && strcmp(cover->point, e->point) != 0)
                         fail(AGENT_FAILED,
-                             "cannot unmount %s: it is hidden by %s, which is mounted on %s; unmount that first",
+                             "cannot unmount %s: it is hidden by %s, which is mounted on %s; unmount that file system first",
                              e->point, cover->source, cover->point);
                 if (e)
                         text_copy(busy, size, e->point);
@@ -104,9 +104,9 @@ static void __attribute__((noreturn)) complain(const struct work *w, const char 
                 name_holders(list, count, text, sizeof(text));
         else if (!above_describe(w->number, text, sizeof(text)) &&
                  !holders_in_kernel(busy, text, sizeof(text)))
-                text_copy(text, sizeof(text),
-                          "no process uses it; check containers, RAID and swap, and look for mounts below it "
-                          "with 'findmnt -R'");
+                text_copy(
+                        text, sizeof(text),
+                        "no process uses it; check whether a container, a RAID array or swap does, and look for mounts below it with 'findmnt -R'");
         fail(AGENT_FAILED, "%s is busy: %s", busy, text);
 }
 

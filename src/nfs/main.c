@@ -127,8 +127,9 @@ static void __attribute__((noreturn)) serve(const struct server *s)
         must(f ? 0 : -1, "cannot write the ganesha configuration");
         int error = settings_write(s, f);
         errno = -error;
-        must(error ? -1 : 0, error == -EEXIST ? "two export paths hash to the same export ID; rename one"
-                                              : "cannot generate the ganesha configuration");
+        must(error ? -1 : 0,
+             error == -EEXIST ? "two export paths hash to the same export ID; rename one of the directories"
+                              : "cannot generate the ganesha configuration");
         must(fclose(f), "cannot write the ganesha configuration");
         must(chdir("/"), "cannot change the working directory to /");
         execve(argv[0], argv, env);

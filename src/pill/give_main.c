@@ -228,8 +228,9 @@ static int give(const struct giver *g, struct disk_life *life)
         }
         pill_write(g, &(struct disk_pill){.number = 0});
         if (sign == SIGN_ANOTHER)
-                return say(1, "the node's boot ID differs from the one that it had recorded on the disk; "
-                              "the poison pill was withdrawn");
+                return say(
+                        1,
+                        "the node's boot ID differs from the boot ID recorded on the disk; the poison pill was withdrawn");
         return say(1, "the node did not accept the poison pill (it is down or cannot reach the disk); the "
                       "pill was withdrawn");
 }

@@ -308,8 +308,7 @@ bool engine_refuses_reload(const struct engine *e, const struct config *config, 
         if (changed && e->world.maintenance) {
                 text_format(
                         text, size,
-                        "cannot change the resources of group %s during maintenance, because haven would have to "
-                        "stop or start them; run 'haven maintenance off', and reload again",
+                        "cannot change the resources of group %s during maintenance, because haven would have to stop or start resources; run 'haven maintenance off', and reload again",
                         changed->name);
                 return true;
         }

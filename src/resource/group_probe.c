@@ -133,7 +133,7 @@ void group_on_stray(struct group_run *g, struct resource *r)
         bool mounted = r->config.kind == RESOURCE_FILESYSTEM; /* by a person, to look at it or to mend it */
         bool stops = g->data && !g->world->maintenance && g->strays < STRAYS_MAX && !mounted;
         if (mounted)
-                action = "; unmount it here, because writes from two nodes destroy the file system";
+                action = "; unmount it on this node, because writes from two nodes destroy the file system";
         else if (stops)
                 action = "; stopping it, because the group has exclusive = data";
         else if (g->data)
@@ -348,7 +348,8 @@ static void report_wait(struct group_run *g, struct resource *r, const char *not
 
         if (named)
                 text_format(r->text, sizeof(r->text),
-                            "waiting until %s has stopped on %s; see 'haven events' there", named + 1, node);
+                            "waiting until %s has stopped on %s; see 'haven events' on that node", named + 1,
+                            node);
         else
                 text_format(r->text, sizeof(r->text),
                             "waiting until %s has confirmed that the group is not running there", node);

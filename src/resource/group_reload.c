@@ -32,8 +32,8 @@ static void take_limits(struct resource *r, const struct config_resource *config
         if (r->kind->renew) {
                 int error = r->kind->renew(r, config);
                 if (error)
-                        log_error("%s %s: goes on as before: %s", r->kind->name, r->config.name,
-                                  strerror(-error));
+                        log_error("%s %s: cannot apply the changed settings and keeps the previous ones: %s",
+                                  r->kind->name, r->config.name, strerror(-error));
         }
 }
 
@@ -211,7 +211,7 @@ static void begin_reloading(struct group_run *g)
                 if (!group_is_rising(d))
                         continue;
                 text_format(d->why, sizeof(d->why),
-                            "a reload changed group %s, which this group starts after", g->name);
+                            "a reload changed group %s, which must start before this group", g->name);
                 loop_timer_set_next(d->turn);
                 if (!d->reloading)
                         begin_reloading(d);
@@ -227,9 +227,10 @@ void group_end_reloading(struct group_run *g)
                 if (!group_is_rising(d) || !starts_after(d, g))
                         continue;
                 d->abandoned = true;
-                text_format(d->why, sizeof(d->why),
-                            "group %s, which this group starts after, did not start again after a reload",
-                            g->name);
+                text_format(
+                        d->why, sizeof(d->why),
+                        "group %s, which must start before this group, did not start again after a reload",
+                        g->name);
         }
 }
 

@@ -262,7 +262,7 @@ static int spawn_contained(struct process *p, int go)
                 return error;
         resource_say(&p->r, RESOURCE_EV_NOTE, "cannot create a PID namespace (%s); %s", strerror(-error),
                      p->cgroup[0] ? "its processes are tracked by their cgroup only"
-                                  : "daemons that it leaves behind may survive a stop");
+                                  : "daemons that the process starts might keep running after it is stopped");
         return spawn_guard(p, go, false);
 }
 

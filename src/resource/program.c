@@ -332,7 +332,7 @@ static void on_last_look(struct program *p, const struct action_result *result)
                 char why[PROGRAM_TEXT + 96];
                 text_format(why, sizeof(why), "%s (health check: %s)",
                             p->how->judge(p, result) == PROGRAM_RUNS ? "it is still running"
-                                                                     : "it may still be running",
+                                                                     : "it might still be running",
                             p->how->explain(PROGRAM_LOOK, result, text));
                 program_stop_failed(p, why);
         }

@@ -207,9 +207,9 @@ static void restart_later(struct supervisor *s, const char *how, instant now)
         if (wait.us == 0)
                 log_warning("core: %s; restarting it while services keep running", how);
         else
-                log_error("core: %s; it has exited within 1 s of starting %u times in a row; restarting "
-                          "it in %s",
-                          how, s->quick_deaths, duration_readable(wait, delay));
+                log_error(
+                        "core: %s; haven-core has exited %u times in a row within 1 s of starting; restarting it in %s",
+                        how, s->quick_deaths, duration_readable(wait, delay));
 }
 
 void core_died(struct supervisor *s, int status, instant now)

@@ -110,9 +110,7 @@ int handover_rehearse(struct supervisor *s)
                         s->core_program, strerror(-error));
         else if (s->options.ledger_layout > LEDGER_VERSION)
                 fprintf(stderr,
-                        "havend %s is older than the running havend and cannot read its shared memory (it "
-                        "supports layout %d, not %u); stop and start havend instead, which moves its "
-                        "groups to other nodes\n",
+                        "havend %s is older than the running havend and cannot read its shared memory (it supports layout %d, not %u); stop and start havend instead, which moves this node's groups to other nodes\n",
                         HAVEN_VERSION, LEDGER_VERSION, s->options.ledger_layout);
         if (error || s->options.ledger_layout > LEDGER_VERSION)
                 return HAVEND_EXIT_FAILURE;

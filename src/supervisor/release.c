@@ -159,8 +159,9 @@ void release_watch(struct supervisor *s, instant now)
         } else {
                 addresses_remove(l, false, &removed);
                 if (removed)
-                        log_warning("address: removed %u that haven-core had not finished releasing",
-                                    removed);
+                        log_warning(
+                                "address: removed %u virtual IPs that haven-core had not finished releasing",
+                                removed);
         }
         if (addresses_left(l) > 0 || release_unfinished(s))
                 s->lease_due = instant_add(now, LOOK_AGAIN);

@@ -124,7 +124,7 @@ static int set_time(int fd, int *timeout)
 static void give_up(struct supervisor *s, const char *what, int error, instant now)
 {
         if (write(s->watchdog, "V", 1) != 1)
-                log_warning("watchdog: cannot be disarmed and may reset this machine");
+                log_warning("watchdog: cannot be disarmed and might reset this machine");
         failed(s, what, error, now);
 }
 
@@ -132,11 +132,10 @@ static void say_armed(const struct ledger *l, enum watchdog_closing closing)
 {
         static const char *const then[] = {
                 [WATCHDOG_GOES_ON] =
-                        "; it cannot be disarmed, so havend must not be stopped for longer than that",
+                        "; the watchdog cannot be disarmed, so havend must not stay stopped for longer than this timeout",
                 [WATCHDOG_NEEDS_V] = "",
                 [WATCHDOG_DISARMED] =
-                        ("; its driver disarms it if havend is killed, so the other nodes cannot rely on "
-                         "it; load the driver with nowayout=1"),
+                        ("; the driver disarms the watchdog if havend is killed, so the other nodes cannot rely on a reset; load the driver with nowayout=1"),
         };
 
         log_info("watchdog %s: armed (%s); it resets this machine after %u s without a keepalive%s",
@@ -292,7 +291,7 @@ void watchdog_end(struct supervisor *s)
         if (exclusive_held(s->ledger) || atomic_load(&s->ledger->reset_wanted))
                 log_error("watchdog: remains armed because %s",
                           atomic_load(&s->ledger->reset_wanted)
-                                  ? "a reset was requested and other nodes rely on it"
+                                  ? "a reset was requested and other nodes rely on that reset"
                                   : "not all resources were released");
         else if (write(s->watchdog, "V", 1) == 1 && s->watchdog_disarms)
                 log_info("watchdog: disarmed");

@@ -21,11 +21,11 @@ static void hang(struct takeover *t, struct link *link)
         if (r == -ENODEV) /* gone already: the message of it is on its way */
                 link->hook_error = 0;
         else if (r < 0)
-                log_error("gate: cannot attach the lease gate to %s: %s; traffic on this interface will not "
-                          "be blocked when the lease expires",
-                          link->name, gate_hang_error(r));
+                log_error(
+                        "gate: cannot attach the eBPF lease filter to %s: %s; traffic on this interface will not be blocked when the lease expires",
+                        link->name, gate_hang_error(r));
         else if (again)
-                log_info("gate: the lease gate is now attached to %s", link->name);
+                log_info("gate: the eBPF lease filter is now attached to %s", link->name);
 }
 
 static void keep_ahead(struct takeover *t)
@@ -106,8 +106,9 @@ static void begin_ahead(struct takeover *t, uint32_t instance)
         gate_programs(t->gate, program);
         int r = gate_ahead_new(instance, program, &t->ahead);
         if (r < 0)
-                log_warning("gate: cannot monitor whether another TCX program runs before the lease gate: %s",
-                            strerror(-r));
+                log_warning(
+                        "gate: cannot monitor whether another eBPF (TCX) program runs before haven's lease filter: %s",
+                        strerror(-r));
 }
 
 void takeover_gate_hang(struct takeover *t)
@@ -127,7 +128,8 @@ void takeover_gate_close(struct takeover *t, uint32_t instance)
         t->ahead = NULL;
         int r = gate_sweep(instance);
         if (r < 0)
-                log_warning("gate: cannot detach the lease gate from all interfaces: %s", strerror(-r));
+                log_warning("gate: cannot detach the eBPF lease filter from all interfaces: %s",
+                            strerror(-r));
         gate_free(t->gate);
         t->gate = NULL;
         gate_keep(t);

@@ -104,6 +104,7 @@ void own_first(struct address *a)
         if (r == 0)
                 r = lease_write(a, now);
         if (r < 0) /* the watch tells, and it is restored */
-                log_warning("%s: cannot reorder the virtual IP after the node's own address: %s", a->device,
-                            strerror(-r));
+                log_warning(
+                        "%s: cannot move the virtual IP behind the node's own address in the interface's address list: %s",
+                        a->device, strerror(-r));
 }

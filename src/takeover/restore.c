@@ -88,10 +88,10 @@ void restore_removed(struct address *a)
         } else if (instant_before(now, a->kernel_end)) {
                 removed_by_others(a, now);
         } else if (put_back(a, now)) {
-                address_emit(a, ADDRESS_EV_REMOVED,
-                             "%s expired on %s because haven renewed it too late; restored it, as the "
-                             "cluster lease is still valid",
-                             ip_format(&a->ip, ip), a->device);
+                address_emit(
+                        a, ADDRESS_EV_REMOVED,
+                        "%s expired on %s because haven renewed it too late; haven restored the address, because the cluster lease is still valid",
+                        ip_format(&a->ip, ip), a->device);
         }
 }
 

@@ -205,8 +205,7 @@ static void print_takeovers(const json_t *view, FILE *to)
         size_t i;
 
         begin(to, "takeover_seconds", "summary",
-              "Downtime of the group when it moved to this node, by failover (lost) or "
-              "switchover (planned).");
+              "Downtime of the group when it moved to this node, by failover (label value lost) or switchover (label value planned).");
         json_array_foreach(json_object_get(view, "groups"), i, group)
         {
                 if (json_object_get(group, "everywhere"))

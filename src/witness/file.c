@@ -107,9 +107,9 @@ void witness_file_load(struct witness_process *p, struct served *s)
         if (!wrong)
                 return;
         memset(kept, 0, sizeof(*kept));
-        log_warning("%s: %s/%s: %s; this witness cannot vote until a leader that has a quorum without it "
-                    "readmits it",
-                    s->name, p->state_dir, name, wrong);
+        log_warning(
+                "%s: %s/%s: %s; this witness cannot vote until the cluster leader readmits it, which requires a quorum without the witness",
+                s->name, p->state_dir, name, wrong);
 }
 
 static void on_thread(uv_work_t *work)

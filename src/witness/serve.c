@@ -69,10 +69,9 @@ static void note_change(const struct served *s)
         if (is->voter && !s->answer.was_voter)
                 log_info("%s: readmitted in term %u", s->name, is->term);
         else if (!is->voter && s->answer.was_voter)
-                log_warning("%s: the saved state (term %u) is older than a vote that this witness has "
-                            "given, and may have been restored from a backup; this witness cannot vote "
-                            "until a leader that has a quorum without it readmits it",
-                            s->name, s->answer.was_term);
+                log_warning(
+                        "%s: the saved state (term %u) is older than a vote that this witness has given, and might have been restored from a backup; this witness cannot vote until the cluster leader readmits it, which requires a quorum without the witness",
+                        s->name, s->answer.was_term);
         else if (is->term != s->answer.was_term || is->vote != s->answer.was_vote)
                 log_info("%s: term %u: vote granted", s->name, is->term);
 }

@@ -379,10 +379,12 @@ void curl_judge_certificate(CURL *easy, int days, struct ending *ret_ending)
         strftime(date, sizeof(date), "%Y-%m-%d", gmtime_r(&end, &tm));
         if (left < days)
                 ret_ending->reason = REASON_LIMIT;
-        ending_say(ret_ending,
-                   left < days ? "the certificate expires in %d day%s (%s), but at least %d days are required"
-                               : "the certificate expires in %d day%s (%s)",
-                   left, left == 1 ? "" : "s", date, days);
+        ending_say(
+                ret_ending,
+                left < days
+                        ? "the certificate expires in %d day%s (%s), but at least %d days of remaining validity are required"
+                        : "the certificate expires in %d day%s (%s)",
+                left, left == 1 ? "" : "s", date, days);
 }
 
 /* For libcurl a connection is one when its TLS session stands (seen with 7.88). */

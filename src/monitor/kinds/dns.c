@@ -103,7 +103,7 @@ static void judge(struct probe *p, int status, int timeouts, const uint8_t *byte
         case ARES_SUCCESS: judge_answer(&p->check->dns, bytes, (size_t)size, e); break;
         case ARES_ENODATA:
                 e->reason = REASON_NAME_NOT_FOUND;
-                ending_say(e, "no record of that type");
+                ending_say(e, "no record of the requested type");
                 break;
         case ARES_ENOTFOUND: e->reason = REASON_NAME_NOT_FOUND; break;
         case ARES_ETIMEOUT:
@@ -117,7 +117,9 @@ static void judge(struct probe *p, int status, int timeouts, const uint8_t *byte
         case ARES_ENOSERVER: /* see set_server() */
                 e->reason = REASON_LOCAL;
                 e->detail = EAFNOSUPPORT;
-                ending_say(e, "c-ares ignores link-local and site-local name servers; use another address");
+                ending_say(
+                        e,
+                        "the DNS library (c-ares) ignores link-local and site-local name servers; use another address");
                 break;
 #endif
         case ARES_ECONNREFUSED: e->reason = REASON_REFUSED; break;

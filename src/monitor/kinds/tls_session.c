@@ -79,7 +79,10 @@ static void judge_certificate(const struct probe *p, X509 *certificate, int leas
         say_end(X509_get0_notAfter(certificate), days, end, sizeof(end));
         if (days < least) {
                 e->reason = REASON_LIMIT;
-                ending_say(e, "the certificate expires %s, but at least %d days are required", end, least);
+                ending_say(
+                        e,
+                        "the certificate expires %s, but at least %d days of remaining validity are required",
+                        end, least);
                 return;
         }
         e->reason = REASON_WORKS;
