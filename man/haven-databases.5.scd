@@ -18,12 +18,13 @@ group shop-db {
 
 A *postgresql* or *mariadb* section in a group of *haven.conf*(5) runs a replicated database on the nodes of that group. The node that
 runs the group is the primary and accepts writes. The other nodes are replicas. When the primary fails, a replica takes over with all
-writes that were acknowledged to clients. A *drbd* section does the same for a whole disk, whatever is stored on it.
+writes that were acknowledged to clients. A *drbd* section provides the same replication and failover for a whole disk, regardless of what
+is stored on it.
 
-The data on one node is called a "copy". In JSON output, the role of the primary is "leads", the role of a replica is "follows", and
-"counts" is true for the primary and for each synchronous replica.
+The data on one node is called a "copy". In JSON output, the role of the primary is "leads", the role of a replica is "follows", and the
+member "counts" is true for the primary and for each synchronous replica.
 
-The paths on this page are those of PostgreSQL 15 (Debian 12). Debian 13 has 17 in place of 15.
+The paths on this page are those of PostgreSQL 15 (Debian 12). On Debian 13, replace 15 with 17 in these paths.
 
 # SECTIONS
 
@@ -36,9 +37,9 @@ replication needs no manual setup. haven starts the servers, sets up replication
 returns after an absence.
 
 A write is acknowledged to the client when all synchronous replicas have it, so the failure of one node loses no acknowledged write. If a
-replica fails or falls behind, the primary stops waiting for it once the cluster has recorded that the replica is not synchronous.
-*haven status* shows which replicas are synchronous and how far the others lag. The virtual IP of the group is brought up when the
-primary accepts writes.
+replica fails or falls behind, the cluster first records that the replica is no longer synchronous. Only then does the primary stop waiting
+for that replica. *haven status* shows which replicas are synchronous and how far the others lag. The virtual IP of the group is brought up
+when the primary accepts writes.
 
 A group can contain at most one database. The database starts first, regardless of its position in the group. Because haven starts the
 server, disable its *systemd*(1) unit with *systemctl disable --now postgresql*.
@@ -78,8 +79,8 @@ A cluster with an even number of nodes requires a strong arbiter (quorum tiebrea
 *mariadb* _NAME_ { } in a group defines a MariaDB server (tested with 10.11.19 and 11.8.9). The description of *postgresql* applies,
 with the following differences.
 
-The primary has one synchronous replica at a time. Any further replicas are asynchronous, and one of them fills the vacancy when the
-primary or the synchronous replica fails. Replicas apply changes with four threads, unless the server's own configuration sets
+The primary has one synchronous replica at a time. Any further replicas are asynchronous, and one of them becomes the synchronous replica
+when the primary or the synchronous replica fails. Replicas apply changes with four threads, unless the server's own configuration sets
 *slave_parallel_threads*.
 
 haven overrides the server options that could make a failover lose data, and only InnoDB tables are fully protected. See *MARIADB*.
@@ -110,8 +111,8 @@ haven overrides the server options that could make a failover lose data, and onl
 ## drbd
 
 *drbd* _NAME_ { } in a group of two nodes defines a disk that is replicated between them by DRBD. It requires the DRBD kernel module and
-the package _drbd-utils_. haven is tested with DRBD 8.4, as in Debian 12. For DRBD 9, the only test is how its utilities interpret the
-resource file that haven generates.
+the package _drbd-utils_. haven is tested with DRBD 8.4, as in Debian 12. For DRBD 9, the tests verify only that the DRBD utilities
+correctly interpret the resource file that haven generates.
 
 The node that runs the group is the primary. It writes to the device, usually through a *filesystem* in the same group (see
 *EXAMPLES*). A write completes only when the block is on both disks.
@@ -121,17 +122,17 @@ the group. haven is also the *fence-peer* handler, which DRBD calls when it lose
 until the cluster has recorded that the other copy is out of date, and then resume.
 
 Unless the group sets *accept-split*, haven never makes both nodes primary.
-If an operator causes split brain manually, the data of the node that runs the group wins, and the
-other node is resynchronized from it. A cluster with an even number of nodes requires a strong arbiter, as for *postgresql*.
+If an operator causes split brain manually, haven keeps the data of the node that runs the group, and resynchronizes the other node (the
+losing node) from that data. A cluster with an even number of nodes requires a strong arbiter, as for *postgresql*.
 
 If *disk* is a logical volume, haven preserves the data that only the losing node had. Before anything is overwritten, haven creates an
 LVM snapshot of the volume, named after the epoch (the number that identifies one period of ownership of the group) and the date. haven
 also creates a snapshot on a node whose newest writes were abandoned with *--accept-loss*. *haven files* lists the snapshots, with the
 commands to inspect and to remove each one. A snapshot takes up space and slows down writes until you remove it.
 
-Any other *disk* cannot have a snapshot, so haven leaves the losing node's data untouched and does not resynchronize that node. The group
-runs without a replica in the meantime. Copy the disk elsewhere if you need its data, and then run *drbdadm invalidate NAME* on that node.
-Set *keep = no* to resynchronize without waiting.
+If *disk* is not a logical volume, no snapshot is possible. haven then leaves the losing node's data untouched and does not resynchronize
+that node. The group runs without a replica in the meantime. Copy the disk elsewhere if you need its data, and then run
+*drbdadm invalidate NAME* on that node. Set *keep = no* to resynchronize without waiting.
 
 To restore a backup, write it to *device* on the node that runs the group. If the backing disk is reverted to an older state while DRBD
 is down, DRBD does not notice and treats that state as up to date. In that case, run *drbdadm invalidate NAME* on the affected node to
@@ -139,7 +140,7 @@ force a full resynchronization.
 
 haven does not initialize a disk that contains data. A disk counts as empty if its first and last megabyte contain only zeros. haven
 initializes such a disk and, on first use, creates an empty file system on it. The file system has the *type* given in the *filesystem*
-section, or ext4 if there is none. For any other disk, *haven status* shows the command that initializes it, *drbdadm create-md NAME*.
+section, or ext4 if there is none. If the disk is not empty, *haven status* shows the command that initializes it, *drbdadm create-md NAME*.
 That command explains what will happen to the existing data. DRBD needs a few megabytes at the end of the disk for its metadata.
 
 *disk* = _PATH_
@@ -159,7 +160,7 @@ That command explains what will happen to the existing data. DRBD needs a few me
 
 *keep* = *yes*|*no*
 	Whether a snapshot is required before data that only one node has is overwritten. With *yes*, a node that has no space for the
-	snapshot is not resynchronized until there is space, and reports what is missing. With *no*, haven creates no snapshot and
+	snapshot is not resynchronized until there is space, and the node reports the lack of space. With *no*, haven creates no snapshot and
 	discards the data that only this node has. Default: yes.
 
 *start-timeout* = _TIME_
@@ -177,7 +178,7 @@ The first start depends on how many nodes have data in the directory *data*:
 
 - If one node has data, the other nodes copy it. Clients are served during the copy.
 - If no node has data, haven creates an empty database.
-- If several nodes have data, the group is *blocked*, because haven cannot know which data is the right one. The status of the group
+- If several nodes have data, the group is *blocked*, because haven cannot know which node has the correct data. The status of the group
   lists these nodes and the command that selects one of them (*haven move* with *--accept-loss*).
 
 ## Synchronous replicas and failover
@@ -186,19 +187,19 @@ A replica is synchronous if no write is acknowledged to a client before that rep
 fails, a synchronous replica takes over. If no synchronous replica is reachable, the group is *blocked* until one returns or an operator
 accepts the data loss. The status shows how large the loss would be.
 
-With *arbiter fence*, the group is also *blocked* when a node that was down is started alone. That node cannot know what the other node
-wrote in the meantime.
+With *arbiter fence*, the group is also *blocked* if a node that was down is started while the other node is off. That node cannot know what
+the other node wrote in the meantime.
 
 A node that returns first catches up and then becomes synchronous again. Writes that exist only on that node are rolled back. Such
 writes were never acknowledged to a client.
 
 ## PostgreSQL commits that do not wait for a replica
 
-If *fsync* is off, or *synchronous_commit* is off, local or remote_write for the whole server, haven sets it to on with ALTER SYSTEM.
-haven also sets *synchronous_commit* to on for each subscription that has the default value, off. Each change is logged as an event.
+If *fsync* is off, or *synchronous_commit* is off, local or remote_write for the whole server, haven changes that setting to on with ALTER
+SYSTEM. haven also sets *synchronous_commit* to on for each subscription that has the default value, off. Each change is logged as an event.
 
-A weaker *synchronous_commit* for one role, database, subscription or extension stays in effect. *haven status* names it, because a
-failover can lose those commits. haven cannot detect a session that changes the setting for itself.
+A weaker *synchronous_commit* for one role, database, subscription or extension stays in effect. *haven status* reports each such setting,
+because a failover can lose those commits. haven cannot detect a session that changes the setting for itself.
 
 ## PostgreSQL UNLOGGED tables
 
@@ -208,21 +209,23 @@ They are kept when haven takes over an existing server, and across a clean resta
 
 ## PostgreSQL WAL archiving
 
-A former primary may have WAL files that it has not archived. haven keeps them in _pg_wal/pgsql_tmp.haven-unarchived_, and runs
-*archive_command* for each until it succeeds. During a rewind or a new copy, they are in _DATA.haven-unarchived_. *haven status* on that
-node shows how many remain. haven cannot run an *archive_library*; such files stay until you archive and remove them, or until the node
-is the primary again. While the former primary is down, the archive may have a gap, and the status of the new primary says so. If that
-node does not return, take a new base backup.
+A former primary might have WAL files that it has not archived. haven keeps them in _pg_wal/pgsql_tmp.haven-unarchived_, and runs
+*archive_command* for each file until the command succeeds. While the node is being rewound or is taking a new copy of the database, the
+files are kept in _DATA.haven-unarchived_. *haven status* on that node shows how many remain. haven cannot run an *archive_library*. If the
+server uses one, the files stay until you archive and remove them, or until the node is the primary again. While the former primary is down,
+the archive might have a gap, and the status of the new primary warns about this. If the former primary does not return, take a new base
+backup.
 
 ## PostgreSQL data that haven keeps
 
-A data directory that may contain data that exists nowhere else is neither rewound nor deleted. This applies if it was restored from a
-backup, was written outside haven's control, or acknowledged commits without a synchronous replica. If such a directory cannot
-replicate from the primary as it is, haven takes a new copy and keeps the directory as _DATA.haven-old_. An earlier directory of that name
-is renamed to _DATA.haven-old.N_.
+haven never rewinds or deletes a data directory that might contain the only copy of some data. This applies if the directory was restored
+from a backup, was written outside haven's control, or acknowledged commits without a synchronous replica. If the server cannot start
+replicating from the primary with that directory unchanged, haven keeps the directory as _DATA.haven-old_ and takes a new copy from the
+primary. An earlier directory of that name is renamed to _DATA.haven-old.N_.
 
 Before haven rewinds or deletes any other directory, it saves the WAL that only this node has, and the directory's configuration files, in
-_DATA.haven-saved/TIME_. haven removes neither kind of directory. An event names each one.
+_DATA.haven-saved/TIME_. haven never removes the _haven-old_ or _haven-saved_ directories. An event reports the path of each directory that
+is kept.
 
 ## Full disk
 
@@ -232,9 +235,9 @@ enough space. If there is no such replica, the database stays where it is. The n
 ## Read replicas
 
 To take read-only load off the primary, define a separate group with its own virtual IP and the settings *reads* and *lag* (see
-*EXAMPLES* and *haven.conf*(5)). This group runs on a node whose replica is replicating and lags by no more than *lag*. If there is no
-such node, the group runs on the primary. It moves automatically when these conditions change. If there is neither a suitable replica
-nor a primary, the group stays where it is.
+*EXAMPLES* and *haven.conf*(5)). This group runs on a node whose replica is replicating and lags by no more than the *lag* setting. If there
+is no such node, the group runs on the primary. The group moves automatically when these conditions change. If there is neither a suitable
+replica nor a primary, the group stays where it is.
 
 The lag of a replica is the time since it last had everything that the primary had sent.
 
@@ -255,8 +258,8 @@ starts it again.
 haven does not change the option files. It overrides these options when it starts the server:
 
 *binlog_format*
-	ROW. A statement can have a different result on a replica, and nothing would show the difference. Give every large table a
-	primary key, because a replica otherwise has to search the table for each changed row.
+	ROW. A statement can have a different result on a replica, and the difference would go undetected. Give every large table a primary key,
+	because a replica otherwise has to search the table for each changed row.
 
 *sync_binlog*, *innodb_flush_log_at_trx_commit*, *flush*
 	1, so that each change to an InnoDB or MyISAM table is on disk before it is acknowledged.
@@ -285,19 +288,19 @@ haven does not change the option files. It overrides these options when it start
 	Set according to the node's role. If the option files enable the event scheduler, it runs on the primary only.
 
 *datadir*, *port*, *pid_file*, *socket*
-	The first two follow the *mariadb* section. The PID file is _haven.pid_ in the data directory. The socket is _haven.sock_ in the
-	data directory if the option files describe another data directory, or if the directory of their socket is not writable.
+	*datadir* and *port* are taken from the *mariadb* section. The PID file is _haven.pid_ in the data directory. The socket is _haven.sock_
+	in the data directory if the option files describe another data directory, or if the socket directory that they specify is not writable.
 
 *bind_address*, *skip_networking*, *skip_name_resolve*
-	The server accepts TCP connections, on all addresses if *bind_address* is a loopback address. It does not resolve host names, so
-	accounts must name IP addresses.
+	The server always accepts TCP connections. If *bind_address* is a loopback address, the server listens on all addresses instead. The
+	server does not resolve host names, so accounts must name IP addresses.
 
-*log_bin*, *log_bin_index*, *log_basename* and the expiry of binary logs remain in effect. The defaults are _haven-bin_ in the data
-directory and three days. haven refuses *wsrep_on* and *binlog_storage_engine*.
+*log_bin*, *log_bin_index*, *log_basename* and the expiry of binary logs remain in effect. By default, the binary logs are named
+_haven-bin_, are stored in the data directory, and expire after three days. haven refuses *wsrep_on* and *binlog_storage_engine*.
 
 If *SET GLOBAL* changes *binlog_format*, *sync_binlog*, *innodb_flush_log_at_trx_commit*, *gtid_strict_mode* or *slave_exec_mode*, haven
 resets the variable and logs an event. haven cannot prevent a privileged session from changing its own *binlog_format* or *sql_log_bin*.
-The replica may then differ from the primary without an error. Do not grant SUPER or BINLOG ADMIN to applications.
+The replica might then differ from the primary without an error. Do not grant SUPER or BINLOG ADMIN to applications.
 
 ## Non-transactional tables
 
@@ -306,36 +309,37 @@ tables, even before haven controls the server, and so does *haven status* on the
 table with *ALTER TABLE* _NAME_ *ENGINE=InnoDB*.
 
 - If the data contains such tables (other than MEMORY tables), a server that crashed takes a full copy before it replicates again.
-- If a server that crashed becomes the primary, as after a power failure of all nodes, these tables may contain part of a statement.
-  Tables that the server does not sync after each statement, such as CSV tables, may also lack acknowledged changes. haven logs an event
-  that names the tables, and every replica takes a full copy. haven records this in the table _mysql.haven_recovery_.
-- A MEMORY table is empty on a replica after each restart and after a full copy. Its older rows are lost in a failover or switchover.
-  Other tables are not affected. When a change to a MEMORY table does not match the rows on the replica, haven sets *slave_exec_mode* to
-  IDEMPOTENT until the replica has caught up.
+- If a server that crashed becomes the primary, as after a power failure of all nodes, these tables might contain the effects of a partly
+  executed statement. Tables that the server does not sync after each statement, such as CSV tables, might also lack acknowledged changes.
+  haven logs an event that names the tables, and every replica takes a full copy. haven records this in the table _mysql.haven_recovery_.
+- A MEMORY table is empty on a replica after each restart and after a full copy. Rows that were written before that restart or copy are lost
+  in a failover or switchover. Other tables are not affected. When a change to a MEMORY table does not match the rows on the replica, haven
+  sets *slave_exec_mode* to IDEMPOTENT until the replica has caught up.
 
 ## When a replica stops being synchronous
 
-A replica cannot be promoted until it has caught up again if its machine crashed (unless *sync_relay_log* is 1), or if its relay log
-cannot be read.
+If a replica's machine crashed (unless *sync_relay_log* is 1), or if its relay log cannot be read, the replica cannot be promoted until it
+has caught up again.
 
-A replica takes a full copy if it cannot apply a transaction, or if a statement was logged on the replica itself. That includes *FLUSH
-PRIVILEGES* and *ANALYZE TABLE*; write *FLUSH LOCAL* and *ANALYZE LOCAL* there. After three such copies in short succession, the replica
-stops replicating for 30 minutes.
+A replica takes a full copy if it cannot apply a transaction, or if a statement was logged on the replica itself. Logged statements include
+*FLUSH PRIVILEGES* and *ANALYZE TABLE*. On a replica, use *FLUSH LOCAL* and *ANALYZE LOCAL* instead. After three full copies for these
+reasons in short succession, the replica stops replicating for 30 minutes.
 
 MariaDB accepts the acknowledgement of any semi-synchronous replica. While an external replica with *rpl_semi_sync_slave_enabled* is
 connected, no node of the group is synchronous, and there is no automatic failover. When such a replica connects, haven pauses writes
-until the cluster has recorded this. A commit can be lost if the primary fails within about a second of the connection. Set
-*rpl_semi_sync_slave_enabled* = 0 on all external replicas.
+until the cluster has recorded that no node is synchronous. A commit can be lost if the primary fails within about a second after the
+external replica connects. Set *rpl_semi_sync_slave_enabled* = 0 on all external replicas.
 
 ## Preserved data
 
 haven keeps replaced data in the subdirectory _.haven_ of the data directory, and logs an event with its location. Except for _before_,
-these entries remain until you delete them. If they leave no room for a full copy, the replica reports that and waits.
+these entries remain until you delete them. If these entries leave too little disk space for a full copy, the replica reports the lack of
+space and waits.
 
 _before_
-	The data that the last full copy replaced. The next full copy deletes it if the primary had all of its transactions, and otherwise
-	renames it to _kept-TIME_. Changes that were made with *sql_log_bin* = 0 are not detected. Binary logs that were outside the data
-	directory remain on their file system, in the directory to which the link _haven.binlog_ points.
+	The data that the last full copy replaced. The next full copy deletes this directory if the primary had all of the transactions in it.
+	Otherwise, the directory is renamed to _kept-TIME_. Changes that were made with *sql_log_bin* = 0 are not detected. Binary logs that
+	were outside the data directory remain on their file system, in the directory to which the link _haven.binlog_ points.
 
 _found-TIME_
 	Data that never belonged to the group.

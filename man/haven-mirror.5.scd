@@ -18,18 +18,19 @@ group web {
 # DESCRIPTION
 
 A *mirror* section replicates a directory asynchronously. Files are changed on the node that runs the group: the primary.
-Every other node of the group is a replica and has the changes on its own disk a moment later. When the
-primary fails, a replica takes over with its copy of the files. Neither a shared disk nor fencing is required. Anything that a former
-primary still writes is quarantined when that node returns (see *QUARANTINED FILES*).
+Every other node of the group is a replica and writes the same changes to its own disk shortly afterward. When the primary fails, a replica
+takes over with its copy of the files. Neither a shared disk nor fencing is required. Any changes that a former primary makes after the
+failover are quarantined when that node returns (see *QUARANTINED FILES*).
 
 Each file is replaced atomically on a replica. Permissions, owners, timestamps, links, ACLs and user extended attributes are replicated
-with it. Changes to several files are not applied atomically, so databases are excluded. Use *haven-databases*(5) for them.
+with it. Changes to several files are not applied atomically, so databases are not mirrored. To replicate a database, see
+*haven-databases*(5).
 
 The kernel notifies the primary of changes. Some changes cause no notification, such as a write through a hard link outside the
 directory or through a memory mapping of a file that stays open. A periodic full scan finds these changes. The scan runs once a minute,
 and less often in large trees: for a million files, once every half hour. The interval exceeds half an hour only if a scan takes more
-than three minutes. The primary also scans the directory before every switchover. Replicas scan it at the same intervals, and receive no
-changes during the scan.
+than three minutes. The primary also scans the directory before every switchover. Replicas scan their own directories at the same intervals.
+A replica receives no changes while it is scanning.
 
 # SECTIONS
 
@@ -42,14 +43,15 @@ and group IDs must be the same on all nodes.
 	The maximum replication lag with which a replica may take over. The lag is measured from the last time the replica was up to date
 	to the last contact with the primary. If the lag is greater, the group waits, and *haven status* shows what it is waiting for.
 
-	Changes that the primary has not been able to read count toward the lag: those to a file that is rewritten faster than it can be
-	read, and those that a read error may hide. Where change notification is unavailable, the lag includes the time since the last scan.
+	Changes that the primary has not been able to read also count toward the lag. This applies to a file that is rewritten faster than it
+	can be read, and to changes that might have been missed because of a read error. Where change notification is unavailable, the lag
+	includes the time since the last scan.
 
 	A new file of one megabyte or more that is still being written counts toward the lag when it is closed, or after ten seconds at
 	the latest.
 
 	If several replicas are within the limit, the group moves to the one with the newest files. If that node cannot run the group,
-	another one is chosen.
+	another replica is chosen.
 
 	Range: 0s to 720h. Default: 5s.
 
@@ -66,13 +68,13 @@ and group IDs must be the same on all nodes.
 	The names of up to 16 servers that receive the files but are not cluster nodes. See *haven-mirror*(8). Default: none.
 
 *start-timeout* = _TIME_
-	Timeout for becoming the primary. The start fails if it takes longer. The target of a switchover has the same time to catch up, but
-	one minute at most (see *SWITCHOVER*). Range: 1s to 1h. Default: 30s.
+	Timeout for becoming the primary. The start fails if it takes longer. The same timeout, but no more than one minute, limits how long the
+	target of a switchover may take to catch up (see *SWITCHOVER*). Range: 1s to 1h. Default: 30s.
 
 *stop-timeout* = _TIME_
 	Timeout for stopping. The stop fails if it makes no progress for this long. A primary that stops waits for up to a third of this
-	time for all connected nodes to catch up. It waits for the next primary until the transfer has stalled for a third of this time.
-	Range: 1s to 1h. Default: 30s.
+	time for all connected nodes to catch up. It waits longer for the node that will be the next primary, and gives up on that node only
+	when the transfer has made no progress for a third of this time. Range: 1s to 1h. Default: 30s.
 
 ## check mirror
 
@@ -97,7 +99,8 @@ the port. *haven firewall* (see *haven*(8)) generates the rules, provided that n
 	Range: 0s to 720h. Default: 10s.
 
 *files* = _NUMBER_
-	The number of missing files that is tolerated, however long they have been missing. Range: 0 to 1000000000. Default: 0.
+	The check still passes if no more than this many files are missing, regardless of how long they have been missing.
+	Range: 0 to 1000000000. Default: 0.
 
 ## gluster
 
@@ -105,9 +108,9 @@ the port. *haven firewall* (see *haven*(8)) generates the rules, provided that n
 mounted and can write to it at any time. The group needs *everywhere = yes* and at least three nodes, each with the package
 _glusterfs-server_.
 
-The nodes that are the first three of the group when the volume is created each store a replica of every file. Two of these nodes must be
-available for reading and writing (quorum). Every write waits for all available replicas, and a small file takes 10 ms or more. The volume
-is therefore suited to large files that are mostly read, and not to databases.
+Three nodes each store a replica of every file. These are the first three nodes in the group's node list at the time the volume is created.
+Two of these nodes must be available for reading and writing (quorum). Every write waits for all available replicas, and writing a small
+file takes 10 ms or more. The volume is therefore suited to large files that are mostly read, and not to databases.
 
 All nodes of the group must be online for the first start. The first node creates the storage pool and the volume. haven starts glusterd
 if it is not already running, so you can either leave its service enabled or run *systemctl disable --now glusterd*. *haven status*
@@ -116,12 +119,12 @@ which is correct).
 
 Before a node leaves (*haven standby*, a stop of havend, or a shutdown), it waits until all other replicas are online and healed. A
 rolling upgrade therefore neither loses files nor makes the volume unavailable. The wait is limited to two thirds of *stop-timeout*. After
-that, the node leaves anyway, and *haven events* reports what was missing.
+that, the node leaves anyway, and *haven events* reports which replicas were not online or not healed.
 
 To replace a node, reinstall it with the same name, address, packages, configuration and key. Then run *haven init* and
-*systemctl enable --now havend*. haven has the other nodes admit the node and fill its replica. The node's *brick* directory must be
-empty, and a majority of the other nodes must know that brick. Otherwise, *haven events* on the new node explains what to do. The node is
-reported as being healed until it has all files.
+*systemctl enable --now havend*. The other nodes then admit the node and copy the files to it. The node's *brick* directory must be empty,
+and a majority of the other nodes must already have that brick in their volume configuration. Otherwise, *haven events* on the new node
+explains what to do. The node is reported as being healed until it has all files.
 
 If only the disk that holds *brick* was replaced, haven cannot know whether it is the intended disk. Mount it, and run these commands on
 that node, with the node's own address:
@@ -159,23 +162,23 @@ GlusterFS traffic is not encrypted. Give the nodes a private network, and block 
 	Timeout for starting. The start fails if it takes longer. Range: 1s to 1h. Default: 5m.
 
 *stop-timeout* = _TIME_
-	Timeout for stopping. The stop fails if it takes longer. Stopping havend terminates everything after 90s. If healing takes
-	longer than that, run *haven standby* first. Range: 1s to 1h. Default: 1m.
+	Timeout for stopping. The stop fails if it takes longer. When havend itself is stopped, all of its resources are terminated after 90s,
+	regardless of this timeout. If healing takes longer than that, run *haven standby* first. Range: 1s to 1h. Default: 1m.
 
 # SWITCHOVER
 
 A switchover loses no files. This applies to *haven move*, failback, *haven standby*, *haven stop* and stopping havend. When the group
-leaves a node because of a failure, *loss* applies instead.
+leaves a node because of a failure, recent changes can be lost, up to the limit in the *loss* setting.
 
 The primary keeps serving until the target has all changes that were made before the switchover began. If this takes longer than
-*start-timeout*, *haven move* fails, and the group moves later, when the target has caught up. *haven clear* withdraws the request. A node
-that is in standby or is stopping does not wait any longer.
+*start-timeout*, *haven move* fails, and the group moves later, when the target has caught up. *haven clear* withdraws the request. If the
+primary is being put in standby or is shutting down, it does not wait beyond that timeout.
 
-The primary then stops the group, scans the whole directory, and sends the remaining changes. If they do not arrive, no node that is
-missing them takes over. The group returns to the former primary, or waits for that node (see *MANUAL RECOVERY*).
+The primary then stops the group, scans the whole directory, and sends the remaining changes. A node that has not received these changes
+does not take over. If no node receives them, the group returns to the former primary, or waits for that node (see *MANUAL RECOVERY*).
 
-In maintenance mode, stopping havend moves nothing, and *loss* applies when maintenance ends. *haven events* reports changes that were not
-replicated.
+In maintenance mode, stopping havend does not move the group. When maintenance ends, the *loss* setting determines whether a replica may
+take over. *haven events* reports changes that were not replicated.
 
 # WRITE PROTECTION ON REPLICAS
 
@@ -192,8 +195,8 @@ quarantined.
 # INITIAL SYNCHRONIZATION
 
 A new mirror starts once all nodes of the group have reported that they have no existing replica of it. The files of the first primary
-become the initial contents. A node that has files in the directory is preferred as the first primary over a node that has none. If
-another node has different files at the same paths, those files are quarantined on that node.
+become the initial contents. When haven chooses the first primary, it prefers a node that has files in the directory to a node whose
+directory is empty. If another node has different files at the same paths, those files are quarantined on that node.
 
 # QUARANTINED FILES
 
@@ -210,7 +213,8 @@ They are never removed automatically.
 ## Unmounted or replaced disk
 
 haven marks each mirrored directory. A directory without its mark is not treated as a replica, so that a disk that is not mounted cannot
-cause the files on the other nodes to be deleted. If the disk is new, run *haven files --force* _DIRECTORY_ to fill it again.
+cause the files on the other nodes to be deleted. If the disk is new, run *haven files --force* _DIRECTORY_ to copy the files from the
+primary again.
 
 ## Replacing the whole directory
 
@@ -225,13 +229,13 @@ with the files of that node.
 
 ## Starting after all nodes were down
 
-A node that starts alone cannot know whether another node was the primary after it. When all nodes were down, either start all of them, or
-first start the one that ran the group last.
+A node that starts alone cannot know whether another node has been the primary in the meantime. When all nodes were down, either start all
+of them, or first start the node that ran the group last.
 
 A power failure can destroy files that the primary had not yet synced to disk, even though a replica has them. After a reboot, the last
 primary therefore verifies its most recent changes. If files are missing or incomplete, it waits for the other nodes. The node with the
-newest files on disk then becomes the primary, and changes that only another node has are quarantined there. A last primary that starts
-alone cannot detect the loss of files that were written in the last second before the failure.
+newest files on disk then becomes the primary, and changes that exist only on a different node are quarantined on that node. If the last
+primary starts while the other nodes are down, it cannot detect the loss of files that were written in the last second before the failure.
 
 # VIRTUAL MACHINES
 
@@ -243,7 +247,8 @@ A virtual machine that must fail over needs its disk on shared storage (*haven-f
 in *haven-databases*(5)).
 
 This applies to QEMU and to everything that uses QEMU, such as libvirt, with any image format. The images of other hypervisors are
-replicated whenever they can be read completely. While they cannot, *haven status* reports them, and no replica is complete.
+replicated whenever they can be read completely. While an image cannot be read completely, *haven status* reports it, and no replica counts
+as complete.
 
 # LIMITS
 
@@ -255,10 +260,9 @@ the mirrored directory, because that directory is read-only on the replicas.
 
 btrfs subvolumes inside the directory are replicated as ordinary directories.
 
-An SQLite file is replicated like any other file, so it may be copied in the middle of a transaction. A large one that is written
-continuously is not replicated until the writes pause, and the replicas lag for that long (see *loss*). *haven check* names SQLite
-files of one megabyte or more. Use
-*sqlite3 shop.db ".backup shop-copy.db"* to write a backup from which the next primary can start.
+An SQLite file is replicated like any other file, so it may be copied in the middle of a transaction. A large SQLite file that is written
+continuously is not replicated until the writes pause, and the replicas count as lagging until then (see *loss*). *haven check* names SQLite
+files of one megabyte or more. Use *sqlite3 shop.db ".backup shop-copy.db"* to write a backup from which the next primary can start.
 
 # EXAMPLES
 

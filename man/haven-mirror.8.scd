@@ -13,9 +13,9 @@ haven-mirror - receive mirrored directories on a server that is not a cluster no
 # DESCRIPTION
 
 *haven-mirror* keeps a replica of a *mirror* (see *haven-mirror*(5)) on a server that is not a cluster node, such as a real server behind
-a load balancer or a backup host. Such a server is called a receiver. List it in the *receivers* setting of the mirror in the cluster's
-configuration. Then generate its configuration file on a node with *haven files --receiver*, and enable the _haven-mirror_ service on the
-receiver (see *EXAMPLES*).
+a load balancer or a backup host. Such a server is called a receiver. List the receiver in the *receivers* setting of the mirror in the
+cluster's configuration. Then generate its configuration file on a node with *haven files --receiver*, and enable the _haven-mirror_ service
+on the receiver (see *EXAMPLES*).
 
 The receiver tries all nodes until it finds the primary, which is the node that runs the group. After a failover or switchover, it
 replicates from the new primary. No group waits for a receiver, and a receiver never becomes the primary. To see its replication state,
@@ -27,8 +27,8 @@ quarantined in _.haven_ next to the directory, or inside it if the directory is 
 # CONFIGURATION
 
 The generated file contains a key that is valid only for this receiver. The key allows the receiver to fetch the files, but not to act as
-a node or as the primary. It is derived from the cluster key, so generate the file again after you change the cluster key.
-*haven-mirror* rejects the file if its group or other users have any permissions on it.
+a node or as the primary. The key is derived from the cluster key, so generate the file again after you change the cluster key.
+*haven-mirror* rejects the file unless only the file's owner has access to it.
 
 You can edit the file in two ways:
 
@@ -46,8 +46,8 @@ You can edit the file in two ways:
 	Default: _/var/lib/haven-mirror_.
 
 *--force* _DIRECTORY_
-	Declares that _DIRECTORY_ is on a new disk and must be filled again. Without this option, a directory that has lost its mark (see
-	*haven-mirror*(5)) is left untouched.
+	Declares that _DIRECTORY_ is on a new disk, so that all files are copied from the primary again. Without this option, a directory that
+	has lost its mark (see *haven-mirror*(5)) is left untouched.
 
 *-h*, *--help*
 	Prints a usage summary and exits.
