@@ -111,7 +111,7 @@ static void become_user(const char *name, const char *engine)
         uid_t uid = user->pw_uid;
         gid_t gid = user->pw_gid;
         if (uid == 0 && strcmp(engine, "drbd") != 0)
-                fail("a database server cannot run as root; set 'user' to another user");
+                fail("a database server cannot run as root; set 'user' to an unprivileged account");
         setenv("HOME", user->pw_dir, 1);
         setenv("USER", name, 1);
         setenv("LOGNAME", name, 1);

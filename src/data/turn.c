@@ -196,7 +196,7 @@ static enum data_step refuse_to_lead(struct data *d)
         d->is.left = d->memory.led;
         data_text(
                 d,
-                "cannot become the primary: the data was restored or replaced, and may lack acknowledged writes");
+                "cannot become the primary: the data was restored or replaced, and might lack acknowledged writes");
         return DATA_DONE;
 }
 
@@ -218,7 +218,7 @@ static enum data_step step_to_lead(struct data *d)
         if (d->want.begin != DATA_KEPT && d->empty && data_memory_knows(&d->memory))
                 return wait_to_lead(
                         d,
-                        "not creating an empty database, because this node had data that is now missing; check that its disk is mounted");
+                        "not creating an empty database, because this node had data that is now missing; check that the data disk is mounted");
         return d->engine->lead(d);
 }
 
@@ -236,7 +236,7 @@ static enum data_step step_to_follow(struct data *d)
         if (order < 0) {
                 data_text(
                         d,
-                        "not replicating from %s, because this node has already replicated from a more recent primary",
+                        "not replicating from %s, because this node has already replicated from a more recently promoted primary",
                         d->settings.node[w->owner].name);
                 return DATA_FAILED;
         }

@@ -236,7 +236,7 @@ static int hear_older(struct follow *f, bool older)
         f->older_ms = f->older_ms ? f->older_ms : now;
         mirror_say(
                 m,
-                "the primary has older files than this server; waiting for a newer primary before resynchronizing");
+                "the primary has older files than this server; waiting for a primary with newer files before resynchronizing");
         if (now - f->older_ms < OLDER)
                 return -EHOSTDOWN;
         f->copy.mine = (struct lines){0};

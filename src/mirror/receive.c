@@ -32,11 +32,8 @@ static const char usage[] =
         "Replicates a cluster's mirrored directories to a server that is not a cluster node.\n"
         "\n"
         "  -c, --config FILE      configuration from 'haven files --receiver' (default: " FILE_DEFAULT ")\n"
-        "      --state-dir DIR    directory for the replication state (default: " STATE_DEFAULT ")\n"
-        "      --force DIRECTORY  declare that DIRECTORY is on a new disk and must be filled again\n"
-        "  -h, --help             print this help and exit\n"
-        "\n"
-        "See haven-mirror(8).\n";
+        "      --state-dir DIR    directory for the replication state (default: " STATE_DEFAULT
+        ")\n      --force DIRECTORY  declare that DIRECTORY is on a new disk and must be copied again from the primary\n  -h, --help             print this help and exit\n\nSee haven-mirror(8).\n";
 
 /* One haven-mirror. */
 struct keeper {

@@ -372,10 +372,11 @@ static int welcome(struct connection *c)
         else if (!c->guest && strcmp(s->epoch, hello.epoch) != 0)
                 text_copy(
                         why, sizeof(why),
-                        "runs the group under a different epoch; waiting for the cluster state to be updated");
+                        "runs the group under a different epoch (assignment number); waiting for the cluster state to be updated");
         else if (!c->guest && hello.newest > s->line)
-                text_copy(why, sizeof(why),
-                          "is restarting replication, because this node has replicated from a later primary");
+                text_copy(
+                        why, sizeof(why),
+                        "is restarting replication, because this node has replicated from a more recently promoted primary");
         if (!c->guest && hello.newest > s->heard)
                 s->heard = hello.newest;
         text_copy(c->receiver->node, sizeof(c->receiver->node), c->guest ? c->guest->name : hello.node);

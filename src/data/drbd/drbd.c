@@ -520,7 +520,8 @@ static enum data_step rest(struct data *d, struct drbd *m)
         else if (!is_linked(m) && m->now.primary)
                 data_text(d, "primary; no synchronous replica: %s is not connected", peer);
         else if (!is_linked(m) && m->now.disk == DRBD_INCONSISTENT && !m->fresh)
-                data_text(d, "replica with incomplete data; not connected to %s, which has the rest", peer);
+                data_text(d, "replica with incomplete data; not connected to %s, which has the complete data",
+                          peer);
         else if (!is_linked(m))
                 data_text(d, "replica; not connected to %s", peer);
         else if (m->now.primary && m->now.peer_disk == DRBD_UP_TO_DATE)
@@ -567,7 +568,8 @@ static enum data_step carry_out(struct data *d, struct drbd *m, const struct drb
                         return attach(d, m);
                 break;
         case DRBD_DETACH:
-                data_event(d, "this node no longer owns the group: failing the writes that wait for %s",
+                data_event(d,
+                           "this node no longer runs the group; failing the writes that are waiting for %s",
                            peer_name(d));
                 m->detached = true; /* before it shows: else it would look like a disk that fails */
                 break;
@@ -583,7 +585,7 @@ static enum data_step enter_next(struct data *d, const struct drbd *m, const str
                 data_lead_failed(d);
                 data_text(
                         d,
-                        "cannot remain primary: DRBD writes without %s, which the cluster still regards as synchronous",
+                        "cannot remain primary: DRBD is not replicating writes to %s, but the cluster still regards that node as synchronous",
                         peer_name(d));
                 return DATA_FAILED;
         }

@@ -194,10 +194,10 @@ static enum data_step wait_for_operator(struct data *d, struct drbd_keep *k)
 {
         char why[DATA_TEXT];
 
-        text_format(why, sizeof(why),
-                    "%s is not a logical volume. Copy it elsewhere if you need that data, then run "
-                    "'drbdadm invalidate %s' on this node, or set keep = no",
-                    d->settings.disk, d->settings.resource);
+        text_format(
+                why, sizeof(why),
+                "%s is not a logical volume. If you need the data on it, copy the data elsewhere, then run 'drbdadm invalidate %s' on this node, or set keep = no",
+                d->settings.disk, d->settings.resource);
         fail(d, k, why);
         return DATA_FAILED;
 }
@@ -237,7 +237,7 @@ static void take_volume(struct data *d, struct drbd_keep *k, uint64_t differs)
                 return;
         text_format(why, sizeof(why),
                     "volume group %s has %" PRIu64 " MB free, and %" PRIu64
-                    " MB are needed. Free some space there, or set keep = no",
+                    " MB are needed. Free some space in the volume group, or set keep = no",
                     k->volume.group, k->volume.spare / MB, drbd_volume_least(&k->volume, differs) / MB + 1);
         fail(d, k, why);
 }

@@ -39,7 +39,7 @@ static struct drbd_plan take(const struct drbd_state *s, const struct drbd_wish 
                 return s->link == DRBD_ALONE
                                ? do_it(DRBD_CONNECT)
                                : wait_for(
-                                         "waiting for the other node to connect, or for the cluster to mark it as out of date");
+                                         "waiting for the other node to connect, or for the cluster to mark that node as out of date");
         return do_it(s->disk < DRBD_CONSISTENT ? DRBD_PRIMARY_CHOSEN : DRBD_PRIMARY);
 }
 
@@ -61,7 +61,7 @@ static struct drbd_plan keep(const struct drbd_state *s, const struct drbd_wish 
                 if (w->alone && w->unasked)
                         return do_it(DRBD_RESUME);
                 return wait_for(
-                        "writes are suspended until the replica reconnects or the cluster marks it as out of date");
+                        "writes are suspended until the replica reconnects or the cluster marks the replica as out of date");
         }
         if (s->link == DRBD_LINKED && w->alone && w->dropped)
                 return do_it(DRBD_CUT);

@@ -102,7 +102,7 @@ static int write_resource(struct data *d, struct drbd_setup *m, const struct drb
                                memcmp(there, DRBD_FILE_HEAD, strlen(DRBD_FILE_HEAD)) != 0))
                 return fail(d,
                             "%s was not written by haven. Move it out of " FILES
-                            ", so that haven can write its own",
+                            ", so that haven can write its own file",
                             path);
         int r = file_replace(path, text, n, 0600);
         if (r != 0)
@@ -179,8 +179,7 @@ static void leave_what_is_up(struct data *d, struct drbd_setup *m)
                 return;
         data_event(
                 d,
-                "%s on disk %s remains in use. To change to %s on disk %s, run 'systemctl restart havend' on this node "
-                "while the other node is synchronous",
+                "%s on disk %s remains in use. To change to %s on disk %s, run 'systemctl restart havend' on this node while the other node is in sync",
                 device, disk, m->device, d->settings.disk);
         text_copy(m->device, sizeof(m->device), device);
         text_copy(d->settings.disk, sizeof(d->settings.disk), disk);

@@ -369,7 +369,7 @@ static enum data_step finish(struct data *d)
                            "/%s%s",
                            d->settings.data, name,
                            m->redundant ? " until the next full copy"
-                                        : " and may contain changes that no other node has");
+                                        : " and might contain changes that no other node has");
         return DATA_AGAIN;
 }
 

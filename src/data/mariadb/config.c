@@ -346,7 +346,7 @@ int maria_config_read(const struct data_settings *s, struct maria_config *ret_co
         if (ret_config->log_engine[0] != '\0') {
                 text_format(
                         why, DATA_TEXT,
-                        "%s: binlog_storage_engine = %s is not supported, because it rules out semi-synchronous replication; remove that option",
+                        "%s: binlog_storage_engine = %s is not supported, because it is incompatible with semi-synchronous replication; remove that option",
                         ret_config->file, ret_config->log_engine);
                 return -EINVAL;
         }

@@ -324,10 +324,10 @@ static void make_room(const struct places *p, uint64_t size, bool may_remove)
                 return;
         old = files_size(p->data, OWN);
         if (!may_remove || room_in(p->data) + old < size + LEAVE_FREE)
-                fail("not enough space in %s: the primary's data needs %llu MB, %llu MB are free, and the old data takes %llu MB; free some space, for example by moving preserved data out of its subdirectory .haven",
+                fail("not enough space in %s: the primary's data needs %llu MB, %llu MB are free, and the old data occupies %llu MB; free some space, for example by moving preserved data out of its subdirectory .haven",
                      p->data, (unsigned long long)(size + LEAVE_FREE) / MEGA,
                      (unsigned long long)room_in(p->data) / MEGA, (unsigned long long)old / MEGA);
-        say("deleting the old data to make room; the primary has all of its transactions");
+        say("deleting the old data to make room; the primary has all transactions that the old data contains");
         remove_old(p->data);
 }
 
@@ -417,7 +417,7 @@ static void prepare(const char *directory, char *program)
                 unsigned here = release_of_program(program, ours);
                 if (here != 0 && release_of_copy(directory, theirs) > here) {
                         empty(directory);
-                        say("MariaDB %s cannot read data of MariaDB %s; install the newer release on this node as well",
+                        say("MariaDB %s cannot read data of MariaDB %s; upgrade MariaDB on this node to the primary's version",
                             ours, theirs);
                         exit(COPY_TOO_NEW);
                 }

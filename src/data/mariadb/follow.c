@@ -229,12 +229,12 @@ static void find_difference(struct data *d)
         if (m->primary_recovered)
                 text_format(
                         m->differs, sizeof(m->differs),
-                        "non-transactional tables may differ from those on %s after a crash of the primary",
+                        "non-transactional tables might differ from those on %s after a crash of the primary",
                         d->settings.node[d->want.owner].name);
         else if (maria_tables_crashed(&d->settings))
                 text_copy(
                         m->differs, sizeof(m->differs),
-                        "the server crashed, so its non-transactional tables may differ from the primary's");
+                        "the server crashed, so its non-transactional tables might differ from the primary's");
         else if (maria_clone_is_doubtful(&d->settings))
                 text_copy(m->differs, sizeof(m->differs),
                           "an earlier haven release made this copy, and it may contain duplicate rows");

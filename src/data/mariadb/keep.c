@@ -132,7 +132,7 @@ bool maria_keep_earlier(struct data *d)
         (void)files_sync_directory(maria_own(&d->settings, "", prefix));
         data_event(
                 d,
-                "renamed %s to %s, because it may contain data that no other node has; delete it when you no longer need it",
+                "renamed %s to %s, because it might contain data that no other node has; delete it when you no longer need it",
                 before, path);
         return true;
 }

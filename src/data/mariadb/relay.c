@@ -254,7 +254,7 @@ static enum data_step give_up(struct data *d, const char *why)
         if (!m->relay_lost)
                 data_event(
                         d,
-                        "cannot apply the relay log, so this replica may lack acknowledged transactions: %s",
+                        "cannot apply the relay log, so this replica might lack acknowledged transactions: %s",
                         why);
         m->relay_lost = true;
         if (loss_is_accepted(d) || !data_memory_knows(&d->memory))
@@ -318,7 +318,6 @@ bool maria_relay_may_discard(struct data *d)
                 return true;
         data_event(
                 d,
-                "discarding a relay log that is not fully applied; this replica cannot be promoted until it has "
-                "received those transactions again");
+                "discarding a relay log that is not fully applied; this replica cannot be promoted until it has received the discarded transactions again");
         return maria_invalidate(d);
 }

@@ -425,7 +425,7 @@ enum data_step maria_demote(struct data *d)
         if (data_now_ms() > m->since + DEMOTE_MS) {
                 data_event(
                         d,
-                        "killing the server, because commits that no replica has acknowledged prevent it from becoming read-only");
+                        "killing the server: it cannot become read-only while commits are waiting for a replica's acknowledgement");
                 maria_kill(d);
         }
         return DATA_AGAIN;

@@ -283,7 +283,7 @@ static void archive_without_command(struct data *d)
                 return;
         }
         text_copy(pg->archive.error, sizeof(pg->archive.error),
-                  "no archive_command is in use; archive and remove them manually");
+                  "no archive_command is in use; archive and remove these files manually");
 }
 
 void pg_archive_expand(const char *command, const char *name, char *to, size_t size)
@@ -343,7 +343,7 @@ static void archive_spooled(struct data *d, unsigned int outside, bool may_begin
                 if (pg_of(d)->warning[PG_WARN_ARCHIVE][0] != '\0' && rmdir(path) == 0)
                         data_event(
                                 d,
-                                "all WAL files that this node had not archived as the primary are archived now");
+                                "all WAL files left over from this node's time as the primary have now been archived");
                 pg_warn_clear(d, PG_WARN_ARCHIVE);
                 a->error[0] = '\0';
                 return;
@@ -388,7 +388,7 @@ static void report_former_primary(struct data *d)
                 pg_warn_clear(d, PG_WARN_FORMER);
         else if (data_now_ms() > a->former_due)
                 pg_warn(d, PG_WARN_FORMER,
-                        "the WAL archive may have a gap until the former primary %s returns; if it does not, take a new base backup",
+                        "the WAL archive might have a gap until the former primary %s returns; if that node does not return, take a new base backup",
                         d->settings.node[__builtin_ctzll(a->former)].name);
 }
 

@@ -113,7 +113,7 @@ static bool is_possible(struct data *d)
 
         pg_interrupt_by(-1);
         if (conn != NULL && r == NULL)
-                text_copy(why, sizeof(why), "it did not report the size of its databases");
+                text_copy(why, sizeof(why), "the primary did not report the size of its databases");
         PQclear(r);
         PQfinish(conn);
         if (needed == 0) {
@@ -216,8 +216,9 @@ static enum data_step begin_copy(struct data *d)
 
         pg_place_find(d);
         if (pg->place.programs[0] == '\0') {
-                data_text(d,
-                          "PostgreSQL is not installed on this node; install postgresql, or set 'programs'");
+                data_text(
+                        d,
+                        "PostgreSQL is not installed on this node; install postgresql, or set 'programs' to the directory of its executables");
                 return DATA_FAILED;
         }
         if (!is_empty(pg_beside(d, DISCARDED, to)))

@@ -42,7 +42,8 @@ static void check_server(struct data *d)
                                 "%s was %s in %s; haven has set it to on, so that a failover loses no acknowledged commit",
                                 name, pg_value(r, i, 1), pg_value(r, i, 2));
                 else
-                        n += text_format(text + n, sizeof(text) - n, "%s%s is %s in %s, overridden with on",
+                        n += text_format(text + n, sizeof(text) - n,
+                                         "%s%s is %s in %s, but haven has overridden it with on",
                                          n == 0 ? "" : "; ", name, pg_value(r, i, 1), pg_value(r, i, 2));
         }
         PQclear(r);
@@ -66,8 +67,7 @@ static void fix_subscriptions(struct data *d)
                 if (pg_do(conn, DATA_PATIENCE_MS, pg_value(r, i, 2)))
                         data_event(
                                 d,
-                                "subscription %s in database %s: haven has set synchronous_commit to on, so that a "
-                                "failover loses no rows that it has received",
+                                "subscription %s in database %s: haven has set synchronous_commit to on, so that a failover loses no rows that the subscription has received",
                                 pg_value(r, i, 1), pg_value(r, i, 0));
                 PQfinish(conn);
         }

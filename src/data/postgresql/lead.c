@@ -43,8 +43,9 @@ static enum data_step make_database(struct data *d)
         data_job_clear(d);
         pg_place_find(d);
         if (pg->place.programs[0] == '\0') {
-                data_text(d,
-                          "PostgreSQL is not installed on this node; install postgresql, or set 'programs'");
+                data_text(
+                        d,
+                        "PostgreSQL is not installed on this node; install postgresql, or set 'programs' to the directory of its executables");
                 return DATA_FAILED;
         }
         text_format(program, sizeof(program), "%s/initdb", pg->place.programs);

@@ -255,7 +255,7 @@ bool pg_data_refuses(struct data *d)
         if (error == ENOTEMPTY)
                 data_text(
                         d,
-                        "%s is not empty and is not a PostgreSQL data directory; move its contents away, or correct 'data'",
+                        "%s is not empty and is not a PostgreSQL data directory; move its contents elsewhere, or correct the setting 'data'",
                         d->settings.data);
         else if (error != 0)
                 data_text(d, "cannot read %s: %s; the directory must belong to user %s", d->settings.data,
@@ -459,8 +459,7 @@ static enum data_step find_out(struct data *d)
                 }
                 data_text(
                         d,
-                        "%s contains another database, not a copy of the one on %s, and haven does not discard it. Stop "
-                        "havend on this node and move the directory away to get a copy of the primary",
+                        "%s contains another database, not a copy of the database on %s, and haven does not discard it. To make this node a replica, stop havend here and move the directory away",
                         d->settings.data, owner);
                 return DATA_FAILED;
         default: return DATA_AGAIN;

@@ -122,7 +122,7 @@ static bool read_user(struct data *d)
 
         if (stat(config, &file) == -1) {
                 data_text(d, "cannot read the server's configuration file %s: %s%s", config, strerror(errno),
-                          errno == ENOENT ? "; copy it from another node, or set 'config'" : "");
+                          errno == ENOENT ? "; copy it from another node, or set 'config' to its path" : "");
                 return false;
         }
         text_format(folder, sizeof(folder), "%s", config);
