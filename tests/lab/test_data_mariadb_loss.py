@@ -277,3 +277,24 @@ def test_a_crash_is_recognized_wherever_the_binary_log_is(group, options):
     writer.more()
     writer.check(alpha)
     assert glob.glob(alpha.data + "/.haven/before/**/*bin.0*", recursive=True), "the diverged binary log is preserved"
+
+
+def test_an_adopted_server_that_dies_during_its_demotion_saves_what_it_rolls_back(group):
+    """The server is not a child of the restarted haven-data, which therefore gets no exit status."""
+    g, alpha, beta = start_pair(group)
+    writer = Writer(g)
+    writer.more()
+    beta.stop_receiving()
+    writer.stands()
+    unacknowledged = writer.number
+    alpha.close()
+    alpha.start()
+    alpha.want("follow")
+    alpha.until("has begun the demotion")
+    alpha.kill_server()
+    alpha.says("did not shut down cleanly")
+    beta.start()
+    g.give(beta)
+    g.join(alpha)
+    assert [inserted_numbers(path) for path in glob.glob(alpha.data + "/.haven/unreplicated-*")] == [[unacknowledged]]
+    writer.check(alpha)

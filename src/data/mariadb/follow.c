@@ -316,7 +316,7 @@ static enum data_step start_to_follow(struct data *d, bool somebody)
                         "the server did not shut down cleanly; it will be started when the cluster has chosen a primary");
                 return DATA_DONE;
         }
-        if (maria_note_led(d) && m->since == 0) {
+        if (maria_note_led(d) && !maria_start_failed(d)) {
                 if (!m->peer[d->want.owner].leads)
                         return maria_wait_for_promotion(d);
                 if (!maria_keep_tail(d) || !maria_invalidate(d))

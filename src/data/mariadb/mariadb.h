@@ -231,6 +231,8 @@ bool maria_peer_is_awaited(const struct data *d, uint8_t node);
 
 /* server.c: one step each. */
 enum data_step maria_start(struct data *d, bool keep_tail);
+/* Whether the next maria_start() only reports that the server has ended, and starts nothing. */
+bool maria_start_failed(const struct data *d);
 enum data_step maria_await(struct data *d); /* it runs and does not answer yet */
 enum data_step maria_end(struct data *d);   /* a clean end */
 void maria_kill(struct data *d);            /* as if power was lost: what nobody has confirmed stays open */

@@ -171,6 +171,13 @@ static bool prepare_start(struct data *d, bool *ret_filtered)
         return r == 0;
 }
 
+bool maria_start_failed(const struct data *d)
+{
+        const struct maria *m = d->own;
+
+        return d->server.ended && m->since != 0;
+}
+
 enum data_step maria_start(struct data *d, bool keep_tail)
 {
         struct maria *m = maria_of(d);
@@ -178,7 +185,7 @@ enum data_step maria_start(struct data *d, bool keep_tail)
         char account[DATA_PATH + 32], tmpdir[MARIA_TMPDIR];
         bool filtered;
 
-        if (d->server.ended && m->since != 0) {
+        if (maria_start_failed(d)) {
                 char why[DATA_TEXT];
 
                 m->since = 0;
