@@ -1,15 +1,18 @@
 /* keep.c - protects data that may exist on this node only.
  *
- * Empty files in the data directory (enum pg_mark) record where its content came from. They move with the directory.
+ * Files in the data directory (enum pg_mark) record where its content came from. Each contains the name of the node that
+ * created it, because a replica of an earlier release keeps the marks that a copy or rewind brings from the primary.
  * A directory that may be unique is never rewound or deleted: it is replaced by a new copy and kept (clone.c). Of any
  * other directory, the WAL that the primary lacks and the configuration files are saved first. */
 #include "data/postgresql/pg.h"
 
+#include "base/file.h"
 #include "base/text.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -21,11 +24,16 @@ static const char *const marks[PG_MARKS] = {[PG_MARK_FOREIGN] = "haven.foreign",
                                             [PG_MARK_PROMOTED] = "haven.promoted",
                                             [PG_MARK_PROMOTING] = "haven.promoting"};
 
+/* A mark that is empty, incomplete or unreadable counts as this node's. */
 bool pg_has_mark(const struct data *d, enum pg_mark mark)
 {
-        char path[PG_PATH];
+        char path[PG_PATH], name[DATA_NAME + 2] = "";
+        ssize_t n = file_read(pg_path(d, marks[mark], path), name, sizeof(name) - 1);
 
-        return !pg_is_absent(pg_path(d, marks[mark], path));
+        if (n <= 0 || name[n - 1] != '\n')
+                return n != -ENOENT;
+        name[n - 1] = '\0';
+        return !text_is_name(name) || strcmp(name, d->settings.node[d->settings.self].name) == 0;
 }
 
 /* The marks of a promotion are not synced, which would delay a failover: PostgreSQL syncs the directory when it removes
@@ -34,12 +42,15 @@ int pg_mark(const struct data *d, enum pg_mark mark)
 {
         char path[PG_PATH];
 
-        if (access(pg_path(d, marks[mark], path), F_OK) == 0)
+        if (access(pg_path(d, marks[mark], path), F_OK) == 0 && pg_has_mark(d, mark))
                 return 0;
-        if (mark != PG_MARK_PROMOTED && mark != PG_MARK_PROMOTING)
-                return pg_touch(path);
-        int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-        return fd == -1 || close(fd) == -1 ? -errno : 0;
+        (void)unlink(path); /* if overwritten, it could name the other node again after a power failure */
+        int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+        if (fd == -1)
+                return -errno;
+        (void)dprintf(fd, "%s\n", d->settings.node[d->settings.self].name); /* stays empty on a full disk */
+        close(fd);
+        return mark == PG_MARK_PROMOTED || mark == PG_MARK_PROMOTING ? 0 : pg_touch(path);
 }
 
 void pg_unmark(const struct data *d, enum pg_mark mark)
