@@ -351,6 +351,51 @@ _unreplicated-TIME_
 _relay-log-TIME_
 	A relay log that could not be applied when the node was promoted with *--accept-loss*.
 
+# FILES
+
+haven records the history of a data directory in the following marker files. Do not create, edit or delete them. A directory from an
+earlier release has none of them, which does not cause a full copy.
+
+## PostgreSQL marker files
+
+These files are in the data directory. The first four contain the name of the node that created them, followed by a newline. A file that
+names another node came with a copy of the data and is ignored. An empty or unreadable file applies to this node.
+
+_haven.foreign_
+	The server ran as a primary outside haven's control. The directory is never rewound or deleted.
+
+_haven.unique_
+	The data was found or restored, or has commits that no replica confirmed. The directory is never rewound or deleted.
+
+_haven.promoted_
+	The server was promoted. Before it replicates again, haven compares its WAL with the primary's.
+
+_haven.promoting_
+	A promotion is in progress, so a missing _standby.signal_ does not mean that the server ran outside haven's control.
+
+_haven.unlogged_
+	The position of the shutdown checkpoint to which the preserved UNLOGGED tables belong, as a decimal number. Their files are in
+	_pgsql_tmp.haven-unlogged_ in the directory of each database.
+
+## MariaDB marker files
+
+These files are in the subdirectory _.haven_ of the data directory. The first three are empty.
+
+_running-BOOT_
+	The server was started, and its files have not been synced since. _BOOT_ is the first 8 characters of the kernel's boot ID.
+
+_stopped_
+	The server shut down cleanly, and its files were synced.
+
+_crashed_
+	The server crashed while it had non-transactional tables.
+
+_before/haven.redundant_
+	The primary had all transactions in _before_, so the next full copy deletes that directory.
+
+The table _mysql.haven_recovery_ has no rows. Its comment is a random ID of 16 hexadecimal digits, which changes when a server with
+non-transactional tables becomes the primary after a crash. A replica whose ID differs from the primary's takes a full copy.
+
 # EXAMPLES
 
 A PostgreSQL primary and replica, with a second virtual IP for clients that only read:

@@ -6,8 +6,15 @@ if pq.found()
                                      '../../../src/data/postgresql/archive.c', '../../../src/data/postgresql/files.c', '../../../src/data/postgresql/keep.c',
                                      '../../../src/data/postgresql/wal.c', '../../../src/data/postgresql/warnings.c',
                                      dependencies: [data_talk, cmocka, pq.as_system()]))
+  test('data-postgresql-marks', executable('test-data-postgresql-marks', 'postgresql_marks_test.c', '../../../src/data/postgresql/files.c',
+                                           '../../../src/data/postgresql/keep.c', '../../../src/data/postgresql/unlogged.c',
+                                           '../../../src/data/postgresql/wal.c', dependencies: [data_talk, cmocka, pq.as_system()]))
 endif
 if mariadb.found()
+  test('data-mariadb-marks', executable('test-data-mariadb-marks', 'mariadb_marks_test.c', '../../../src/data/mariadb/binlog.c',
+                                        '../../../src/data/mariadb/crash.c', '../../../src/data/mariadb/files.c', '../../../src/data/mariadb/gtid.c',
+                                        '../../../src/data/mariadb/keep.c', '../../../src/data/mariadb/tables.c',
+                                        dependencies: [data_talk, cmocka, mariadb.as_system()]))
   test('data-mariadb', executable('test-data-mariadb', 'mariadb_test.c', '../../../src/data/mariadb/binlog.c', '../../../src/data/mariadb/gtid.c',
                                   '../../../src/data/mariadb/files.c', '../../../src/data/mariadb/tables.c',
                                   dependencies: [data_talk, cmocka]))
