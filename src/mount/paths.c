@@ -104,6 +104,19 @@ static int take_disk(struct search *s, const char *directory, const char *name)
 }
 
 /* `directory` in /sys/devices, or a link to it. */
+/* multipathd marks its devices. A map made with dmsetup has no mark, but is the only kind with request queues. */
+static bool is_multipath(const char *directory)
+{
+        char path[PATH_MAX], uuid[NAME_MAX];
+
+        text_format(path, sizeof(path), "%s/dm/uuid", directory);
+        ssize_t n = file_read(path, uuid, sizeof(uuid));
+        if (n < 0)
+                return false;
+        text_format(path, sizeof(path), "%s/mq", directory);
+        return (n >= 6 && strncmp(uuid, "mpath-", 6) == 0) || access(path, F_OK) == 0;
+}
+
 static int descend(struct search *s, const char *directory, int depth)
 {
         char real[PATH_MAX], path[PATH_MAX], name[NAME_MAX + 1];
@@ -114,9 +127,7 @@ static int descend(struct search *s, const char *directory, int depth)
         text_format(path, sizeof(path), "%s/partition", real);
         if (access(path, F_OK) == 0)
                 *strrchr(real, '/') = '\0';
-        text_format(path, sizeof(path), "%s/dm/uuid", real);
-        if (file_read(path, name, NAME_MAX) >= 6 && strncmp(name, "mpath-", 6) == 0)
-                s->multipath = true;
+        s->multipath |= is_multipath(real);
         entry_at(real, "slaves", 0, name);
         if (!name[0])
                 return take_disk(s, real, strrchr(real, '/') + 1);
