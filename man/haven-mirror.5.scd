@@ -29,8 +29,9 @@ with it. Changes to several files are not applied atomically, so databases are n
 The kernel notifies the primary of changes. Some changes cause no notification, such as a write through a hard link outside the
 directory or through a memory mapping of a file that stays open. A periodic full scan finds these changes. The scan runs once a minute,
 and less often in large trees: for a million files, once every half hour. The interval exceeds half an hour only if a scan takes more
-than three minutes. The primary also scans the directory before every switchover. Replicas scan their own directories at the same intervals.
-A replica receives no changes while it is scanning.
+than three minutes. The primary also scans the directory before every switchover. Replicas scan it at the same intervals, and continue
+to receive changes, except while they scan one very large directory. After a read error, the primary scans again within a second, and then
+at growing intervals.
 
 # SECTIONS
 
@@ -46,6 +47,8 @@ and group IDs must be the same on all nodes.
 	Changes that the primary has not been able to read also count toward the lag. This applies to a file that is rewritten faster than it
 	can be read, and to changes that might have been missed because of a read error. Where change notification is unavailable, the lag
 	includes the time since the last scan.
+	A file that grows continuously, such as a log, is read again after a second, or after ten times what reading it took. Rotate logs
+	before they reach a few hundred megabytes, or raise *loss*.
 
 	A new file of one megabyte or more that is still being written counts toward the lag when it is closed, or after ten seconds at
 	the latest.
@@ -73,8 +76,8 @@ and group IDs must be the same on all nodes.
 
 *stop-timeout* = _TIME_
 	Timeout for stopping. The stop fails if it makes no progress for this long. A primary that stops waits for up to a third of this
-	time for all connected nodes to catch up. It waits longer for the node that will be the next primary, and gives up on that node only
-	when the transfer has made no progress for a third of this time. Range: 1s to 1h. Default: 30s.
+	time for all connected nodes to catch up. If the group is moving to another node, the primary waits for that node until the
+	transfer has stalled for a third of this time. Range: 1s to 1h. Default: 30s.
 
 ## check mirror
 
@@ -170,12 +173,19 @@ GlusterFS traffic is not encrypted. Give the nodes a private network, and block 
 A switchover loses no files. This applies to *haven move*, failback, *haven standby*, *haven stop* and stopping havend. When the group
 leaves a node because of a failure, recent changes can be lost, up to the limit in the *loss* setting.
 
-The primary keeps serving until the target has all changes that were made before the switchover began. If this takes longer than
+The primary keeps serving until the target has all changes that the primary had read when the switchover began. If this takes longer than
 *start-timeout*, *haven move* fails, and the group moves later, when the target has caught up. *haven clear* withdraws the request. If the
 primary is being put in standby or is shutting down, it does not wait beyond that timeout.
 
 The primary then stops the group, scans the whole directory, and sends the remaining changes. A node that has not received these changes
 does not take over. If no node receives them, the group returns to the former primary, or waits for that node (see *MANUAL RECOVERY*).
+
+A file that the group's service rewrites faster than it can be read does not prevent a switchover, because it is sent after the service has
+stopped. Meanwhile, *haven status* reports that the replica "is not ready for a failover". If the file cannot be read after the stop either,
+the group returns, and does not move again until the replica has received the file.
+
+*haven stop* waits for the replicas for at most a third of *stop-timeout*. A restart on the same node, or a stop after a failure, sends the
+changes that the kernel has reported, and does not scan the whole directory.
 
 In maintenance mode, stopping havend does not move the group. When maintenance ends, the *loss* setting determines whether a replica may
 take over. *haven events* reports changes that were not replicated.

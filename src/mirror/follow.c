@@ -16,69 +16,11 @@
 #define ALONG         (4 << 20) /* bytes of small files that come with their news */
 #define AGAIN         300       /* ms until it is called again */
 #define FULL          3000      /* ms until what there was no room for is tried again */
-#define REST          1000      /* ms until busy files are looked at again */
 #define WORD          1000      /* ms without an owner until that is believed */
 #define OLDER         60000 /* ms until a server that is no node gives up a timeline that no owner knows */
 #define HOLD          60000 /* ms that an unfinished file holds back what was replaced: some are never finished */
-#define NAMES         10000   /* former ones, after which the oldest are forgotten */
-#define WHOLE         60000   /* ms at least between two full scans, */
-#define SHARE         10      /* and so many times what the last one took; */
-#define SHARE_TOLD    500     /* with change notification so many times, */
-#define LONGEST       1800000 /* up to this many ms */
-
-/* --- its own tree --- */
-
-static bool look_at_all(struct follow *f)
-{
-        int64_t began = mirror_now_ms();
-        bool whole = look_whole(&f->look, NULL, NULL) && f->look.errors == 0;
-        int64_t now = mirror_now_ms(), pause = SHARE * (now - began), told = SHARE_TOLD * (now - began);
-
-        if (f->m->watch && pause < LONGEST)
-                pause = told < LONGEST ? told : LONGEST;
-        f->look_at = now + (pause > WHOLE ? pause : WHOLE);
-        return whole;
-}
-
-/* Nobody else should write here. Who has done so all the same is put right by being told everything (M11). */
-bool follow_look(struct follow *f)
-{
-        struct mirror *m = f->m;
-        struct look *k = &f->look;
-        struct marks marks = {0};
-
-        if (m->watch)
-                watch_read(m->watch, &m->marks);
-        k->hash = f->copy.hash = m->hash;
-        k->changes = k->put_off = k->errors = 0;
-        if (m->marks.whole || k->again.whole || mirror_now_ms() >= f->look_at)
-                m->looked = false;
-        if (!m->looked) {
-                marks_clear(&m->marks);
-                marks_clear(&k->again);
-                if (!f->wire)
-                        mirror_say(m, "scanning the local files before replication starts");
-                m->looked = look_at_all(f);
-                if (!m->looked) {
-                        mirror_say(m, "%s", k->why);
-                        return false;
-                }
-        }
-        marks_move(&m->marks, &marks);
-        marks_move(&k->again, &marks);
-        if (mirror_now_ms() >= f->rest_at) {
-                marks_move(&k->resting, &marks);
-                f->rest_at = mirror_now_ms() + REST;
-        }
-        if (marks.count > 0) {
-                manifest_begin(m->manifest);
-                look_at_marked(k, &marks);
-                if (manifest_commit(m->manifest) < 0)
-                        m->looked = false;
-        }
-        f->all |= k->changes > 0;
-        return true;
-}
+#define NAMES         10000 /* former ones, after which the oldest are forgotten */
+#define JUMP          2000  /* ms by which the lag shrinks at once, so that the core is told without delay */
 
 /* --- the owner, as copy.h wants it --- */
 
@@ -321,13 +263,17 @@ static void show(struct follow *f)
         struct mirror_is is = {.reach = lines_newest(&c->mine),
                                .unfinished = wanted_count(f->m->manifest),
                                .level_ms = f->level_ms,
+                               .received_ms = f->received_ms,
                                .files = f->look.files,
                                .kept_aside = c->kept_aside};
+        bool jumped = is.level_ms - f->m->is.level_ms > JUMP;
 
-        text_copy(is.text, sizeof(is.text), c->why);
+        text_copy(is.text, sizeof(is.text), c->why[0] ? c->why : f->unread);
         text_copy(is.lacks, sizeof(is.lacks), c->unfinished > 0 && c->why[0] ? c->why : f->unpublished);
         text_copy(is.left, sizeof(is.left), f->look.left);
         mirror_set(f->m, &is);
+        if (jumped)
+                mirror_ring(f->m);
 }
 
 static void leave_alone(const struct follow *f, struct wanted *w)
@@ -426,23 +372,25 @@ static bool has(const struct follow *f, const struct due *d)
 {
         struct stamp newest = lines_newest(&f->copy.mine);
 
-        return d->ms > 0 && newest.line == f->copy.line && newest.version >= d->version;
+        return d->asked_ms > 0 && newest.line == f->copy.line && newest.version >= d->version;
 }
 
 /* No clocks are compared: it had all that there was when it asked. Where a sync takes many turns, it reaches an older one. */
 static void note_level(struct follow *f)
 {
-        int64_t level = 0;
+        struct due reached = {0};
 
         if (has(f, &f->newest)) {
-                level = f->newest.ms;
+                reached = f->newest;
                 f->oldest = f->newest = (struct due){0};
         } else if (has(f, &f->oldest)) {
-                level = f->oldest.ms;
+                reached = f->oldest;
                 f->oldest = f->newest;
         }
-        if (level > f->level_ms)
-                f->level_ms = level;
+        if (reached.ms > f->level_ms)
+                f->level_ms = reached.ms;
+        if (reached.asked_ms > f->received_ms)
+                f->received_ms = reached.asked_ms;
 }
 
 /* M17: a position is reported only when it would survive a power failure. */
@@ -478,6 +426,7 @@ static int settle(struct follow *f)
         note_level(f);
         pthread_mutex_lock(&m->lock);
         m->is.level_ms = f->level_ms;
+        m->is.received_ms = f->received_ms;
         pthread_mutex_unlock(&m->lock);
         mirror_ring(m);
         return 0;
@@ -543,9 +492,10 @@ int follow_turn(struct follow *f)
         f->all = false;
         dress_root(f);
         note_level(f); /* by the sync of this batch */
-        f->newest = (struct due){.version = told.version, .ms = now - told.unpublished_ms}; /* M20 */
+                       /* M20 */
+        f->newest = (struct due){.version = told.version, .ms = now - told.unpublished_ms, .asked_ms = now};
         text_copy(f->unpublished, sizeof(f->unpublished), told.why);
-        if (f->oldest.ms <= 0)
+        if (f->oldest.asked_ms == 0)
                 f->oldest = f->newest;
         note_level(f);
         show(f);
@@ -591,7 +541,7 @@ void follow_prepare(struct follow *f, struct mirror *m)
                 .m = m,
                 .patience = PATIENCE,
                 .done_ms = mirror_now_ms(),
-                .look_at = mirror_now_ms() + WHOLE,
+                .look_at = mirror_now_ms() + FOLLOW_SCAN_EVERY,
                 .copy = {.tree = &m->tree,
                          .manifest = m->manifest,
                          .hash = m->hash,

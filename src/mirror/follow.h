@@ -8,10 +8,13 @@
 #include "mirror/say.h"
 #include "mirror/wire.h"
 
+#define FOLLOW_SCAN_EVERY 60000 /* ms at least between two full scans */
+
 /* It had everything at `ms` (mirror_now_ms()) if it reaches this version; 0: nothing is waited for. */
 struct due {
         uint64_t version;
         int64_t ms;
+        int64_t asked_ms; /* at this time it had everything that the primary had published */
 };
 
 struct follow {
@@ -24,6 +27,8 @@ struct follow {
         unsigned names;            /* former ones, heard since the oldest were forgotten */
         bool cuts;                 /* the owner knows CHUNKS */
         int64_t level_ms;          /* mirror_now_ms() when it had everything */
+        int64_t received_ms;       /* likewise, apart from unpublished changes */
+        char unread[TREE_WHY];     /* what the last periodic scan could not read; may be "" */
         struct stamp durable;      /* the position that the manifest has on disk */
         char unpublished[SAY_WHY]; /* why the primary has not published its latest changes; may be "" */
         struct due oldest, newest; /* of those that it has not reached */
@@ -40,7 +45,8 @@ struct follow {
 
 /* Looks at what a crash or another role has left. */
 void follow_prepare(struct follow *f, struct mirror *m);
-/* Looks where this tree was changed, as a whole the first time. False: it cannot be known. */
+/* Looks where this tree was changed, as a whole the first time. A periodic scan also runs follow_turn().
+ * False: it cannot be known, or the connection is over. */
 bool follow_look(struct follow *f);
 /* Greets the owner over `fd`, which it takes over. 0; -EAGAIN: the connection is good for nothing yet, and the owner
  * has said why, or we have to look first; or another negative errno. */

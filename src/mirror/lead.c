@@ -210,6 +210,15 @@ static int64_t pause_after(const struct lead *l)
         return told < LONGEST ? told : pause > LONGEST ? pause : LONGEST;
 }
 
+/* Replicas lag until a scan succeeds (M20). A read error may be transient, so the first retry comes soon. */
+static int64_t pause_after_error(struct lead *l, int64_t pause)
+{
+        bool first = l->retry_ms == 0;
+
+        l->retry_ms = first ? REST : earlier(2 * l->retry_ms, l->m->watch ? WHOLE : WHOLE_POLL);
+        return first || pause < l->retry_ms ? l->retry_ms : pause;
+}
+
 bool lead_look_whole(struct lead *l)
 {
         struct mirror *m = l->m;
@@ -253,6 +262,10 @@ bool lead_look_whole(struct lead *l)
         if (!l->begun && l->took > each) /* it has read them all, and no later one does */
                 l->took = each;
         int64_t pause = pause_after(l), least = !whole ? REST : m->watch ? WHOLE : WHOLE_POLL;
+        if (l->look.errors > 0)
+                pause = least = pause_after_error(l, pause);
+        else
+                l->retry_ms = 0;
         l->whole_at = atomic_load(&m->stop) ? 0 : now + (pause > least ? pause : least);
         return whole;
 }
@@ -437,6 +450,7 @@ static bool go_on(struct lead *l)
                 return !atomic_load(&m->finish);
         if (atomic_load(&m->finish)) {
                 lead_finish(l);
+                show(l); /* a restart on this node is judged by this position */
                 return false;
         }
         if (serve_heard(m->serve) > l->look.line) { /* a split has healed, and this side goes on */

@@ -14,6 +14,7 @@ struct lead {
         uint64_t sight;    /* up to that version nothing is out of sight (M6) */
         uint64_t told;
         int64_t begun_ms;
+        int64_t retry_ms; /* the least pause after the last full scan if that had read errors; else 0 */
         /* M20; all times by mirror_now_ms() */
         int64_t events_ms;    /* the events up to this time have been processed */
         int64_t unscanned_ms; /* changes after this time may be found only by a full scan; or SERVE_NOTHING */

@@ -6,11 +6,13 @@
 #define SLICE     50   /* ms between two scans while the replicas catch up */
 #define RECONNECT 2000 /* ms that a replica may need to connect to a new timeline */
 
-/* Whether every change that was made before the call is published. Events do not report all changes, so everything is scanned. */
+/* Whether every change that was made before the call is published. Events do not report all changes, so a switchover scans
+ * everything. A restart or a failover does not wait for that. */
 static bool publish_all(struct lead *l)
 {
         struct mirror *m = l->m;
         int64_t began = mirror_now_ms();
+        bool switchover = serve_has_heir(m->serve);
 
         l->look.awaited = true;
         for (int i = 0; i < PASSES && !atomic_load(&m->stop); i++) {
@@ -18,7 +20,7 @@ static bool publish_all(struct lead *l)
                         busy_wake(m->busy);
                         l->rest_at = 0;
                 }
-                if (i == 0 || !m->watch || l->whole_at == 0)
+                if ((i == 0 && switchover) || !m->watch || l->whole_at == 0)
                         lead_look_whole(l);
                 bool any = lead_look(l);
                 bool calm = !any && !marks_any(&l->look.again) && l->sight == l->look.version;
@@ -31,7 +33,7 @@ static bool publish_all(struct lead *l)
         return lead_unpublished(l) >= began;
 }
 
-/* Every connected replica gets `settle_ms`. The next primary gets as long as its transfer makes progress. */
+/* Every connected replica gets `settle_ms`. A node that is named as the next primary gets as long as its transfer makes progress. */
 static bool keeps_waiting(const struct lead *l, const struct serve_settled *s, int64_t began)
 {
         int64_t now = mirror_now_ms(), timeout = atomic_load(&l->m->settle_ms);
@@ -39,7 +41,7 @@ static bool keeps_waiting(const struct lead *l, const struct serve_settled *s, i
         if (!s->connected && now < began + timeout)
                 return true;
         return s->heir_named && !s->heir &&
-               (now < s->heir_active_ms + timeout || now < l->begun_ms + RECONNECT);
+               ((!s->heir_any && now < s->heir_active_ms + timeout) || now < l->begun_ms + RECONNECT);
 }
 
 void lead_finish(struct lead *l)

@@ -356,6 +356,7 @@ static void say(void)
         s.chosen = self.chosen_at != 0;
         s.unfinished = is.unfinished;
         s.behind_ms = age(is.level_ms);
+        s.received_ms = is.received_ms;
         s.aside = is.kept_aside;
         text_copy(s.text, sizeof(s.text),
                   self.why[0]      ? self.why

@@ -23,6 +23,7 @@ struct mirror_is {
         struct stamp reach;  /* this copy is whole up to here; {0}: it is no copy yet */
         uint64_t unfinished; /* files that it lacks of what the owner has told */
         int64_t level_ms;    /* CLOCK_BOOTTIME: it had all that the owner had then; 0: not since we started */
+        int64_t received_ms; /* likewise, all that the owner had published */
         int64_t heard_ms;    /* and when the owner was heard last; set by mirror_set() */
         uint64_t files;
         uint64_t kept_aside;     /* since the process began */

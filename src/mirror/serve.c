@@ -166,6 +166,14 @@ void serve_name_heir(struct serve *s, const char *node)
         pthread_mutex_unlock(&s->lock);
 }
 
+bool serve_has_heir(struct serve *s)
+{
+        pthread_mutex_lock(&s->lock);
+        bool has = s->heir[0] != '\0';
+        pthread_mutex_unlock(&s->lock);
+        return has;
+}
+
 static bool was_whole(const struct serve *s, const char *name)
 {
         for (size_t i = 0; i < s->whole_count; i++)
@@ -242,8 +250,10 @@ static void wait_ms(struct serve *s, int64_t ms)
 
 static struct serve_settled settled(const struct serve *s, uint64_t version, uint64_t sight)
 {
-        struct serve_settled is = {.connected = true, .heir_named = s->heir[0] != '\0'};
-        bool any = !is.heir_named || strcmp(s->heir, MIRROR_ANY_HEIR) == 0;
+        struct serve_settled is = {.connected = true,
+                                   .heir_named = s->heir[0] != '\0',
+                                   .heir_any = strcmp(s->heir, MIRROR_ANY_HEIR) == 0};
+        bool any = !is.heir_named || is.heir_any;
         char have[RECEIVERS_MAX * 64] = "", name[64];
         size_t used = 0;
 
@@ -252,7 +262,7 @@ static struct serve_settled settled(const struct serve *s, uint64_t version, uin
                 if (!s->wire[i] || r->guest)
                         continue;
                 bool heir = any || strcmp(r->node, s->heir) == 0;
-                is.connected &= r->reach >= version && r->sight >= sight;
+                is.connected &= r->reach >= version && r->sight >= sight && r->informed;
                 is.heir |= heir && r->reach >= version;
                 if (r->reach >= version)
                         used += text_format(have + used, sizeof(have) - used, "%s,", r->node);
@@ -316,6 +326,7 @@ struct connection {
         uint64_t line;
         uint8_t seed[HASH_SEED];
         uint64_t sight;   /* as it was told last */
+        bool informed;    /* the last answer was given after the primary's last scan */
         uint32_t along;   /* so many bytes may still go with this answer */
         struct item root; /* as it was told last; kind GONE: not yet */
 };
@@ -428,6 +439,7 @@ static void note(struct connection *c, const struct say_ask *a)
         r->tried = a->after;
         r->reach = a->reach;
         r->sight = c->sight; /* it asks again, so it has done what the last answer said */
+        r->informed = c->informed;
         r->unfinished = a->unfinished;
         r->heard_ms = now_ms();
         for (int i = 0; i < MOMENTS; i++) {
@@ -512,6 +524,7 @@ static int answer(struct connection *c, const struct say_ask *a)
         int64_t now = now_ms(), age = now - published_until(s, now);
         told.unpublished_ms = age < UINT32_MAX ? (uint32_t)age : UINT32_MAX;
         text_copy(told.why, sizeof(told.why), age >= WORTH_A_REASON ? s->unpublished : "");
+        c->informed = s->settles;
         bool open = s->open;
         pthread_mutex_unlock(&s->lock);
         if (!open)

@@ -26,14 +26,15 @@ struct serve_setup {
 
 /* How a receiver is, as it said last. */
 struct receiver {
-        char node[64];             /* "": none has this place */
-        bool guest;                /* a server that is no node: nobody waits for it */
-        uint64_t reach;            /* its copy is whole up to here, */
-        uint64_t sight;            /* and holds nothing back that was replaced up to here */
-        uint64_t unfinished;       /* files that it does not have yet, */
-        int64_t heard_ms;          /* by CLOCK_BOOTTIME, when it asked */
-        int64_t level_ms;          /* when it last had everything; 0: not yet */
-        uint64_t tried;            /* it has tried to fetch everything up to this version */
+        char node[64];       /* "": none has this place */
+        bool guest;          /* a server that is no node: nobody waits for it */
+        uint64_t reach;      /* its copy is whole up to here, */
+        uint64_t sight;      /* and holds nothing back that was replaced up to here */
+        uint64_t unfinished; /* files that it does not have yet, */
+        int64_t heard_ms;    /* by CLOCK_BOOTTIME, when it asked */
+        int64_t level_ms;    /* when it last had everything; 0: not yet */
+        bool informed;       /* it has processed an answer that was given after the primary's last scan */
+        uint64_t tried;      /* it has tried to fetch everything up to this version */
         _Atomic int64_t active_ms; /* when it last advanced or was sent data */
 };
 
@@ -50,6 +51,7 @@ struct serve_settled {
         bool connected;        /* all that are connected */
         bool all;              /* all nodes of the group */
         bool heir_named, heir; /* the next primary; if none is named, any node */
+        bool heir_any;         /* MIRROR_ANY_HEIR */
         int64_t heir_active_ms; /* during its first attempt to fetch the version, when that last made progress; or 0 */
 };
 
@@ -79,8 +81,9 @@ void serve_end(struct serve *s, const char *why);
 /* M20: changes that were made after `since_ms` may be unpublished. To be called after serve_news(). */
 void serve_unpublished(struct serve *s, int64_t since_ms, const char *why);
 struct serve_best serve_best(struct serve *s);
-/* The node that is to be the next primary; MIRROR_ANY_HEIR: any; "": this node keeps the group. */
+/* The node that is to be the next primary; MIRROR_ANY_HEIR: any; "": this is no switchover. */
 void serve_name_heir(struct serve *s, const char *node);
+bool serve_has_heir(struct serve *s);
 /* Waits at most `ms` for the replicas to report progress. From the first call until serve_end(), they are answered without delay. */
 struct serve_settled serve_settle(struct serve *s, uint64_t version, uint64_t sight, int ms);
 /* A timeline that a receiver knows and is newer than ours; 0: none. */

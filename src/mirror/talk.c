@@ -63,6 +63,7 @@ size_t mirror_said_write(const struct mirror_said *s, char *text, size_t size)
         json_object_set_new(json, "all_have_last", json_boolean(s->handover.all));
         json_object_set_new(json, "connected", json_boolean(s->connected));
         json_object_set_new(json, "sent_ms", json_integer(s->sent_ms));
+        json_object_set_new(json, "received_ms", json_integer(s->received_ms));
         json_object_set_new(json, "idle_ms", json_integer(s->idle_ms));
         return write_out(json, text, size);
 }
@@ -170,6 +171,7 @@ bool mirror_said_read(const char *text, size_t n, struct mirror_said *ret)
                 ret->handover.all = json_is_true(json_object_get(json, "all_have_last"));
                 ret->connected = json_is_true(json_object_get(json, "connected"));
                 ret->sent_ms = (int64_t)number(json, "sent_ms");
+                ret->received_ms = (int64_t)number(json, "received_ms");
                 ret->idle_ms = (int64_t)number(json, "idle_ms");
                 ret->chosen = json_is_true(json_object_get(json, "chosen"));
                 ret->unfinished = number(json, "unfinished");

@@ -45,8 +45,8 @@ struct mirror_want {
         char owner[IP_TEXT]; /* FOLLOW */
         bool begin;          /* LEAD: no node has a copy yet, so what is here is what is told */
         uint32_t settle_ms;  /* from LEAD: so long the others may take to come level */
-        char heir[64]; /* from LEAD: the next primary, or MIRROR_ANY_HEIR; "": this node keeps the group */
-        uint64_t rate; /* bytes a second to each other server at most; 0: no limit */
+        char heir[64];       /* from LEAD: the next primary, or MIRROR_ANY_HEIR; "": no switchover */
+        uint64_t rate;       /* bytes a second to each other server at most; 0: no limit */
         char others
                 [MIRROR_COPIES]; /* the other nodes that are to have the tree; a blank after each. "": not known */
         uint64_t order;          /* the core's number of this message; only grows */
@@ -97,9 +97,10 @@ struct mirror_said {
         bool chosen;     /* a person has said that this copy is to be the truth */
         uint64_t unfinished;
         int64_t behind_ms; /* FOLLOWS: since it had everything that the owner had; -1: not since it started */
-        uint64_t aside;    /* files kept aside since it started */
-        char text[512];    /* for people */
-        char lacks[512];   /* likewise: one of the files that this copy cannot have, and why; "": none */
+        int64_t received_ms; /* FOLLOWS: CLOCK_BOOTTIME when it had all that the owner had published; or 0 */
+        uint64_t aside;      /* files kept aside since it started */
+        char text[512];      /* for people */
+        char lacks[512];     /* likewise: one of the files that this copy cannot have, and why; "": none */
         size_t count;
         struct mirror_receiver receiver[MIRROR_NODES + MIRROR_OTHERS];
 };

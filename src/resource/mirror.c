@@ -71,7 +71,7 @@ static struct mirror_want wanted(const struct mirrored *m)
                                       : NULL;
         if (ip)
                 ip_format(ip, w.owner);
-        if (m->stop.led && m->owner != setup->self)
+        if (m->stop.planned && m->owner != setup->self)
                 text_copy(w.heir, sizeof(w.heir),
                           m->owner < 0 ? MIRROR_ANY_HEIR : setup->config->node[m->owner].name);
         return w;
@@ -190,6 +190,8 @@ static void note_level(struct mirrored *m)
         } else if (s->role == MIRROR_FOLLOWS && s->behind_ms >= 0) {
                 m->level = instant_max(m->level, instant_sub(sent, span_ms(s->behind_ms)));
         }
+        if (s->role == MIRROR_FOLLOWS && s->received_ms > 0)
+                m->received = instant_max(m->received, (instant){.us = s->received_ms * 1000});
 }
 
 static void take(struct mirrored *m, const struct mirror_said *said)
@@ -384,7 +386,7 @@ static int init(struct resource *r)
 
         m->talk = CHILD_TALK_NONE;
         m->owner = m->successor = -1;
-        m->level = INSTANT_LONG_AGO;
+        m->level = m->received = m->attempted = INSTANT_LONG_AGO;
         r->unfit = true;  /* until it has looked */
         r->lesser = true; /* an earlier one of this name may have said so */
         m->again = loop_timer_new(r->world->setup.loop, launch, m);

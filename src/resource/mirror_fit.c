@@ -307,6 +307,22 @@ bool mirror_is_current(struct mirrored *m, char *why, size_t size)
         return false;
 }
 
+/* M21: this node lacks only changes that the primary publishes when it stops. If a stop has not brought them, the group is not
+ * interrupted for them again. */
+static bool suffices_for_switchover(const struct mirrored *m)
+{
+        int ahead = mirror_stopped_ahead(m, m->said.line, m->said.version);
+        bool failed =
+                instant_before(m->level, m->attempted) &&
+                (m->attempted_epoch.term != m->owner_epoch.term || m->attempted_epoch.n != m->owner_epoch.n);
+
+        return m->planned && mirror_has_primary(m) && !failed && (ahead < 0 || ahead == m->owner) &&
+               m->received.us != INSTANT_LONG_AGO.us &&
+               span_sub(span_between(m->received, m->owner_was), TALKS_EVERY).us <= m->r.config.loss.us &&
+               instant_before(m->level, instant_sub(m->received, span_ms(1)));
+}
+
+/* True with a text in `why`: this node is eligible for a switchover only. */
 static bool is_fit(struct mirrored *m, char *why, size_t size)
 {
         if ((resource_is_to_lead(&m->r) && m->admitted) || (m->r.state == RESOURCE_STOPPING && m->stop.led))
@@ -332,7 +348,7 @@ static bool is_fit(struct mirrored *m, char *why, size_t size)
                             node_name(m, m->owner), m->said.lacks[0] ? "; " : "", m->said.lacks);
                 return false;
         }
-        return mirror_is_current(m, why, size);
+        return mirror_is_current(m, why, size) || suffices_for_switchover(m);
 }
 
 void mirror_judge(struct mirrored *m)
@@ -345,7 +361,13 @@ void mirror_judge(struct mirrored *m)
         }
         mirror_catch_up_step(m);
         compare(m);
-        if (is_fit(m, why, sizeof(why))) {
+        bool fit = is_fit(m, why, sizeof(why)), was_limited = m->switchover_only;
+        m->switchover_only = fit && why[0];
+        if (m->switchover_only)
+                text_format(m->text, sizeof(m->text), "is not ready for a failover: %s", why);
+        if (m->switchover_only && !was_limited)
+                resource_say(&m->r, RESOURCE_EV_NOTE, "%s", m->text);
+        if (fit) {
                 m->lacks[0] = '\0';
                 resource_say(&m->r, RESOURCE_EV_FIT, "%s", "is eligible to become the primary");
                 return;

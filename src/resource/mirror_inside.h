@@ -47,6 +47,10 @@ struct mirrored {
         int successor; /* the last other node that was given the group since this one was the primary; -1: none */
         bool successor_heard; /* this node was in contact with it afterwards */
         instant level;        /* when this copy had everything last; LONG_AGO: not since we know */
+        instant received;     /* likewise, apart from changes that the primary had not published */
+        instant attempted;    /* when this node last accepted a switchover; LONG_AGO: never */
+        struct engine_epoch attempted_epoch; /* of the primary at that time */
+        bool switchover_only; /* this node is eligible for a switchover, but not for a failover */
         instant owner_was;    /* when the owner was heard last */
         instant lesser_since; /* LONG_AGO: nobody has newer files */
         instant asks_since; /* an online node has not reported its position since then; LONG_AGO: all have */

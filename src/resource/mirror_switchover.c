@@ -30,10 +30,15 @@ void mirror_catch_up_step(struct mirrored *m)
 {
         struct mirror_catch_up *c = &m->catch_up;
         instant since = instant_max(c->since, c->gave_up), now = instant_now();
-        bool caught_up = instant_before(since, m->level);
+        /* a file that the service keeps rewriting can be read only after the service has stopped */
+        bool caught_up = instant_before(since, m->received);
 
         if (since.us == INSTANT_LONG_AGO.us)
                 return;
+        if (caught_up) {
+                m->attempted = since;
+                m->attempted_epoch = m->owner_epoch;
+        }
         if (caught_up || !m->planned || !mirror_has_primary(m)) {
                 c->since = c->gave_up = INSTANT_LONG_AGO;
                 resource_say(&m->r, RESOURCE_EV_NOTE, "%s",

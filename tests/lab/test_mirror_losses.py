@@ -20,6 +20,15 @@ while True:
     time.sleep(0.001)
 """
 
+# Appends to a log 100 times a second.
+LOGGER = """
+import sys, time
+with open(sys.argv[1], "a", buffering=1) as log:
+    while True:
+        print(time.time(), "GET /", file=log)
+        time.sleep(0.01)
+"""
+
 
 def settle(s, primary="alpha"):
     s.wait_alike(primary)
@@ -56,6 +65,47 @@ def test_a_file_that_cannot_be_published_counts_as_lag(cluster):
     s.c.power_cut("alpha")
     s.wait_text("beta", "--accept-loss")
     assert s.group("beta")["state"] != "started"
+
+
+def service(lab, program, name):
+    """A resource that runs the Python program with a file in the mirrored directory."""
+    script = os.path.join(lab.directory, "service.py")
+    with open(script, "w", encoding="utf-8") as f:
+        f.write(program)
+    return 'process app { command = "/usr/bin/python3 %s %s/%s" }' % (script, WWW, name)
+
+
+def test_a_file_that_the_service_keeps_rewriting_does_not_prevent_a_switchover(lab, cluster):
+    fills = "import sys\nwith open(sys.argv[1], 'ab') as f:\n    f.write(b'x' * ((32 << 20) - f.tell()))\n"
+    s = Site(cluster, settings="loss = 1s", resources=service(lab, fills + BUSY, "shop.db"))
+    s.wait_text("beta", "is not ready for a failover")
+    s.c.move_when_fit("site", "beta")
+    s.c.wait_group("site", "beta", timeout=PATIENCE)
+    assert s.sh("beta", "stat -c %s shop.db").strip() == str(32 << 20)
+    assert "cannot become the primary" not in s.c["beta"].log()
+    assert not s.quarantined("alpha")
+
+
+def test_a_growing_log_prevents_neither_switchover_nor_failover(lab, cluster):
+    s = Site(cluster, resources=service(lab, LOGGER, "access.log"))
+    s.sh("alpha", "head -c 4M /dev/urandom >>access.log")
+    s.wait_replicated("alpha", time.monotonic())
+    s.c.move_when_fit("site", "beta")
+    s.wait_replicated("beta", time.monotonic())
+    s.c.power_cut("beta")
+    s.c.wait_group("site", "alpha", timeout=PATIENCE)
+
+
+def test_haven_stop_does_not_wait_for_a_long_transfer(cluster):
+    s = Site(cluster, settings="rate = 20K  loss = 10m  stop-timeout = 9s")
+    settle(s)
+    s.sh("alpha", "head -c 30M /dev/urandom >upload")
+    before = s.files("alpha")
+    s.c.haven("stop", "site")
+    s.wait_text("beta", "alpha stopped before its last changes arrived")
+    s.c.haven("start", "site")
+    s.c.wait_group("site", "alpha", timeout=PATIENCE)
+    assert s.files("alpha") == before
 
 
 def test_a_switchover_takes_every_file_with_it(cluster):

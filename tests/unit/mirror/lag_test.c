@@ -41,6 +41,7 @@ static void a_busy_file_is_unpublished_until_it_is_read(void **state)
         int64_t moment = a_moment_later();
         play_look(&p);
         assert_false(is_level_since(1, moment));
+        assert_true(p.node[1].follow.received_ms >= moment);
         assert_string_equal(pending_oldest(&l->look.pending)->path, "a/x");
         busy_wake(l->m->busy);
         play_look(&p);
@@ -91,6 +92,31 @@ static void a_read_error_counts_as_lag(void **state)
         assert_int_equal(p.node[0].m.handover.version, MIRROR_UNPUBLISHED);
 }
 
+static void a_scan_with_a_read_error_is_repeated_soon(void **state)
+{
+        struct lead *l = &p.node[0].lead;
+
+        l->m->watch = watch_new(&l->m->tree);
+        sh(0, "echo new >a/x");
+        without_descriptors(scan);
+        assert_true(l->unread[0]);
+        assert_true(l->whole_at <= mirror_now_ms() + 1000);
+}
+
+static void a_replica_replicates_during_its_periodic_scan(void **state)
+{
+        struct follow *f = &p.node[1].follow;
+
+        play_level(&p);
+        int64_t moment = a_moment_later();
+        sh(0, "echo meanwhile >a/new");
+        play_look(&p);
+        f->look_at = 0;
+        assert_true(follow_look(f));
+        assert_true(has(1, "meanwhile", true));
+        assert_true(f->m->looked && f->look_at > moment);
+}
+
 static void a_stop_names_the_position_that_a_replica_needs(void **state)
 {
         struct node *n = &p.node[0];
@@ -99,6 +125,10 @@ static void a_stop_names_the_position_that_a_replica_needs(void **state)
         sh(0, "ln a/x ../outside");
         play_level(&p);
         sh(0, "echo more >>../outside");
+        uint64_t version = n->lead.look.version;
+        lead_finish(&n->lead); /* a restart does not wait for a full scan */
+        assert_int_equal(n->m.handover.version, version);
+        serve_name_heir(n->m.serve, MIRROR_ANY_HEIR);
         lead_finish(&n->lead);
         assert_false(n->m.handover.heir);
         assert_true(lines_newest(&p.node[1].follow.copy.mine).version < n->m.handover.version);
@@ -181,6 +211,8 @@ int main(int argc, char **argv)
                 TEST(a_busy_file_is_unpublished_until_it_is_read),
                 TEST(a_busy_file_that_is_removed_is_no_lag),
                 TEST(a_read_error_counts_as_lag),
+                TEST(a_scan_with_a_read_error_is_repeated_soon),
+                TEST(a_replica_replicates_during_its_periodic_scan),
                 TEST(a_stop_names_the_position_that_a_replica_needs),
                 TEST(a_replica_with_events_scans_again),
                 TEST(a_primary_that_has_lost_a_file_is_behind),
