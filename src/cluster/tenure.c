@@ -489,9 +489,11 @@ static void on_ended(struct cluster *c, uint8_t g, const char *text)
                 tenure_stop(c, g, "the lock was released");
                 return;
         }
+        const char *why =
+                c->tenure[g].hold == HOLD_STARTING ? "the primary did not start" : "the primary has exited";
         note(c, NOTE_GROUP_FAILED, CODE_PRIMARY_EXITED, name_of(c, g),
-             "the primary has exited: %s; a node with an up-to-date copy takes over", text);
-        tenure_stop(c, g, "the primary has exited");
+             "%s: %s; a node with an up-to-date copy takes over", why, text);
+        tenure_stop(c, g, why);
         c->tenure[g].ended = true;
 }
 

@@ -385,7 +385,7 @@ REMOVALS = [
      "                s.wait = k->own.wait | k->joining;\n",
      "                s.wait = k->leads ? k->own.wait | k->joining : 0;\n", COPIES),
     ("an engine that has ended keeps its epoch", "K5", T,
-     "        tenure_stop(c, g, \"the primary has exited\");\n", "", "copies-engine-crashes"),
+     "        tenure_stop(c, g, why);\n        c->tenure[g].ended = true;\n", "        c->tenure[g].ended = true;\n", "copies-engine-crashes"),
     ("what a core asked for is forgotten with it", "K6", T,
      "                copies_resume(c, (uint8_t)g, &was->copies);\n", "", "random --copies --arbiter all"),
     ("two requests have one number", "K6", K,
