@@ -71,9 +71,10 @@ static struct mirror_want wanted(const struct mirrored *m)
                                       : NULL;
         if (ip)
                 ip_format(ip, w.owner);
+        /* a target that has lost the assignment by lagging is still the node that the group is waiting for */
+        bool any = m->named < 0 || m->named == setup->self;
         if (m->stop.planned && m->owner != setup->self)
-                text_copy(w.heir, sizeof(w.heir),
-                          m->owner < 0 ? MIRROR_ANY_HEIR : setup->config->node[m->owner].name);
+                text_copy(w.heir, sizeof(w.heir), any ? MIRROR_ANY_HEIR : setup->config->node[m->named].name);
         return w;
 }
 
@@ -385,7 +386,7 @@ static int init(struct resource *r)
         struct mirrored *m = of(r);
 
         m->talk = CHILD_TALK_NONE;
-        m->owner = m->successor = -1;
+        m->owner = m->named = m->successor = -1;
         m->level = m->received = m->attempted = INSTANT_LONG_AGO;
         r->unfit = true;  /* until it has looked */
         r->lesser = true; /* an earlier one of this name may have said so */
@@ -454,6 +455,7 @@ static void follow(struct resource *r, int owner, struct engine_epoch epoch, boo
         }
         m->planned = planned;
         m->owner = owner;
+        m->named = owner >= 0 ? owner : m->named;
         m->owner_epoch = epoch;
         m->wanted = true;
         if (!m->child && m->pause.us == 0) {

@@ -36,6 +36,7 @@ struct mirrored {
         span pause;
         bool wanted; /* this node is to have the tree */
         int owner;   /* whom to follow: index into config.node; -1: nobody */
+        int named;   /* the last `owner` that was not -1; -1: there has been none */
         struct engine_epoch owner_epoch;
         bool planned;                    /* a move away from the present primary would be a switchover */
         struct mirror_settings settings; /* that it was started with */
