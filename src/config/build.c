@@ -124,7 +124,7 @@ static void build_arbiter(struct tree *t, const struct entry *e, struct config *
 
         if (c->arbiter.place.line) {
                 complain_twice(t, e, arbiter_kind_name(c->arbiter.kind), c->arbiter.place,
-                               "a cluster can have only one arbiter");
+                               "a cluster can have only one arbiter; remove one of the arbiter sections");
                 return;
         }
         c->arbiter.place = e->place;
@@ -293,7 +293,7 @@ bool build_check(struct tree *t, const struct entry *e, struct config_check *k, 
         if (check_encode(k, bytes, &rhythm) == -E2BIG)
                 tree_mistake(
                         t, e->place,
-                        "check %s: its settings are too long; together they may have at most %d characters",
+                        "check %s: its settings are too long; their combined length must not exceed %d characters",
                         k->name, CHECK_BYTES_MAX - 500);
         return true;
 }
@@ -387,10 +387,11 @@ static void build_watchdog(struct tree *t, const struct entry *e, struct config 
         struct target to = {.object = &c->watchdog, .config = c};
 
         if (c->watchdog.present) {
-                tree_mistake(t, e->place,
-                             "a watchdog section is already defined on line %d; remove one, because one "
-                             "section applies to all nodes",
-                             c->watchdog.place.line);
+                tree_mistake(
+                        t, e->place,
+                        "a watchdog section is already defined on line %d; remove one of the two, because a "
+                        "single section applies to all nodes",
+                        c->watchdog.place.line);
                 return;
         }
         if (e->title)
@@ -467,9 +468,10 @@ static void complain_of_strangers(struct tree *t)
                 if (!is_known)
                         complain_unknown(t, t->root, "root", NULL, e);
                 else if (strcmp(e->word, "cluster") == 0 && entry_find(t->root, "cluster") != e)
-                        complain_twice(t, e, entry_find(t->root, "cluster")->title,
-                                       entry_find(t->root, "cluster")->place,
-                                       "a configuration can define only one cluster");
+                        complain_twice(
+                                t, e, entry_find(t->root, "cluster")->title,
+                                entry_find(t->root, "cluster")->place,
+                                "a configuration can define only one cluster; remove one of the cluster sections");
         }
 }
 

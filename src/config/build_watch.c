@@ -180,10 +180,10 @@ static void watch_check(struct tree *t, const struct entry *e, const struct conf
                 return;
         k->text = check_text(e, k->check[0], c);
         if (w->host_count > 1 && !check_names_host(e))
-                tree_mistake(t, e->place,
-                             "check %s would test the same target for every host; use %s as a placeholder "
-                             "for the host",
-                             k->name, HOST_SIGN);
+                tree_mistake(
+                        t, e->place,
+                        "check %s would test the same target for every host of the watch; use %s as a placeholder for the host",
+                        k->name, HOST_SIGN);
         for (size_t i = 0; i + 1 < s->check_count; i++)
                 if (strcmp(s->check[i].name, k->name) == 0)
                         tree_mistake(t, e->place,

@@ -34,15 +34,17 @@ static void judge_durations(struct tree *t, const struct config *c)
         span_format(c->dead, dead);
         span_format(c->heartbeat, heartbeat);
         if (c->dead.us < 3 * c->heartbeat.us)
-                tree_mistake(t, place_of(t, "cluster", "dead"),
-                             "dead: %s is less than three heartbeat intervals of %s, so a single lost packet "
-                             "could cause a failover; use at least %s, preferably %s",
-                             dead, heartbeat, span_format(span_times(c->heartbeat, 3), least),
-                             span_format(span_times(c->heartbeat, 5), better));
+                tree_mistake(
+                        t, place_of(t, "cluster", "dead"),
+                        "dead: the failure timeout of %s is less than three heartbeat intervals of %s, so a "
+                        "single lost packet could cause a failover; use at least %s, preferably %s",
+                        dead, heartbeat, span_format(span_times(c->heartbeat, 3), least),
+                        span_format(span_times(c->heartbeat, 5), better));
         else if (c->warn.us <= c->heartbeat.us || c->warn.us >= c->dead.us)
-                tree_mistake(t, place_of(t, "cluster", "warn"),
-                             "warn: %s must be longer than heartbeat (%s) and shorter than dead (%s)",
-                             span_format(c->warn, warn), heartbeat, dead);
+                tree_mistake(
+                        t, place_of(t, "cluster", "warn"),
+                        "warn: %s must be longer than the heartbeat interval (%s) and shorter than the failure timeout 'dead' (%s)",
+                        span_format(c->warn, warn), heartbeat, dead);
 }
 
 static void judge_least(struct tree *t, const struct config *c)
@@ -54,9 +56,10 @@ static void judge_least(struct tree *t, const struct config *c)
                 return;
         span_format(c->dead_least, wanted);
         if (!c->pace)
-                tree_mistake(t, place,
-                             "dead-least applies only to automatic tuning; set profile = auto, or remove "
-                             "dead-least and set dead");
+                tree_mistake(
+                        t, place,
+                        "dead-least applies only to automatic tuning; set profile = auto, or remove dead-least "
+                        "and set a fixed failure timeout with 'dead'");
         else if (c->dead_least.us < span_ms(30).us)
                 tree_mistake(t, place, "dead-least: %s is out of range; use 30ms to 1s", wanted);
         else if (config_dead_least(c).us > c->dead_least.us)
@@ -78,14 +81,16 @@ static void judge_gate(struct tree *t, const struct config *c)
         if (c->ungated_wait.us == 0)
                 return;
         if (c->gate == GATE_WISH_REQUIRE)
-                tree_mistake(t, place,
-                             "ungated-wait has no effect with gate = require, because every node then has "
-                             "the lease gate; remove ungated-wait");
+                tree_mistake(
+                        t, place,
+                        "ungated-wait has no effect with gate = require, because every node then runs the eBPF "
+                        "filter that blocks its virtual IPs when its lease expires; remove ungated-wait");
         else if (c->ungated_wait.us < UNGATED_WAIT_LEAST.us)
-                tree_mistake(t, place,
-                             "ungated-wait: %s is too short, because an unreachable node may still hold a "
-                             "virtual IP after that time; use at least %s, or 0s to accept the risk",
-                             span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_LEAST, least));
+                tree_mistake(
+                        t, place,
+                        "ungated-wait: %s is too short, because an unreachable node might still hold a virtual "
+                        "IP after that time; use at least %s, or 0s to accept the risk",
+                        span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_LEAST, least));
 }
 
 /* --- addresses --- */
@@ -117,10 +122,11 @@ static void judge_belongings(struct tree *t, const struct config_resource *r)
                 const struct route *to = &r->route[i];
                 route_format(to, route);
                 if (to->to.family != r->ip.family)
-                        tree_mistake(t, r->place,
-                                     "address %s: route \"%s\" is %s, but the address is not; use the same "
-                                     "IP version for both",
-                                     text, route, to->to.family == AF_INET ? "IPv4" : "IPv6");
+                        tree_mistake(
+                                t, r->place,
+                                "address %s: route \"%s\" is %s, but the address is not; use the same IP "
+                                "version for the route and the address",
+                                text, route, to->to.family == AF_INET ? "IPv4" : "IPv6");
                 else if (ip_equal(&to->via, &r->ip))
                         tree_mistake(t, r->place,
                                      "address %s: route \"%s\" uses the address itself as its gateway; "
@@ -164,15 +170,17 @@ static void judge_floating(struct tree *t, const struct config *c, const struct 
                              r->prefix);
         for (size_t i = 0; i < r->verify_count; i++)
                 if (r->verify[i].family != r->ip.family)
-                        tree_mistake(t, r->place,
-                                     "address %s: verify target %s is not %s; use a host on the same subnet",
-                                     text, ip_format(&r->verify[i], target),
-                                     r->ip.family == AF_INET ? "IPv4" : "IPv6");
+                        tree_mistake(
+                                t, r->place,
+                                "address %s: verify target %s is not %s; use a host with the same IP version on the same subnet",
+                                text, ip_format(&r->verify[i], target),
+                                r->ip.family == AF_INET ? "IPv4" : "IPv6");
                 else if (ip_equal(&r->verify[i], &r->ip))
-                        tree_mistake(t, r->place,
-                                     "address %s: verify lists the address itself; use another host on the "
-                                     "subnet, such as the router",
-                                     text);
+                        tree_mistake(
+                                t, r->place,
+                                "address %s: the 'verify' setting lists the virtual IP itself; use another host "
+                                "on the subnet, such as the router",
+                                text);
         for (size_t n = 0; n < c->node_count; n++)
                 for (size_t l = 0; l < c->node[n].address_count; l++)
                         if (ip_equal(&c->node[n].address[l], &r->ip))
@@ -189,9 +197,10 @@ static void judge_realserver(struct tree *t, const struct config_resource *r)
         if (why)
                 tree_mistake(t, r->place, "realserver %s %s", r->name, why);
         if (r->ip.family == AF_INET6 && r->device[0])
-                tree_mistake(t, r->place,
-                             "realserver %s: device controls ARP and does not apply to IPv6; remove device",
-                             r->name);
+                tree_mistake(
+                        t, r->place,
+                        "realserver %s: the 'device' setting controls ARP and does not apply to IPv6; remove it",
+                        r->name);
 }
 
 static bool has_cgroup(enum resource_kind kind)
@@ -287,13 +296,14 @@ static void judge_group(struct tree *t, const struct config *c, size_t index)
                              g->name);
         if (g->exclusive == EXCLUSIVE_DATA && !config_filesystem(g) && !g->accept_split &&
             !all_can_be_fenced(c, g) && config_may_split(c))
-                tree_mistake(t, g->place,
-                             "group %s has exclusive = data%s%s, but with an even number of nodes and "
-                             "arbiter %s, a network partition could start it on both sides (split brain); "
-                             "add a node, use arbiter witness, disk or etcd, add fence devices for all nodes "
-                             "of the group, or set accept-split = yes to accept the risk",
-                             g->name, data ? " for ocf " : "", data ? data->name : "",
-                             arbiter_kind_name(c->arbiter.kind));
+                tree_mistake(
+                        t, g->place,
+                        "group %s has exclusive = data%s%s, but with an even number of nodes and arbiter %s, a "
+                        "network partition could start the group on both sides (split brain); add a node, use "
+                        "arbiter witness, disk or etcd, add fence devices for all nodes of the group, or set "
+                        "accept-split = yes to accept the risk",
+                        g->name, data ? " for ocf " : "", data ? data->name : "",
+                        arbiter_kind_name(c->arbiter.kind));
         if (g->preference_count && g->preference_count != g->node_count)
                 tree_mistake(t, g->place,
                              "group %s: the number of preference values (%zu) differs from the number of "
@@ -325,15 +335,16 @@ static void judge_group(struct tree *t, const struct config *c, size_t index)
                           data->name, g->name);
         for (size_t i = 0; i < g->resource_count; i++)
                 if (g->resource[i].promotable && g->everywhere)
-                        tree_mistake(t, g->resource[i].place,
-                                     "ocf %s: promotable = yes already runs the resource on all nodes of the "
-                                     "group and promotes it on one; remove everywhere from the group",
-                                     g->resource[i].name);
+                        tree_mistake(
+                                t, g->resource[i].place,
+                                "ocf %s: promotable = yes already runs the resource on all nodes of the group "
+                                "and promotes it on one; remove 'everywhere' from the group",
+                                g->resource[i].name);
         if (data && data->warm)
-                tree_mistake(t, data->place,
-                             "ocf %s: warm = yes briefly runs the resource on two nodes, which would corrupt "
-                             "its data; remove warm",
-                             data->name);
+                tree_mistake(
+                        t, data->place,
+                        "ocf %s: warm = yes briefly runs the resource on two nodes, which would corrupt its data; remove 'warm'",
+                        data->name);
         for (size_t i = 0; i < g->check_count; i++)
                 judge_check(t, &g->check[i]);
 }
@@ -345,10 +356,11 @@ static void judge_disk_dead(struct tree *t, const struct config *c)
         char own[SPAN_TEXT], dead[SPAN_TEXT];
 
         if (a->kind == ARBITER_DISK && a->disk_dead.us && a->disk_dead.us < c->dead.us)
-                tree_mistake(t, a->place,
-                             "arbiter disk: dead = %s is shorter than the cluster's dead = %s; use at least "
-                             "that value, or remove the setting",
-                             span_format(a->disk_dead, own), span_format(c->dead, dead));
+                tree_mistake(
+                        t, a->place,
+                        "arbiter disk: dead = %s is shorter than the cluster's failure timeout (dead = %s); use "
+                        "at least the cluster's value, or remove the setting",
+                        span_format(a->disk_dead, own), span_format(c->dead, dead));
 }
 
 static void judge_arbiter(struct tree *t, const struct config *c)
@@ -364,10 +376,10 @@ static void judge_arbiter(struct tree *t, const struct config *c)
                              arbiter_kind_name(a->kind), c->node_count);
         for (size_t n = 0; a->kind == ARBITER_FENCE && n < c->node_count; n++)
                 if (!config_can_fence(c, (int)n))
-                        tree_mistake(t, a->place,
-                                     "arbiter fence: no fence device can power off node %s; add a fence "
-                                     "section for it",
-                                     c->node[n].name);
+                        tree_mistake(
+                                t, a->place,
+                                "arbiter fence: no fence device can power off node %s; add a fence section for that node",
+                                c->node[n].name);
         if (a->kind == ARBITER_FENCE && c->node_count > 2)
                 tree_mistake(t, a->place,
                              "arbiter fence supports only two nodes, but the cluster has %zu; use an odd "
@@ -405,10 +417,11 @@ static void judge_plugs(struct tree *t, const struct config *c, const struct con
                 snprintf(name, sizeof(name), "%.*s", (int)n, *p);
                 int node = config_find_node(c, name);
                 if (node < 0 || !memchr(f->node, node, f->node_count))
-                        tree_mistake(t, f->place,
-                                     "fence %s: plug %s refers to '%s', which is not in the node list of "
-                                     "this device; correct the name or add it to node",
-                                     f->name, *p, name);
+                        tree_mistake(
+                                t, f->place,
+                                "fence %s: plug %s refers to '%s', which is not in the node list of this "
+                                "device; correct the name, or add it to the 'node' setting of this section",
+                                f->name, *p, name);
         }
 }
 
@@ -443,10 +456,11 @@ static void judge_pill(struct tree *t, const struct config *c, const struct conf
                              "watchdog's timeout, plus its reset time, plus 10s)",
                              f->name, span_format(f->timeout, text), span_format(least, needed));
         if (f->action == FENCE_ACTION_OFF || c->arbiter.kind == ARBITER_FENCE)
-                tree_mistake(t, f->place,
-                             "fence %s: agent = disk reboots a node and cannot keep it powered off, so it "
-                             "cannot be used with action = off or arbiter fence",
-                             f->name);
+                tree_mistake(
+                        t, f->place,
+                        "fence %s: agent = disk reboots a node and cannot keep it powered off, so this agent "
+                        "cannot be used with action = off or arbiter fence",
+                        f->name);
 }
 
 static void judge_fences(struct tree *t, const struct config *c)
@@ -462,8 +476,8 @@ static void judge_fences(struct tree *t, const struct config *c)
                         for (size_t k = 0; f->password_file[0] && k < COUNT(passwords); k++)
                                 if (strncmp(*o, passwords[k], strlen(passwords[k])) == 0)
                                         tree_mistake(t, f->place,
-                                                     "fence %s: the password is set in both option and "
-                                                     "password-file; remove it from option",
+                                                     "fence %s: the password is set in both 'option' and "
+                                                     "'password-file'; remove it from 'option'",
                                                      f->name);
                 for (char **o = f->option; o && *o; o++)
                         if (strncmp(*o, "action=", 7) == 0 || strncmp(*o, "option=", 7) == 0)

@@ -21,13 +21,14 @@ static void judge_certificate(struct tree *t, const struct config_check *k, int 
         if (ca && !verify)
                 tree_mistake(
                         t, k->place,
-                        "check %s: ca has no effect unless the certificate is verified; add verify = yes",
+                        "check %s: the 'ca' setting has no effect unless the certificate is verified; add verify = yes",
                         k->name);
         if (k->kind == CHECK_POSTGRESQL && verify && !ca)
-                tree_mistake(t, k->place,
-                             "check %s: verify requires ca, because libpq does not use the system's CA "
-                             "certificates; add ca = /etc/ssl/certs/ca-certificates.crt or your own CA file",
-                             k->name);
+                tree_mistake(
+                        t, k->place,
+                        "check %s: 'verify' requires the 'ca' setting, because libpq does not use the system's "
+                        "CA certificates; add ca = /etc/ssl/certs/ca-certificates.crt or your own CA file",
+                        k->name);
 }
 
 /* Words of a protected session where none is begun. */
@@ -81,8 +82,8 @@ static void judge_http(struct tree *t, const struct config_check *k)
         if (tls && numeric && h->host && ip_parse(h->host, &ip) < 0)
                 tree_note(
                         t, k->place,
-                        "check %s: url contains an IP address, so %s is sent only in the Host header and not "
-                        "in the TLS handshake (SNI); put the host name in url and the IP address in address",
+                        "check %s: url contains an IP address, so %s is sent only in the Host header and not in "
+                        "the TLS handshake (SNI); put the host name in 'url' and the IP address in the 'address' setting",
                         k->name, h->host);
 }
 
@@ -90,10 +91,11 @@ static void judge_http(struct tree *t, const struct config_check *k)
 static void judge_name(struct tree *t, const struct config_check *k, bool verify, const char *name)
 {
         if (verify && !name && k->ip.family)
-                tree_note(t, k->place,
-                          "check %s: with verify, the certificate must be issued for the IP address; if it "
-                          "is issued for a host name, add server-name",
-                          k->name);
+                tree_note(
+                        t, k->place,
+                        "check %s: with verify = yes, the certificate must be issued for the IP address; if it "
+                        "is issued for a host name, set 'server-name' to that name",
+                        k->name);
 }
 
 static void judge_certificates(struct tree *t, const struct config_check *k)
@@ -163,14 +165,17 @@ static void judge_rhythm(struct tree *t, const struct config_check *k)
         char timeout[SPAN_TEXT], interval[SPAN_TEXT];
 
         if (k->timeout.us > k->interval.us)
-                tree_mistake(t, k->place,
-                             "check %s: timeout %s is longer than interval %s, so checks would overlap; "
-                             "lower timeout or raise interval",
-                             k->name, span_format(k->timeout, timeout), span_format(k->interval, interval));
+                tree_mistake(
+                        t, k->place,
+                        "check %s: timeout %s is longer than interval %s, so checks would overlap; decrease "
+                        "'timeout' or increase 'interval'",
+                        k->name, span_format(k->timeout, timeout), span_format(k->interval, interval));
         if (k->quick.us > k->interval.us)
-                tree_mistake(t, k->place,
-                             "check %s: quick %s is longer than interval %s; lower quick or raise interval",
-                             k->name, span_format(k->quick, timeout), span_format(k->interval, interval));
+                tree_mistake(
+                        t, k->place,
+                        "check %s: the recheck interval (quick = %s) is longer than the normal interval (%s); "
+                        "decrease 'quick' or increase 'interval'",
+                        k->name, span_format(k->quick, timeout), span_format(k->interval, interval));
 }
 
 /* Pools have always been taken with this, and it works: a look begins once the one before has ended. */
@@ -207,9 +212,10 @@ static void judge_words(struct tree *t, const struct config_check *k)
                              k->name);
 #endif
         if (k->kind == CHECK_POSTGRESQL && k->source.family)
-                tree_mistake(t, k->place,
-                             "check %s: libpq does not support setting a source address; remove source",
-                             k->name);
+                tree_mistake(
+                        t, k->place,
+                        "check %s: libpq does not support setting a source address; remove the 'source' setting",
+                        k->name);
         if (k->kind == CHECK_COMMAND)
                 judge_plugin(t, k);
         if (k->kind == CHECK_SMTP && k->timeout.us < GREETING_LATE.us)
@@ -219,7 +225,9 @@ static void judge_words(struct tree *t, const struct config_check *k)
                           "timeout = 10s",
                           k->name, span_format(k->timeout, timeout));
         if (k->kind == CHECK_FTP && k->login.expect && !k->login.path)
-                tree_mistake(t, k->place, "check %s: expect requires a file to download; add path", k->name);
+                tree_mistake(t, k->place,
+                             "check %s: 'expect' requires a file to download; specify the file with 'path'",
+                             k->name);
         judge_certificates(t, k);
         if ((k->kind == CHECK_POSTGRESQL || k->kind == CHECK_MYSQL) && k->sql.password &&
             k->sql.password_file)
@@ -230,16 +238,19 @@ static void judge_words(struct tree *t, const struct config_check *k)
                 tree_mistake(t, k->place, "check %s: address %s %s", k->name, ip_format(&k->ip, address),
                              address_unusable(&k->ip));
         if (k->ip.family && k->source.family && k->ip.family != k->source.family)
-                tree_mistake(t, k->place, "check %s: address and source must both be IPv4 or both be IPv6",
-                             k->name);
+                tree_mistake(
+                        t, k->place,
+                        "check %s: the settings 'address' and 'source' must both be IPv4 or both be IPv6",
+                        k->name);
 }
 
 static void judge_penalty(struct tree *t, const struct config_check *k)
 {
         if (k->penalty)
-                tree_mistake(t, k->place,
-                             "check %s: penalty applies only to checks in a node section; remove it",
-                             k->name);
+                tree_mistake(
+                        t, k->place,
+                        "check %s: 'penalty' applies only to checks in a node section; remove the setting",
+                        k->name);
 }
 
 void judge_own_check(struct tree *t, const struct config_check *k)

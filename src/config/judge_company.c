@@ -63,10 +63,11 @@ static void judge_with(struct tree *t, const struct config *c, const struct clus
         for (char *const *name = group->apart; name && *name; name++) {
                 int o = config_find_group(c, *name);
                 if (o >= 0 && own->with & 1ULL << o)
-                        tree_mistake(t, judge_place(t, group, "apart"),
-                                     "group %s must run both apart from and with group %s, directly or "
-                                     "through other groups; remove one of the constraints",
-                                     group->name, *name);
+                        tree_mistake(
+                                t, judge_place(t, group, "apart"),
+                                "group %s has contradictory constraints: it must run both apart from and "
+                                "together with group %s, directly or through other groups; remove one of the constraints",
+                                group->name, *name);
         }
         for (uint8_t o = 0; own->follows && o < s->group_count; o++) {
                 bool shared = false;
@@ -75,19 +76,21 @@ static void judge_with(struct tree *t, const struct config *c, const struct clus
                 for (uint8_t i = 0; i < own->node_count; i++)
                         shared |= is_listed(&s->group[o], own->node[i]);
                 if (!shared)
-                        tree_mistake(t, place,
-                                     "group %s must run with group %s, but they have no node in common; add "
-                                     "a common node to their nodes settings",
-                                     group->name, c->group[o].name);
+                        tree_mistake(
+                                t, place,
+                                "group %s must run with group %s, but they have no node in common; add the same "
+                                "node to the 'nodes' setting of both groups",
+                                group->name, c->group[o].name);
         }
         for (uint64_t company = own->company; company; company &= company - 1) {
                 const struct cluster_group *o = &s->group[__builtin_ctzll(company)];
                 for (uint8_t i = 0; i < own->node_count; i++)
                         if (!is_listed(o, own->node[i]))
-                                tree_mistake(t, place,
-                                             "group %s must run with group %s, which does not run on %s; add "
-                                             "that node to the other group or remove it from this one",
-                                             group->name, o->name, s->node_name[own->node[i]]);
+                                tree_mistake(
+                                        t, place,
+                                        "group %s must run with group %s, which does not run on %s; list that "
+                                        "node in the 'nodes' setting of both groups or of neither",
+                                        group->name, o->name, s->node_name[own->node[i]]);
         }
 }
 
@@ -99,10 +102,11 @@ static void judge_apart(struct tree *t, const struct config *c, const struct clu
                 uint8_t o = (uint8_t)__builtin_ctzll(apart);
                 if (own->node_count == 1 && s->group[o].node_count == 1 &&
                     own->node[0] == s->group[o].node[0])
-                        tree_mistake(t, judge_place(t, &c->group[g], "apart"),
-                                     "groups %s and %s must run apart, but both are limited to the same "
-                                     "node; add a node to one of them",
-                                     own->name, s->group[o].name);
+                        tree_mistake(
+                                t, judge_place(t, &c->group[g], "apart"),
+                                "groups %s and %s must run on different nodes ('apart'), but both are limited "
+                                "to the same node; add a node to one of them",
+                                own->name, s->group[o].name);
         }
 }
 
@@ -150,7 +154,7 @@ static void judge_after(struct tree *t, const struct config *c, const struct clu
                                       c->group[circle.path[i]].name);
         text[n < sizeof(text) ? n : sizeof(text) - 1] = '\0';
         tree_mistake(t, judge_place(t, &c->group[g], "after"),
-                     "circular start order: group %s starts after %s%s; remove one of the after settings",
+                     "circular start order: group %s starts after %s%s; remove one of the 'after' settings",
                      c->group[g].name, n ? text : "", c->group[g].name);
 }
 
@@ -181,10 +185,11 @@ static void judge_everywhere(struct tree *t, const struct config *c, const struc
                              "group instead",
                              group->name);
         if (s->group[g].apart)
-                tree_mistake(t, judge_place(t, group, "apart"),
-                             "group %s has everywhere = yes, so no group can run apart from it; remove the "
-                             "apart constraint and use nodes to separate the groups",
-                             group->name);
+                tree_mistake(
+                        t, judge_place(t, group, "apart"),
+                        "group %s has everywhere = yes, so no group can run apart from it; remove the 'apart' "
+                        "constraint, and give the two groups separate 'nodes' lists",
+                        group->name);
 }
 
 void judge_company(struct tree *t, const struct config *c)

@@ -22,7 +22,7 @@ static void judge_second(struct tree *t, const struct config_group *g, const str
                         tree_mistake(
                                 t, r->place,
                                 "%s %s: group %s also has %s %s, but a group can use only one kind of "
-                                "replication; remove drbd, or run the database as a service on top of it",
+                                "replication; remove drbd, or run the database as a service on top of DRBD",
                                 resource_kind_name(r->kind), r->name, g->name, resource_kind_name(copy->kind),
                                 copy->name);
                 else
@@ -63,16 +63,17 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
                                      "an address to the node",
                                      kind, copy->name, c->node[g->node[i]].name);
         if (g->node_count == 1 && copy->kind != RESOURCE_DRBD)
-                tree_note(t, copy->place,
-                          "%s %s has only one node, so its data is not replicated; add a second node to the "
-                          "group's nodes",
-                          kind, copy->name);
+                tree_note(
+                        t, copy->place,
+                        "%s %s has only one node, so its data is not replicated; add a second node to the group's 'nodes' setting",
+                        kind, copy->name);
         if (copy->kind == RESOURCE_MARIADB && g->node_count > MARIADB_SET)
-                tree_note(t, copy->place,
-                          "mariadb %s: a write is acknowledged once two of the %zu nodes have it: the "
-                          "primary and one synchronous replica; the other replicas are asynchronous and take "
-                          "its place when one of the two fails",
-                          copy->name, g->node_count);
+                tree_note(
+                        t, copy->place,
+                        "mariadb %s: a write is acknowledged once two of the %zu nodes have it: the primary and "
+                        "one synchronous replica; the other replicas are asynchronous and one of them becomes "
+                        "synchronous when either of those two nodes fails",
+                        copy->name, g->node_count);
 }
 
 static void judge_group(struct tree *t, const struct config *c, const struct config_group *g,
@@ -84,15 +85,17 @@ static void judge_group(struct tree *t, const struct config *c, const struct con
         judge_split(t, c, g, copy);
         judge_nodes(t, c, g, copy);
         if (g->everywhere)
-                tree_mistake(t, copy->place,
-                             "%s %s: only one node can be the primary, but group %s has everywhere = yes; "
-                             "remove everywhere (replicas run on the other nodes without it)",
-                             kind, copy->name, g->name);
+                tree_mistake(
+                        t, copy->place,
+                        "%s %s: only one node can be the primary, but group %s has everywhere = yes; remove "
+                        "'everywhere' (the other nodes run replicas even without that setting)",
+                        kind, copy->name, g->name);
         if (g->exclusive == EXCLUSIVE_DATA)
-                tree_mistake(t, judge_place(t, g, "exclusive"),
-                             "group %s: exclusive = data is for shared storage, but %s %s is replicated to "
-                             "each node; remove exclusive",
-                             g->name, kind, copy->name);
+                tree_mistake(
+                        t, judge_place(t, g, "exclusive"),
+                        "group %s: exclusive = data is for shared storage, but %s %s is replicated to each "
+                        "node; remove the 'exclusive' setting",
+                        g->name, kind, copy->name);
 }
 
 /* --- what another resource does to it --- */

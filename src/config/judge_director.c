@@ -68,10 +68,10 @@ static void judge_twice(struct tree *t, const struct config_director *d, const s
 static void judge_numbers(struct tree *t, const struct config_virtual *v)
 {
         if (!v->mark && v->port == 0 && v->persistence.us == 0)
-                tree_mistake(t, v->place,
-                             "virtual %s has no port; add one, as in %s:80, or set persistence to forward "
-                             "all ports",
-                             v->name, v->name);
+                tree_mistake(
+                        t, v->place,
+                        "virtual %s has no port; add one, as in %s:80, or set 'persistence' if the service should forward all ports",
+                        v->name, v->name);
         if (v->persistence.us % 1000000 != 0)
                 tree_mistake(t, v->place, "virtual %s: persistence must be a whole number of seconds",
                              v->name);
@@ -114,10 +114,10 @@ static void judge_nft_server(struct tree *t, const struct config_virtual *v, con
                              "real %s of virtual %s: backend = nft supports only NAT; set forward = masq",
                              r->name, v->name);
         if (r->upper)
-                tree_mistake(t, place,
-                             "real %s of virtual %s: backend = nft does not support connection limits; "
-                             "remove connections",
-                             r->name, v->name);
+                tree_mistake(
+                        t, place,
+                        "real %s of virtual %s: backend = nft does not support connection limits; remove the 'connections' setting",
+                        r->name, v->name);
 }
 
 /* The fallback counts, because drained and quiesced servers stay in the table while it is in use. */
@@ -201,10 +201,10 @@ static void judge_director(struct tree *t, const struct config *c, size_t group,
         const struct config_director *d = c->group[group].resource[resource].director;
 
         if (d->backend == BACKEND_NFT && d->sync_interface[0])
-                tree_mistake(t, c->group[group].resource[resource].place,
-                             "backend = nft cannot synchronize connections to the standby node; remove "
-                             "sync-interface (with scheduler = mh, most connections survive a failover "
-                             "without it)");
+                tree_mistake(
+                        t, c->group[group].resource[resource].place,
+                        "backend = nft cannot synchronize connections to the standby node; remove "
+                        "sync-interface (with scheduler = mh, most connections survive a failover without synchronization)");
         if (d->backend == BACKEND_IPVS && d->masquerade)
                 tree_mistake(t, c->group[group].resource[resource].place,
                              "masquerade requires backend = nft, because IPVS does not rewrite the client "
@@ -240,8 +240,8 @@ static void judge_alone(struct tree *t, const struct config *c)
                         if (first && (sweep || r->director->sweep))
                                 tree_mistake(
                                         t, r->place,
-                                        "sweep cannot be used with more than one director, because it would "
-                                        "remove the services of the other one (see %s); remove sweep",
+                                        "'sweep' cannot be used with more than one director, because it would "
+                                        "remove the virtual services of the other director (see %s); remove 'sweep'",
                                         tree_place(t, r->place.file, first->place, place));
                         if (sync && r->director->sync_interface[0])
                                 tree_mistake(t, r->place,

@@ -25,10 +25,10 @@ static void judge_words(struct tree *t, const struct config_resource *r)
                         "drbd %s: device '%s' is not a DRBD device; use /dev/drbdN, for example /dev/drbd0",
                         r->name, r->data);
         if (strncmp(r->disk, "/dev/drbd", 9) == 0)
-                tree_mistake(t, r->place,
-                             "drbd %s: disk must be the backing partition or volume of %s, such as "
-                             "/dev/sdb1, and not a DRBD device",
-                             r->name, r->data);
+                tree_mistake(
+                        t, r->place,
+                        "drbd %s: 'disk' must be the backing partition or volume of %s, such as /dev/sdb1, and not a DRBD device",
+                        r->name, r->data);
         if (strcmp(r->name, "all") == 0)
                 tree_mistake(t, r->place,
                              "drbd all: the DRBD tools reserve the name 'all'; choose a different name");
@@ -43,18 +43,20 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
                              "node, or mount %s directly",
                              r->name, g->name, r->disk);
         if (g->node_count > PAIR)
-                tree_mistake(t, r->place,
-                             "drbd %s: group %s has %zu nodes, but haven supports DRBD only between two; "
-                             "remove %s from nodes",
-                             r->name, g->name, g->node_count, c->node[g->node[PAIR]].name);
+                tree_mistake(
+                        t, r->place,
+                        "drbd %s: group %s has %zu nodes, but haven supports DRBD only between two nodes; "
+                        "remove %s from the group's 'nodes' setting",
+                        r->name, g->name, g->node_count, c->node[g->node[PAIR]].name);
         for (size_t i = 0; i < g->node_count; i++) {
                 const struct config_node *n = &c->node[g->node[i]];
                 if (r->link > 1 && (size_t)r->link > n->address_count)
-                        tree_mistake(t, r->place,
-                                     "drbd %s: link = %d, but node %s has only %zu address%s; lower link or "
-                                     "add an address",
-                                     r->name, r->link, n->name, n->address_count,
-                                     n->address_count == 1 ? "" : "es");
+                        tree_mistake(
+                                t, r->place,
+                                "drbd %s: link = %d, but node %s has only %zu address%s; choose a lower link "
+                                "number or add an address to the node",
+                                r->name, r->link, n->name, n->address_count,
+                                n->address_count == 1 ? "" : "es");
                 else if (r->link > 1 && n->address[r->link - 1].family == AF_INET6 &&
                          ip_is_link_local(&n->address[r->link - 1]))
                         tree_mistake(t, r->place,
@@ -86,10 +88,11 @@ static void judge_filesystem(struct tree *t, const struct config_group *g, const
                              "%s, or move the filesystem to a separate group",
                              o->name, o->disk, r->name, r->data);
         else if (g == og && o->guard != DISK_GUARD_CLUSTER)
-                tree_mistake(t, o->place,
-                             "filesystem %s: guard applies only to shared disks, but drbd %s uses a separate "
-                             "disk on each node; remove guard",
-                             o->name, r->name);
+                tree_mistake(
+                        t, o->place,
+                        "filesystem %s: the 'guard' setting applies only to shared disks, but drbd %s uses a "
+                        "separate disk on each node; remove 'guard'",
+                        o->name, r->name);
 }
 
 static void judge_other(struct tree *t, const struct config_group *g, const struct config_resource *r,

@@ -29,15 +29,15 @@ static void judge_split(struct tree *t, const struct config *c, const struct con
         if (g->accept_split)
                 tree_mistake(
                         t, judge_place(t, g, "accept-split"),
-                        "group %s: accept-split could mount %s on two nodes at once, which would corrupt it; "
-                        "remove accept-split, and add a witness, a node or fence devices instead",
+                        "group %s: accept-split could mount %s on two nodes at once, which would corrupt the "
+                        "file system; remove accept-split, and add a witness, a node or fence devices instead",
                         g->name, r->name);
         else if (weak)
                 tree_mistake(
                         t, r->place,
-                        "filesystem %s: with an even number of nodes and arbiter %s, a network partition "
-                        "could mount it on both sides (split brain) and corrupt it; add a node, use arbiter "
-                        "witness, disk or etcd, or add fence devices for all nodes of the group",
+                        "filesystem %s: with an even number of nodes and arbiter %s, a network partition could "
+                        "cause both sides to mount the file system (split brain) and corrupt it; add a node, "
+                        "use arbiter witness, disk or etcd, or add fence devices for all nodes of the group",
                         r->name, arbiter_kind_name(c->arbiter.kind));
         else if (!fenced && !c->watchdog.present && !config_disks_shut_out(c, g))
                 tree_note(t, r->place,
@@ -53,10 +53,10 @@ static void judge_group(struct tree *t, const struct config *c, const struct con
         const struct config_resource *copy = config_copy(g);
 
         if (g->everywhere)
-                tree_mistake(t, r->place,
-                             "filesystem %s can be mounted on only one node, but group %s has everywhere = "
-                             "yes; remove everywhere",
-                             r->name, g->name);
+                tree_mistake(
+                        t, r->place,
+                        "filesystem %s can be mounted on only one node, but group %s has everywhere = yes; remove the 'everywhere' setting",
+                        r->name, g->name);
         else if (copy && copy->kind == RESOURCE_DRBD)
                 return; /* judge_drbd() */
         else if (copy)
@@ -67,7 +67,7 @@ static void judge_group(struct tree *t, const struct config *c, const struct con
         else if (g->exclusive != EXCLUSIVE_DATA)
                 tree_mistake(
                         t, judge_place(t, g, "exclusive"),
-                        "group %s: exclusive = address could briefly mount %s on two nodes; remove exclusive",
+                        "group %s: exclusive = address could briefly mount %s on two nodes; remove the 'exclusive' setting",
                         g->name, r->name);
         else
                 judge_split(t, c, g, r);
@@ -91,18 +91,20 @@ static void judge_words(struct tree *t, const struct config_resource *r)
                              "filesystem /: cannot mount over the root file system; use a directory such as "
                              "/srv/data");
         if (r->guard == DISK_GUARD_LEASE && !r->lease[0])
-                tree_mistake(t, r->place,
-                             "filesystem %s: guard = lease requires a small shared partition for its "
-                             "heartbeat; add lease = /dev/disk/by-id/...",
-                             r->name);
+                tree_mistake(
+                        t, r->place,
+                        "filesystem %s: guard = lease requires a small shared partition for the disk heartbeat; "
+                        "add lease = /dev/disk/by-id/...",
+                        r->name);
         else if (r->guard != DISK_GUARD_LEASE && r->lease[0])
-                tree_mistake(t, r->place,
-                             "filesystem %s: lease requires guard = lease; set guard or remove lease",
-                             r->name);
+                tree_mistake(
+                        t, r->place,
+                        "filesystem %s: the 'lease' setting requires guard = lease; add guard = lease, or remove 'lease'",
+                        r->name);
         if (r->lease[0] && strcmp(r->lease, r->disk) == 0)
                 tree_mistake(
                         t, r->place,
-                        "filesystem %s: lease and device are the same; use a separate partition for lease",
+                        "filesystem %s: 'lease' and 'device' name the same device; use a separate partition for 'lease'",
                         r->name);
         if (r->key[0] && r->argv)
                 tree_mistake(t, r->place,
@@ -144,7 +146,7 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
         else if (strict() && o->lease[0] && strcmp(o->lease, r->disk) == 0)
                 tree_mistake(
                         t, r->place,
-                        "filesystem %s: device %s is already the lease partition of %s in group %s, on %s",
+                        "filesystem %s: device %s is already the lease partition of %s in group %s, on %s; choose a different device",
                         r->name, r->disk, o->name, og->name, place);
         else if (g != og && config_volume_group(r->disk) &&
                  strncmp(r->disk, "/dev/mapper/", 12) != 0 && /* disks of multipath have such names as well */

@@ -10,10 +10,11 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
                       const struct config_resource *r)
 {
         if (!g->everywhere)
-                tree_mistake(t, r->place,
-                             "gluster %s is mounted on all nodes of group %s at all times; set everywhere = "
-                             "yes, and move any address to another group",
-                             r->name, g->name);
+                tree_mistake(
+                        t, r->place,
+                        "gluster %s is mounted on all nodes of group %s at all times; set everywhere = yes in "
+                        "that group, and move its virtual IPs to another group",
+                        r->name, g->name);
         if (g->node_count < COPIES)
                 tree_mistake(t, r->place,
                              "gluster %s: three nodes are required to prevent split brain, but group %s has "

@@ -89,30 +89,33 @@ static void judge_pairing(struct tree *t, const struct config *c, size_t node, i
         if (ours.count == 0 || theirs.count == 0)
                 return;
         if (ours.count != theirs.count) {
-                tree_mistake(t, n->place,
-                             "node %s has %zu %s%s, but node %s has %zu; addresses are paired by position to "
-                             "form links, so all nodes must have the same number",
-                             n->name, ours.count, ours.word,
-                             ours.count == 1 ? ""
-                             : which == 0    ? "es"
-                                             : "s",
-                             first->name, theirs.count);
+                tree_mistake(
+                        t, n->place,
+                        "node %s has %zu %s%s, but node %s has %zu; addresses are paired by position to form "
+                        "links, so all nodes must have the same number of them",
+                        n->name, ours.count, ours.word,
+                        ours.count == 1 ? ""
+                        : which == 0    ? "es"
+                                        : "s",
+                        first->name, theirs.count);
                 return;
         }
         for (size_t i = 0; i < ours.count; i++)
                 if (ours.ip[i].family != theirs.ip[i].family)
-                        tree_mistake(t, n->place,
-                                     "node %s: %s number %zu is %s, but that of node %s is %s; they form one "
-                                     "link, so both must be IPv4 or both IPv6",
-                                     n->name, ours.word, i + 1, ip_format(&ours.ip[i], text), first->name,
-                                     ip_format(&theirs.ip[i], other));
+                        tree_mistake(
+                                t, n->place,
+                                "node %s: %s number %zu is %s, but that of node %s is %s; the two addresses "
+                                "form one link, so both must be IPv4 or both IPv6",
+                                n->name, ours.word, i + 1, ip_format(&ours.ip[i], text), first->name,
+                                ip_format(&theirs.ip[i], other));
                 else if (which == 2 && (n->broadcast_bits[i] != first->broadcast_bits[i] ||
                                         !ip_same_network(&ours.ip[i], &theirs.ip[i], n->broadcast_bits[i])))
-                        tree_mistake(t, n->place,
-                                     "node %s: broadcast number %zu is %s/%u, but that of node %s is %s/%u; "
-                                     "they form one link, so both must be in the same subnet",
-                                     n->name, i + 1, ip_format(&ours.ip[i], text), n->broadcast_bits[i],
-                                     first->name, ip_format(&theirs.ip[i], other), first->broadcast_bits[i]);
+                        tree_mistake(
+                                t, n->place,
+                                "node %s: broadcast number %zu is %s/%u, but that of node %s is %s/%u; the two "
+                                "addresses form one link, so both must be in the same subnet",
+                                n->name, i + 1, ip_format(&ours.ip[i], text), n->broadcast_bits[i],
+                                first->name, ip_format(&theirs.ip[i], other), first->broadcast_bits[i]);
 }
 
 /* --- multicast --- */
@@ -149,9 +152,10 @@ static void judge_groups(struct tree *t, const struct config *c)
                         tree_mistake(t, word->place, "multicast-group: %s %s", ip_format(&g[i], text),
                                      no_group(&g[i]));
         if (c->multicast_group_count == 2 && g[0].family == g[1].family)
-                tree_mistake(t, word->place,
-                             "multicast-group: both groups have the same IP version; specify at most one for "
-                             "IPv4 and one for IPv6");
+                tree_mistake(
+                        t, word->place,
+                        "multicast-group: both multicast addresses have the same IP version; specify at most "
+                        "one for IPv4 and one for IPv6");
 }
 
 /* --- serial lines --- */
@@ -177,11 +181,12 @@ static void judge_speed(struct tree *t, const struct config *c, size_t node, con
         char text[SPAN_TEXT], dead[SPAN_TEXT];
 
         if (2 * takes.us > c->dead.us)
-                tree_mistake(t, c->node[node].place,
-                             "node %s: serial %s is too slow: at %d baud a heartbeat takes %s, and two must "
-                             "fit into dead = %s; raise the baud rate or dead",
-                             c->node[node].name, s->device, s->baud,
-                             span_format(span_us(takes.us / 1000 * 1000), text), span_format(c->dead, dead));
+                tree_mistake(
+                        t, c->node[node].place,
+                        "node %s: serial %s is too slow: at %d baud sending a heartbeat takes %s, and two "
+                        "heartbeats must fit into the failure timeout (dead = %s); increase the baud rate or 'dead'",
+                        c->node[node].name, s->device, s->baud,
+                        span_format(span_us(takes.us / 1000 * 1000), text), span_format(c->dead, dead));
 }
 
 static void judge_line(struct tree *t, const struct config *c, size_t node, size_t line)
@@ -199,10 +204,11 @@ static void judge_line(struct tree *t, const struct config *c, size_t node, size
                              n->name, s->device);
         } else if (s->peer < 0) {
                 tree_mistake(t, n->place,
-                             c->node_count == 2 ? "node %s: serial %s has no peer, because the other node "
-                                                  "has no serial setting; add one there"
-                                                : "node %s: serial %s: cannot determine the node at the "
-                                                  "other end; specify it, as in \"%s %d NODE\"",
+                             c->node_count == 2
+                                     ? "node %s: serial %s has no peer, because the other node has no serial "
+                                       "setting; add a 'serial' setting to that node"
+                                     : "node %s: serial %s: cannot determine the node at the "
+                                       "other end; specify it, as in \"%s %d NODE\"",
                              n->name, s->device, s->device, s->baud);
         } else {
                 const struct config_serial *other = other_end(c, node, line);

@@ -36,10 +36,11 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
                              "directory, as in mirror /srv/www { }",
                              r->name);
         if (g->everywhere)
-                tree_mistake(t, r->place,
-                             "mirror %s: a mirror has a single owner, but group %s has everywhere = yes; "
-                             "move the mirror to a separate group",
-                             r->name, g->name);
+                tree_mistake(
+                        t, r->place,
+                        "mirror %s: a mirror is written on only one node at a time, but group %s has everywhere "
+                        "= yes; move the mirror to a separate group",
+                        r->name, g->name);
         if (r->rate > 0 && r->rate < RATE_LEAST)
                 tree_mistake(t, r->place,
                              "mirror %s: rate = %lld bytes per second is too low; use at least 10K, for "
@@ -47,15 +48,15 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
                              r->name, (long long)r->rate);
         for (char **name = r->argv; name && *name; name++)
                 if (config_find_host(c, *name) >= 0)
-                        tree_mistake(t, r->place,
-                                     "mirror %s: receiver %s is a cluster node; list it in the group's nodes "
-                                     "instead",
-                                     r->name, *name);
+                        tree_mistake(
+                                t, r->place,
+                                "mirror %s: receiver %s is a cluster node; list it in the group's 'nodes' setting instead",
+                                r->name, *name);
         if (!travels)
-                tree_note(t, r->place,
-                          "mirror %s has only one node, so its files are not replicated; add a second node "
-                          "to the group's nodes",
-                          r->name);
+                tree_note(
+                        t, r->place,
+                        "mirror %s has only one node, so its files are not replicated; add a second node to the group's 'nodes' setting",
+                        r->name);
         for (size_t i = 0; i < g->node_count && travels; i++)
                 if (config_node_lacks_ip(&c->node[g->node[i]]))
                         tree_mistake(t, r->place,

@@ -22,9 +22,10 @@ static const struct config_group *find_read(struct tree *t, const struct config 
                 return NULL;
         }
         if (config_copy(&c->group[o])->kind == RESOURCE_DRBD) {
-                tree_mistake(t, judge_place(t, group, "reads"),
-                             "group %s: reads = %s, but the replica of drbd %s is not readable; remove reads",
-                             group->name, group->reads, config_copy(&c->group[o])->name);
+                tree_mistake(
+                        t, judge_place(t, group, "reads"),
+                        "group %s: reads = %s, but the replica of drbd %s is not readable; remove the 'reads' setting",
+                        group->name, group->reads, config_copy(&c->group[o])->name);
                 return NULL;
         }
         return &c->group[o];
@@ -37,10 +38,11 @@ void judge_reading(struct tree *t, const struct config *c, const struct cluster_
 
         if (!group->reads[0]) {
                 if (judge_place(t, group, "lag").line != group->place.line)
-                        tree_mistake(t, judge_place(t, group, "lag"),
-                                     "group %s: lag applies only to a group that reads from a database "
-                                     "replica; add reads or remove lag",
-                                     group->name);
+                        tree_mistake(
+                                t, judge_place(t, group, "lag"),
+                                "group %s: 'lag' applies only to a group that reads from a database replica; "
+                                "add the 'reads' setting or remove 'lag'",
+                                group->name);
                 return;
         }
         read = find_read(t, c, group);
@@ -48,18 +50,21 @@ void judge_reading(struct tree *t, const struct config *c, const struct cluster_
                 return;
         for (size_t i = 0; i < group->node_count; i++)
                 if (!memchr(read->node, group->node[i], read->node_count))
-                        tree_mistake(t, place,
-                                     "group %s: reads = %s, but that group has no replica on %s; remove that "
-                                     "node from nodes",
-                                     group->name, read->name, c->node[group->node[i]].name);
+                        tree_mistake(
+                                t, place,
+                                "group %s: reads = %s, but that group has no replica on %s; remove that node "
+                                "from the 'nodes' setting of this group",
+                                group->name, read->name, c->node[group->node[i]].name);
         if (group->everywhere)
-                tree_mistake(t, place,
-                             "group %s: reads cannot be combined with everywhere = yes, which runs the group "
-                             "even where no replica is readable; remove one of them",
-                             group->name);
+                tree_mistake(
+                        t, place,
+                        "group %s: the 'reads' setting cannot be combined with everywhere = yes, which runs the "
+                        "group even where no replica is readable; remove one of them",
+                        group->name);
         if (read == group || s->group[g].with >> (read - c->group) & 1)
-                tree_mistake(t, place,
-                             "group %s: reads = %s selects a replica, but the group must also run on the "
-                             "same node as the primary; remove reads or with",
-                             group->name, read->name);
+                tree_mistake(
+                        t, place,
+                        "group %s: reads = %s selects a replica, but the group must also run on the same node "
+                        "as the primary; remove either the 'reads' or the 'with' setting",
+                        group->name, read->name);
 }

@@ -27,11 +27,12 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct clu
 {
         for (uint8_t i = 0; i < s->node_count; i++)
                 if (s->capacity[i] && left_on(s, i) < 0)
-                        tree_mistake(t, c->node[i].place,
-                                     "node %s: capacity %u is less than %lld, the total load of its groups "
-                                     "with everywhere = yes; raise capacity or lower their load",
-                                     s->node_name[i], s->capacity[i],
-                                     (long long)s->capacity[i] - (long long)left_on(s, i));
+                        tree_mistake(
+                                t, c->node[i].place,
+                                "node %s: capacity %u is less than %lld, the total load of its groups with "
+                                "everywhere = yes; increase the node's 'capacity' or decrease the 'load' of those groups",
+                                s->node_name[i], s->capacity[i],
+                                (long long)s->capacity[i] - (long long)left_on(s, i));
 }
 
 /* The groups that go with `g`, if it is the first of them: a unit is judged once. 0: it is not. */
@@ -73,11 +74,12 @@ static void judge_load(struct tree *t, const struct config *c, const struct clus
                         most = left_on(s, i);
         }
         if (most >= 0 && load > most)
-                tree_mistake(t, judge_place(t, &c->group[g], "load"),
-                             "group %s%s: load %lld exceeds the available capacity of every eligible node "
-                             "(at most %lld); lower load or raise capacity",
-                             s->group[g].name, unit & (unit - 1) ? " and the groups that run with it" : "",
-                             load, most);
+                tree_mistake(
+                        t, judge_place(t, &c->group[g], "load"),
+                        "group %s%s: load %lld exceeds the available capacity of every eligible node (at most "
+                        "%lld); decrease the group's 'load' or increase the 'capacity' of a node",
+                        s->group[g].name, unit & (unit - 1) ? " and the groups that run with it" : "", load,
+                        most);
 }
 
 /* --- floating addresses --- */

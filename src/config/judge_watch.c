@@ -17,7 +17,8 @@ static void judge_depends(struct tree *t, const struct config *c, char *const *d
 
         for (; depends && *depends; depends++)
                 if (config_find_watched(c, *depends, &watch, &service, &host) < 0)
-                        tree_mistake(t, place, "%s: depends refers to '%s', which no watch defines", who,
+                        tree_mistake(t, place,
+                                     "%s: 'depends' refers to '%s', which is not a service of any watch", who,
                                      *depends);
 }
 
@@ -45,10 +46,10 @@ static void complain_of_circle(const struct walk *w, struct tree *t, int watch, 
         for (size_t i = first; i < w->depth && n < sizeof(text) - 80; i++)
                 n += (size_t)snprintf(text + n, sizeof(text) - n, "%s:%s -> ", c->watch[w->way[i].watch].name,
                                       c->watch[w->way[i].watch].service[w->way[i].service].name);
-        tree_mistake(t, c->watch[watch].service[service].place,
-                     "circular dependency, which would suppress all alerts for these services: %s%s:%s; "
-                     "remove one of the depends settings",
-                     text, c->watch[watch].name, c->watch[watch].service[service].name);
+        tree_mistake(
+                t, c->watch[watch].service[service].place,
+                "circular dependency, which would suppress all alerts for these services: %s%s:%s; remove one of the 'depends' settings",
+                text, c->watch[watch].name, c->watch[watch].service[service].name);
 }
 
 static bool walk_list(struct walk *w, struct tree *t, char *const *depends)
@@ -138,11 +139,10 @@ static void judge_same_command(struct tree *t, const struct config *c, size_t i)
                         continue;
                 char *command = command_join(a->argv), *same = command_join(other->argv);
                 if (strcmp(command, same) == 0)
-                        tree_mistake(t, a->place,
-                                     "alert %s: the alert on %s runs the same command; merge the two and "
-                                     "list all events in one section",
-                                     alert_kind_name(a->kind),
-                                     tree_place(t, a->place.file, other->place, place));
+                        tree_mistake(
+                                t, a->place,
+                                "alert %s: the alert on %s runs the same command; merge the two alerts and list all events in one section",
+                                alert_kind_name(a->kind), tree_place(t, a->place.file, other->place, place));
                 free(command);
                 free(same);
         }
@@ -183,7 +183,7 @@ void judge_watches(struct tree *t, const struct config *c)
         if (watched > WATCHED_MAX)
                 tree_mistake(
                         t, c->watch[c->watch_count - 1].place,
-                        "the watches monitor %zu combinations of host and service, but the maximum is %d",
+                        "the watches monitor %zu combinations of host and service, but the maximum is %d; remove some hosts or services",
                         watched, WATCHED_MAX);
         judge_circles(t, c);
         for (size_t i = 0; i < c->alert_count; i++)

@@ -73,7 +73,7 @@ static void judge_places(struct tree *t, const struct config_group *g, const str
                 tree_mistake(
                         t, r->place,
                         "nfs %s: group %s has no filesystem on which to store the client recovery state; set "
-                        "state to a directory that moves with the group, such as /srv/data/.nfs",
+                        "'state' to a directory that moves with the group, such as /srv/data/.nfs",
                         r->name, g->name);
 }
 
@@ -84,11 +84,12 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
         bool apart = o->ip.family && r->ip.family && !ip_equal(&o->ip, &r->ip);
 
         if (o->port == r->port && !apart && judge_share_a_node(og, g))
-                tree_mistake(t, r->place,
-                             "nfs %s and nfs %s of group %s could run on the same node, and both listen on "
-                             "port %d; set address in each to the virtual IP of its group, and define that "
-                             "virtual IP first",
-                             r->name, o->name, og->name, r->port);
+                tree_mistake(
+                        t, r->place,
+                        "nfs %s and nfs %s of group %s could run on the same node, and both listen on port %d; "
+                        "in each nfs section, set 'address' to the virtual IP of its group, and define that "
+                        "virtual IP before the nfs section",
+                        r->name, o->name, og->name, r->port);
 }
 
 static void judge_one(struct tree *t, const struct config *c, size_t group, size_t resource)

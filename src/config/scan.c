@@ -78,8 +78,10 @@ static void note_unseen(struct scanner *s)
 
         if (s->noted != s->line && character_misleads(s->at, trap) && trap[0] == 'U') {
                 s->noted = s->line;
-                tree_note(s->tree, (struct config_place){s->file, s->line},
-                          "%s; it is part of the quoted value, so remove it unless it is intended", trap);
+                tree_note(
+                        s->tree, (struct config_place){s->file, s->line},
+                        "%s; this character is part of the quoted value, so remove it unless it is intended",
+                        trap);
         }
 }
 

@@ -38,15 +38,16 @@ static void look_at_owner(const char *path, const struct stat *st, char why[stat
 {
         why[0] = '\0';
         if (geteuid() == 0 && st->st_uid != 0)
-                snprintf(why, SOURCE_WHY,
-                         "the file is owned by uid %u, who can use it to run commands as root; unless that "
-                         "is intended, run chown root: %s",
-                         st->st_uid, path);
+                snprintf(
+                        why, SOURCE_WHY,
+                        "the file is owned by uid %u, who can edit it to run commands as root; unless that is intended, run chown root: %s",
+                        st->st_uid, path);
         else if (geteuid() == 0 && st->st_mode & S_IWGRP && st->st_gid != 0)
-                snprintf(why, SOURCE_WHY,
-                         "the file is writable by group %u, whose members can use it to run commands as "
-                         "root; unless that is intended, run chmod g-w %s",
-                         st->st_gid, path);
+                snprintf(
+                        why, SOURCE_WHY,
+                        "the file is writable by group %u, whose members can edit it to run commands as root; "
+                        "unless that is intended, run chmod g-w %s",
+                        st->st_gid, path);
 }
 
 /* Bytes read, or a negative errno. */

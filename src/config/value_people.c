@@ -51,9 +51,9 @@ static int people_set(const struct word *w, const struct target *to, const char 
                 return -EINVAL;
         }
         if (strcmp(text, PEOPLE_ALL) == 0 && strcmp(w->name, "operators") == 0) {
-                snprintf(why, size,
-                         "is not allowed, because operators can control the cluster; list specific users or "
-                         "groups");
+                snprintf(
+                        why, size,
+                        "is not allowed, because it would let every user control the cluster; list specific users or groups");
                 return -EINVAL;
         }
         for (size_t i = 0; i < *count; i++)

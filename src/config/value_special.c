@@ -84,7 +84,7 @@ static int groups_set(const struct word *w, const struct target *to, const char 
         const struct config_group *g = to->object;
 
         if (strcmp(text, g->name) == 0) {
-                snprintf(why, size, "is this group; specify a different group");
+                snprintf(why, size, "is the name of this group itself; specify a different group");
                 return -EINVAL;
         }
         return list_add_once(FIELD(char **, w, to), text, SIZE_MAX, why, size);

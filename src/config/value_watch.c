@@ -167,7 +167,8 @@ static int after_set(const struct word *w, const struct target *to, const char *
 
         if (rate_read(text, &n, &window) == 0) {
                 if (n < 1 || n > AFTER_RATE_MAX) {
-                        snprintf(why, size, "is out of range; in NUMBER in TIME, the number must be 1 to %d",
+                        snprintf(why, size,
+                                 "is out of range; in the form NUMBER in TIME, NUMBER must be 1 to %d",
                                  AFTER_RATE_MAX);
                         return -EINVAL;
                 }
