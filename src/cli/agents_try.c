@@ -111,9 +111,9 @@ static enum cli_status run_steps(struct trial *t)
                                 "the resource is already running on this machine, so it was not tested; "
                                 "stop it first");
                 if (i > 0 && call(t, "stop", text) != AGENT_SUCCESS)
-                        return cli_fail("cannot stop the resource after the failed test, so it may still be "
-                                        "running: %s",
-                                        text);
+                        return cli_fail(
+                                "cannot stop the resource after the failed test, so it might still be running: %s",
+                                text);
                 return cli_fail("agent %s failed the test and is not safe to use in a cluster; the "
                                 "resource is not running now",
                                 t->resource->agent);
@@ -155,8 +155,8 @@ static bool agreed(const struct arguments *a, const struct config_resource *r)
         if (!ocf_owns_data(r) || a->given[OPTION_YES])
                 return true;
         if (!isatty(STDIN_FILENO)) {
-                cli_fail("agent %s manages data that another machine may be using; make sure that none "
-                         "is, then add --yes",
+                cli_fail("agent %s manages data that another machine might be using; make sure that no other "
+                         "machine uses the data, then add --yes",
                          r->agent);
                 return false;
         }

@@ -36,7 +36,7 @@ static const struct {
         [OPTION_GRACE] = {"grace", 0, "DURATION",
                           "time between SIGTERM and SIGKILL when COMMAND must stop (default 10s)"},
         [OPTION_WAIT_FOR] = {"wait", 'w', "SECONDS",
-                             "wait this long for a lock that is held (also accepts 5m, 2h)"},
+                             "if the lock is held, wait up to this long (also accepts 5m, 2h)"},
         [OPTION_WITHIN] = {"within", 0, "DURATION", "how long the token is valid (default 10m, maximum 1h)"},
         [OPTION_OUTPUT] = {"output", 'o', "FILE",
                            "write to FILE, which must not exist (default: standard output)"},

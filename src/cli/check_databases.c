@@ -26,8 +26,8 @@ static void look_at_units(const struct config_resource *r)
         for (size_t i = 0; i < found.gl_pathc; i++) {
                 const char *unit = strrchr(found.gl_pathv[i], '/') + 1;
                 fprintf(stderr,
-                        "on this machine: %s %s: %s is enabled in systemd, but only haven may start it; "
-                        "run: systemctl disable --now %.*s\n",
+                        "on this machine: %s %s: %s is enabled in systemd, but it must be started only by "
+                        "haven; run: systemctl disable --now %.*s\n",
                         resource_kind_name(r->kind), r->name, unit, (int)(strrchr(unit, '.') - unit), unit);
         }
         globfree(&found);

@@ -18,7 +18,7 @@ static const char *guard_text(const struct config_resource *r)
                 return "protected by a SCSI reservation, which blocks all nodes except the "
                        "active one";
         case DISK_GUARD_LEASE: return "protected by the cluster and by a disk heartbeat";
-        default: return "protected only by the cluster, which decides which node mounts it";
+        default: return "protected only by the cluster's choice of a single node that mounts it";
         }
 }
 

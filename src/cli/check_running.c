@@ -74,8 +74,7 @@ static bool compare_addresses(struct comparison *c, const struct config_group *g
         }
         if (missing && found)
                 differs(c, g,
-                        "this machine has %s but not %s; haven keeps all addresses of a group on "
-                        "one node",
+                        "this machine has %s but not %s; haven would put all virtual IPs of the group on the same node",
                         found, missing);
         return found && !missing;
 }
@@ -141,7 +140,7 @@ static void compare_group(struct comparison *c, const struct config_group *g)
                 printf("group %s has no virtual IP, so its current node cannot be determined\n", g->name);
         else if (here && !listed)
                 differs(c, g,
-                        "the group is active on this machine, but its nodes setting does not include %s",
+                        "the group is active on this machine, but its 'nodes' setting does not include %s",
                         self);
         else if (here && g->node[0] != c->self)
                 differs(c, g, "the group is active on %s, but haven would run it on its preferred node %s",
@@ -184,7 +183,7 @@ static void find_others(struct comparison *c)
                                 ip_same_network(&a->ip, &b->ip, b->bits);
                 if (more && !is_in_file(c->config, &a->ip))
                         differs(c, NULL,
-                                "this machine has %s/%u on %s, which is not in any group of the configuration",
+                                "this machine has %s/%u on %s, an address that is not in any group of the configuration",
                                 ip_format(&a->ip, text), a->bits, a->device);
         }
 }

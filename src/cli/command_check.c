@@ -111,7 +111,7 @@ static void print_mirrors(const struct config_group *g)
                         continue;
                 printf("  mirror %s: a switchover loses no changes", g->resource[i].name);
                 print_span("; a failover can lose the changes of the last ", g->resource[i].loss);
-                printf(", and the group does not start on a copy that lags by more\n");
+                printf(", and the group does not start on a replica that lags by more than that\n");
         }
 }
 
@@ -194,7 +194,7 @@ static void print_takeover(const struct config *c)
                 print_span("; this timeout is tuned automatically (initially ", c->dead);
                 if (c->no_times)
                         printf("; a cluster that was created with other timing settings or by an earlier "
-                               "release keeps that value until you set profile = auto");
+                               "release keeps its previous timeout until you set profile = auto");
                 printf("; 'haven status' shows the current value)");
         } else if (c->dead.us <= PACE_MOST.us && config_dead_least(c).us < c->dead.us) {
                 printf(" (profile = auto would tune this timeout automatically)");
@@ -213,11 +213,12 @@ static void print_disk(const struct config *c)
                "this disk take less than",
                c->arbiter.device);
         print_span(" ", need.first);
-        print_span("; while the node is down, each further write and read may take ", need.each);
+        print_span("; while the node is down, each further write and read can take up to ", need.each);
         print_span("; a failover takes up to ", span_add(c->dead, c->heartbeat));
-        print_span(" plus two or three such operations; if the failed leader depended on the disk's vote, "
-                   "it takes ",
-                   need.dead);
+        print_span(
+                " plus two or three such disk operations; if the failed node was the leader and depended on the "
+                "disk's vote, the failover takes ",
+                need.dead);
         putchar('\n');
 }
 

@@ -147,9 +147,8 @@ static enum cli_status refuse_init(const struct area *a, const char *path, uint8
         if (read_header(a, &h, &is)) {
                 if (!force)
                         return cli_fail(
-                                "%s is already initialized for cluster %s (%u nodes); initializing it "
-                                "again erases the recorded votes, so stop havend on all nodes, then add "
-                                "--force",
+                                "%s is already initialized for cluster %s (%u nodes); initializing it again "
+                                "erases the recorded votes; to do that, stop havend on all nodes, then add --force",
                                 path, h.cluster, h.node_count);
                 if (written_meanwhile(a, &h, &node))
                         return cli_fail(

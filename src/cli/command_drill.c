@@ -200,8 +200,8 @@ enum cli_status command_drill(const struct command *command, const struct argume
         if (status == CLI_DONE)
                 status = fail_over(&d);
         if (status == CLI_DONE) {
-                printf("failover complete: the outage lasted %s; after a real node failure, add the "
-                       "failure timeout ('dead')\n",
+                printf("failover complete: the outage lasted %s; after a real node failure, it would be longer "
+                       "by the failure timeout (setting 'dead')\n",
                        duration_readable(d.outage, outage));
                 fflush(stdout);
                 status = go_back(&d);

@@ -90,8 +90,7 @@ static enum cli_status wait_for_end(const struct arguments *a)
                         begun = true;
                 } else if (power[0] == '\0' && (begun || waited >= BEGIN_S * 1000)) {
                         return cli_fail(
-                                "fencing of %s failed: the node may still be running; run 'haven events "
-                                "--all' to see the cause",
+                                "fencing of %s failed: the node might still be running; run 'haven events --all' to see the cause",
                                 a->word[0]);
                 }
                 nanosleep(&pause, NULL);

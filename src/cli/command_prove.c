@@ -130,7 +130,7 @@ static void print_end(const struct report *r)
         if (r->lost_by_none)
                 printf("at least one group cannot run even when all nodes are online\n");
         else if (r->lost_by_one)
-                printf("%u of %u nodes are single points of failure: without such a node, a group cannot run\n",
+                printf("%u of %u nodes are single points of failure: if one of them fails, at least one group cannot run\n",
                        r->lost_by_one, r->settings->node_count);
         else
                 printf("the cluster survives the failure of any %s%s\n",

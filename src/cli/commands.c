@@ -74,7 +74,7 @@ const struct command commands[] = {
         {"run", "GROUP COMMAND...", 2, 1024, BIT(OPTION_WAIT) | BIT(OPTION_GRACE),
          "run a command only while a group runs on this node",
          "Runs COMMAND if the group runs on this node. Before the group moves, COMMAND receives SIGTERM,\n"
-         "and the group waits until it has exited. If this node loses its lease, COMMAND is killed before\n"
+         "and the move waits until COMMAND has exited. If this node loses its lease, COMMAND is killed before\n"
          "another node can start the group. The environment contains HAVEN_GROUP and HAVEN_TOKEN, a fencing\n"
          "token that increases with each new owner. Requires root.\n\n"
          "Exit status: that of COMMAND; 124 if the group left this node; 125 if COMMAND was not run.\n\n"
@@ -140,7 +140,7 @@ const struct command commands[] = {
          "  haven move web           move to the node that the group would fail over to\n"
          "  haven move web beta\n"
          "  haven move shop-db beta --accept-loss\n"
-         "                           promote beta although only failed nodes have the latest writes\n",
+         "                           promote beta even if the latest writes are then lost\n",
          command_move},
         {"switchover", "GROUP [NODE]", 1, 3, BIT(OPTION_NO_WAIT) | BIT(OPTION_ACCEPT_LOSS),
          "another name for 'move'",
@@ -213,7 +213,7 @@ const struct command commands[] = {
          command_confirm},
         {"restart", "", 0, 0, 0, "restart havend without interrupting its groups",
          "Replaces the running havend with the installed one while its groups keep running. Use it on each\n"
-         "node in turn to upgrade a cluster. The new havend is tested first; if it cannot take over, nothing\n"
+         "node in turn to upgrade a cluster. The new havend is tested first; if that test fails, nothing\n"
          "changes. In contrast, 'systemctl restart havend' moves the groups to other nodes first.\n\n"
          "  haven restart\n",
          command_restart},
@@ -285,7 +285,8 @@ const struct command commands[] = {
          "Prints a 'haven join' command to run on the new server, and waits for that server. The command\n"
          "contains a one-time token that is valid for 10 minutes. The new server receives the configuration\n"
          "and the cluster key. If NODE is not in the configuration yet, it is added with its ADDRESS after\n"
-         "it has joined. Does not require havend.\n\n"
+         "the new server has joined. Does not require havend.\n"
+         "\n"
          "  haven invite                     any configured node that has not joined yet\n"
          "  haven invite web2 192.168.0.2    an additional node\n",
          command_invite},

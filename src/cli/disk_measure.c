@@ -96,19 +96,20 @@ static enum cli_status judge(const struct config *c, span slowest)
         span twice = span_times(slowest, 2);
 
         duration_readable(span_ms(span_to_ms(slowest)), took);
-        printf("%s allows %s for the first operation after a node failure, and %s for each further one\n",
+        printf("%s allows %s for the first operation after a node failure, and %s for each further operation\n",
                c->path, duration_readable(need.first, first), duration_readable(need.each, each));
         if (need.first.us < slowest.us)
-                return cli_fail("the disk is too slow (maximum %s): groups would be interrupted when a node "
-                                "fails; set dead = %s or more in the cluster section",
-                                took,
-                                span_format(span_ms(span_to_ms(span_add(span_us(c->heartbeat.us * 2),
-                                                                        span_us(twice.us * 5 / 4)))),
-                                            better));
+                return cli_fail(
+                        "the disk is too slow (maximum %s): groups would be interrupted when a node fails; to "
+                        "increase the failure timeout, set dead = %s or more in the cluster section",
+                        took,
+                        span_format(span_ms(span_to_ms(span_add(span_us(c->heartbeat.us * 2),
+                                                                span_us(twice.us * 5 / 4)))),
+                                    better));
         if (need.each.us < twice.us)
                 return cli_fail(
-                        "the disk is too slow (maximum %s): groups would stop if an operation took twice "
-                        "as long; set dead = %s or more in the arbiter disk section",
+                        "the disk is too slow (maximum %s): groups would stop if a disk operation took twice "
+                        "that long; set dead = %s or more in the arbiter disk section",
                         took,
                         span_format(span_s((twice.us * 5 / 2 + c->heartbeat.us) / 1000000 + 1), better));
         return CLI_DONE;

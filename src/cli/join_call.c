@@ -62,8 +62,8 @@ static int say_unreachable(const char *where, const char *port, int error)
 {
         if (error == -ECONNREFUSED)
                 return fail(
-                        "no invitation is open at %s port %s; run 'haven invite' on that server, then run "
-                        "the command that it prints here before it expires",
+                        "no invitation is open at %s port %s; run 'haven invite' on that server, then run the "
+                        "printed command on this machine before the invitation expires",
                         where, port);
         return fail("cannot connect to %s, TCP port %s: %s; use the address that 'haven invite' printed, "
                     "and check the firewall",
@@ -136,8 +136,8 @@ static int talk(const char *word, char *hello)
                 error = join_wire_hear(fd, &keys, JOIN_BYTES_MAX, instant_add(instant_now(), PARCEL_TIME),
                                        &parcel);
         if (error)
-                return fail("the connection to %s was lost (%s); run 'haven invite' there again", where,
-                            strerror(-error));
+                return fail("the connection to %s was lost (%s); run 'haven invite' again on that server",
+                            where, strerror(-error));
         join_talk_say(JOIN_TALK_FD, parcel.kind, parcel.bytes, parcel.n);
         if (parcel.kind == JOIN_PARCEL && join_talk_hear(JOIN_TALK_FD, &outcome) == 0)
                 join_wire_say(fd, &keys, &outcome, instant_add(instant_now(), ANSWER_TIME));

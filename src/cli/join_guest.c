@@ -154,8 +154,8 @@ int invite_judge(const struct invitation *v, const char *host, char *why, size_t
 
         if (v->guest >= 0 && node != v->guest)
                 snprintf(why, size,
-                         "%s invited %s, but the host name of the joining machine is '%s'; run "
-                         "'hostnamectl set-hostname %s' on it, then repeat the join command",
+                         "%s invited %s, but the host name of the joining machine is '%s'; run 'hostnamectl "
+                         "set-hostname %s' on the joining machine, then repeat the join command",
                          self, c->node[v->guest].name, host, c->node[v->guest].name);
         else if (node < 0)
                 snprintf(why, size,
@@ -164,10 +164,10 @@ int invite_judge(const struct invitation *v, const char *host, char *why, size_t
                          "run 'haven invite %s ADDRESS'",
                          c->cluster, host, self, host);
         else if (node == v->self)
-                snprintf(why, size,
-                         "the joining machine has the same host name as the inviting node ('%s'); "
-                         "rename it",
-                         host);
+                snprintf(
+                        why, size,
+                        "the joining machine has the same host name as the inviting node ('%s'); rename the joining machine",
+                        host);
         else if (is_online(v, c->node[node].name))
                 snprintf(why, size,
                          "node %s is already online in the cluster; do two machines have the same "

@@ -141,9 +141,10 @@ static enum cli_status wait_for_guest(const struct invitation *v, int fd)
                 else if (m.kind == JOIN_OUTCOME)
                         cli_fail("the new server could not join: %s", text);
                 else if (m.kind == JOIN_LOST)
-                        cli_fail("the connection to %s was lost after it received the key and the "
-                                 "configuration; run 'haven check' there; nothing was changed on this node",
-                                 text);
+                        cli_fail(
+                                "the connection to %s was lost after that server received the key and the "
+                                "configuration; run 'haven check' on that server; nothing was changed on this node",
+                                text);
                 else if (m.kind == JOIN_LATE)
                         cli_fail("the invitation has expired: no server joined within %s",
                                  duration_readable(v->lasts, lasts));

@@ -122,7 +122,7 @@ static bool put_configuration(struct taking *t)
                 return fail(
                         t,
                         "haven " HAVEN_VERSION
-                        " on the joining machine rejects the configuration; is it older than haven on %s?",
+                        " on the joining machine rejects the configuration; is it an older version than haven on %s?",
                         t->parcel->from);
         return true;
 }
@@ -181,8 +181,8 @@ static enum cli_status take(const struct join_message *m, int fd)
         struct taking t = {.parcel = &p};
 
         if (join_parcel_decode(m->bytes, m->n, &p) != 0)
-                return cli_fail("cannot decode the received data; haven on this machine may be older than "
-                                "on the inviting node");
+                return cli_fail(
+                        "cannot decode the received data; haven on this machine might be an older version than on the inviting node");
         bool good = put_configuration(&t) && put_key(&t) && forget_other_cluster(&t) && check(&t);
         if (!good)
                 places_undo(&t.places);

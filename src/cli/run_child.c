@@ -47,9 +47,10 @@ static bool may_start(const struct run *r, const char *directory)
         if (!is_still_held(r))
                 return false;
         if (confined == RUN_UNCONFINED)
-                cli_fail("warning: %s. If this haven process is killed or suspended, %s can keep running "
-                         "while another node runs it too",
-                         why, program);
+                cli_fail(
+                        "warning: %s. If this haven process is killed or suspended, %s might keep running while "
+                        "another node runs the same command",
+                        why, program);
         return true;
 }
 
