@@ -105,7 +105,8 @@ static void draft_timing(struct hb *h, struct item *cluster)
         if (dead < 3 * heartbeat) {
                 dead = 3 * heartbeat;
                 remark(im, REMARK_OTHER, at, NULL,
-                       "deadtime: %s is used instead, because haven requires at least three heartbeat intervals (five are recommended); shorten keepalive for a shorter timeout",
+                       "deadtime: %s is used instead, because haven requires at least three heartbeat intervals "
+                       "(five are recommended); to get a shorter failure timeout, decrease keepalive",
                        time_text(im, dead));
         }
         if (dead > 300LL * SECOND) {
@@ -125,7 +126,8 @@ static void draft_timing(struct hb *h, struct item *cluster)
                 item_set(im, cluster, "port", "%s", directive_word(port, 1));
         if (alive || silent)
                 remark(im, REMARK_OTHER, at, NULL,
-                       "keepalive and deadtime became 'heartbeat' and 'dead'; if you remove both settings, failover begins after half a second");
+                       "keepalive and deadtime became 'heartbeat' and 'dead'; if you remove both settings, "
+                       "haven's defaults apply and failover begins after half a second");
 }
 
 static void collect_nodes(struct hb *h)
@@ -187,7 +189,8 @@ static void draft_ping(struct hb *h)
                                         arbiter = item_section(im, NULL, "arbiter", "ping");
                                         arbiter->comment = d->comment;
                                         remark(im, REMARK_OTHER, d->at, arbiter,
-                                               "%s became 'arbiter ping': a node that reaches the target may continue alone%s",
+                                               "%s became 'arbiter ping': a node that can reach the ping target "
+                                               "keeps running groups without the other node%s",
                                                words[i], gives_away);
                                 }
                                 if (arbiter)
@@ -237,14 +240,16 @@ static void report_protection(struct hb *h)
                      stonith = per_host || strcmp(word, "stonith") == 0;
                 if (stonith)
                         remark(h->im, REMARK_UNSAFE, d->at, NULL,
-                               "%s: the plug-in %.60s is not imported, so failed nodes are no longer fenced; write a 'fence' section with an "
+                               "%s: the plug-in %.60s is not imported, so failed nodes are no longer fenced; "
+                               "write a 'fence' section with an "
                                "agent of the package fence-agents, and %s",
                                word, directive_word(d, 1 + per_host),
                                h->node_count == 2 ? "use 'arbiter fence'"
                                                   : "set 'exclusive = data' in the groups");
                 else if (strcmp(word, "quorum_server") == 0)
                         remark(h->im, REMARK_UNSAFE, d->at, NULL,
-                               "quorum_server is not imported, so a network partition can cause groups to run twice; use 'arbiter witness'");
+                               "quorum_server is not imported, so a network partition can cause a group to run "
+                               "on both sides (split brain); use 'arbiter witness'");
                 else
                         continue;
                 d->used = h->protected = true;
@@ -302,7 +307,8 @@ void import_heartbeat(struct import *im, int count, char *const *word)
         report_protection(&h);
         if (crm && !is_no(directive_word(crm, 1)))
                 remark(im, REMARK_UNSAFE, crm->at, NULL,
-                       "no resources were imported, because Pacemaker manages them and haresources is not used; run 'haven import pacemaker'");
+                       "no resources were imported, because Pacemaker manages them and haresources is not used; "
+                       "run 'haven import pacemaker'");
         else
                 hb_groups(&h, arena_format(&im->arena, "%s/haresources", directory));
         remark(im, REMARK_OTHER, (struct place){keys, 0}, NULL,

@@ -79,7 +79,7 @@ static void draft_address(struct line *l, const char *text)
                        address);
         if (network)
                 remark(im, REMARK_OTHER, l->d->at, a,
-                       "address %s has no prefix length; the one of this machine's network on %s is used: /%d",
+                       "address %s has no prefix length; the prefix length of this machine's network on %s is used: /%d",
                        address, network->device, network->bits);
         else if (strcmp(prefix, "PREFIX") == 0)
                 remark(im, REMARK_WRITE, l->d->at, a,
@@ -315,7 +315,8 @@ static void draft_group(struct hb *h, struct directive *d)
                 draft_resource(&l, d->word[w]);
         if (l.disk) /* it is exclusive by itself, and must never be twice */
                 remark(h->im, REMARK_WRITE, d->at, l.group,
-                       "group %s mounts a shared disk, and haven does not allow a network partition to mount it on both nodes; add a witness or fence devices if 'haven check' requires them",
+                       "group %s mounts a shared disk, and haven does not allow a network partition to result "
+                       "in two nodes mounting it; add a witness or fence devices if 'haven check' requires them",
                        l.group->title);
         else if (l.data) {
                 struct item settings = {.section = true};
@@ -325,7 +326,8 @@ static void draft_group(struct hb *h, struct directive *d)
                 item_insert(l.group, after, &settings);
                 if (!h->protected)
                         remark(h->im, REMARK_OTHER, d->at, l.group,
-                               "group %s has 'accept-split = yes': as with heartbeat, a network partition can cause both nodes to write its data (split brain); add fence devices or a witness to prevent that",
+                               "group %s has 'accept-split = yes': as with heartbeat, a network partition can "
+                               "cause both nodes to write its data (split brain); add fence devices or a witness to prevent that",
                                l.group->title);
         }
 }

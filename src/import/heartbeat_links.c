@@ -96,7 +96,8 @@ static void find_addresses(struct hb *h, struct medium *m, bool is_first)
                 const struct machine_address *network = machine_network(h->im, ip);
                 if (on_device && (!network || strcmp(network->device, m->device) != 0))
                         remark(h->im, REMARK_WRITE, m->at, NULL,
-                               "address %s of node %s comes from /etc/hosts and is not on the network of %.50s; replace it with the node's address on that link",
+                               "address %s of node %s comes from /etc/hosts and is not on the network of %.50s; "
+                               "replace it with the node's address on that link",
                                m->address[n], h->node[n], m->device);
         }
 }
@@ -143,7 +144,8 @@ void hb_links(struct hb *h)
                         continue;
                 if (!is_complete(h, more)) {
                         remark(h->im, REMARK_LEFT, more->at, NULL,
-                               "the link over %.50s: its addresses are unknown; append each node's address on it to the node's list, as in address = {10.0.0.1, 192.168.7.1}",
+                               "the link over %.50s: its addresses are unknown; in each node section, append "
+                               "the node's address on that link to the list, as in address = {10.0.0.1, 192.168.7.1}",
                                more->device);
                         continue;
                 }

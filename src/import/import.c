@@ -187,7 +187,7 @@ const char *import_node_name(struct import *im, const char *host, struct place a
 
         if (!config_is_host(name, host))
                 remark(im, REMARK_OTHER, at, NULL,
-                       "node %.100s is renamed to %s, which does not match its host name; start havend there with '--node %s'",
+                       "node %.100s is renamed to %s, which does not match its host name; start havend on that node with '--node %s'",
                        host, name, name);
         return name;
 }

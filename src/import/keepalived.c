@@ -160,7 +160,8 @@ static void draft_timing(struct ka *k, struct item *cluster)
         item_set(k->im, cluster, "dead", "%s",
                  ka_time_text(k->im, dead > 300LL * SECOND ? 300LL * SECOND : dead));
         remark(k->im, REMARK_OTHER, said->at, cluster,
-               "advert_int became 'heartbeat' and 'dead', including VRRP's skew time; if you remove both settings, failover begins after half a second");
+               "advert_int became 'heartbeat' and 'dead', including VRRP's skew time; if you remove both "
+               "settings, haven's defaults apply and failover begins after half a second");
 }
 
 static bool is_sample(const char *address)
@@ -194,7 +195,8 @@ static void draft_mail(struct ka *k)
                                 alert = item_section(im, NULL, "alert", "mail");
                                 alert->comment = to->comment;
                                 remark(im, REMARK_OTHER, to->at, alert,
-                                       "notification_email became 'alert mail', which reports all events; use 'on' to select some");
+                                       "notification_email became 'alert mail', which reports all events; to "
+                                       "report only some events, list them in the 'on' setting");
                         }
                         if (!names_find(&told, address))
                                 item_add(im, alert, "to", address);
@@ -213,7 +215,8 @@ static void draft_mail(struct ka *k)
 
 static const struct reason reasons[] = {
         {"smtp_connect_timeout", NULL},
-        {"smtp_alert", "'alert mail' applies to all groups; use 'for' to select some"},
+        {"smtp_alert",
+         "'alert mail' applies to all groups; to limit it to some groups, list them in the 'for' setting"},
         {"smtp_helo_name", "haven uses the sender's host name in the SMTP greeting"},
         {"router_id", NULL},
         {"authentication",
@@ -230,9 +233,9 @@ static const struct reason reasons[] = {
         {"vrrp_garp_interval", NULL},
         {"vrrp_gna_interval", NULL},
         {"vrrp_garp_master_refresh",
-         "use 'verify' in an address to confirm that other hosts have learned its location"},
+         "set 'verify' in an address section to confirm that other hosts have learned which node holds the virtual IP"},
         {"garp_master_refresh",
-         "use 'verify' in an address to confirm that other hosts have learned its location"},
+         "set 'verify' in an address section to confirm that other hosts have learned which node holds the virtual IP"},
         {"garp_master_delay", NULL},
         {"garp_master_repeat", NULL},
         {"garp_lower_prio_repeat", NULL},
@@ -258,7 +261,7 @@ static const struct reason reasons[] = {
         {"delay", NULL},
         {"helo_name", NULL},
         {"garp_master_refresh_repeat", NULL},
-        {"alpha", "haven uses a real server until a check reports it down"},
+        {"alpha", "haven sends connections to a real server until a check reports it down"},
         {"omega",
          "a director keeps its table after its group has moved, so that established connections continue"},
         {"quorum_up", "use 'alert exec' to run a program on failure and on recovery"},
@@ -282,8 +285,10 @@ static const struct reason reasons[] = {
         {"notify_fifo", "use 'haven events -f --json', which prints each event as it occurs"},
         {"vrrp_notify_fifo", "use 'haven events -f --json', which prints each event as it occurs"},
         {"track_file", "use a 'check command' that reads the file"},
-        {"bfd_instance", "for fast failure detection, set 'heartbeat' and 'dead' to short times"},
-        {"track_bfd", "for fast failure detection, set 'heartbeat' and 'dead' to short times"},
+        {"bfd_instance",
+         "for fast failure detection, decrease the heartbeat interval (setting 'heartbeat') and the failure timeout (setting 'dead')"},
+        {"track_bfd",
+         "for fast failure detection, decrease the heartbeat interval (setting 'heartbeat') and the failure timeout (setting 'dead')"},
         {"vrrp_priority", NULL},
         {"checker_priority", NULL},
         {"vrrp_rt_priority", NULL},

@@ -207,7 +207,8 @@ static void draft_misc(struct lvs *l, struct item *in, struct directive *real, s
                "MISC_CHECK: haven runs the command as the unprivileged user haven (or nobody)");
         if (dynamic)
                 remark(im, REMARK_LEFT, dynamic->at, check,
-                       "misc_dynamic: haven treats an exit status of 2 or more as a failure; with 'weight = yes', the first line of output sets the weight, such as 75%%");
+                       "misc_dynamic: haven treats an exit status of 2 or more as a failure; with 'weight = "
+                       "yes', the first line of output sets the weight, such as 75%%");
 }
 
 static const struct {
@@ -236,7 +237,8 @@ static struct item *draft_pool(struct lvs *l, struct directive *real)
                 return pool;
         if (l->pool_count == sizeof(l->pool) / sizeof(l->pool[0])) {
                 remark(im, REMARK_LEFT, real->at, NULL,
-                       "the checks of this real server: a virtual server can have at most %zu different sets of checks, so those of the first real server are used",
+                       "the checks of this real server: a virtual server can have at most %zu different sets of "
+                       "checks, so the checks of the first real server are used instead",
                        l->pool_count);
                 return l->pool[0];
         }
@@ -528,7 +530,8 @@ void ka_lvs(struct ka *k)
                         if (before) {
                                 if (!same(before->first, d->first))
                                         remark(k->im, REMARK_LEFT, d->at, NULL,
-                                               "this definition of virtual_server %.100s: it differs from the one at %.200s:%d, which is used",
+                                               "this definition of virtual_server %.100s: it differs from the "
+                                               "definition at %.200s:%d, which is used instead",
                                                directive_text(k->im, d), before->at.file, before->at.line);
                                 directive_use_all(d);
                                 continue;

@@ -104,7 +104,8 @@ static void take_routes(struct ka *k, struct directive *in, const char *word, co
                                 continue;
                         if (strcmp(said, "or") == 0)
                                 remark(k->im, REMARK_WRITE, d->at, NULL,
-                                       "ip(8) does not accept 'or' in a route; rewrite the route in the group's script with 'nexthop via ADDRESS' for each gateway");
+                                       "ip(8) does not accept 'or' in a route; rewrite the route in the group's "
+                                       "script with 'nexthop via ADDRESS' for each gateway");
                         bool plain = !strpbrk(said, "|&;<>()$`*?[]{}~#'\"\\ ");
                         six = strchr(said, ':') ? " -6" : six;
                         grow_text(&text, " %s", plain ? said : shell_quote(k->im, said));
@@ -147,7 +148,8 @@ static void compare(struct ka *k, const struct steps *a, const struct steps *b, 
         for (int i = 0; i < 4; i += 2)
                 if (b->at.file && strcmp(at[i] ? at[i] : "", at[i + 1] ? at[i + 1] : "") != 0) {
                         remark(k->im, REMARK_LEFT, b->at, NULL,
-                               "the routes or rules of %.100s on this node: they differ from those on the first node, which are used on all nodes",
+                               "the routes or rules of %.100s on this node: they differ from those on the first "
+                               "node, and haven uses the first node's version on all nodes",
                                name);
                         return;
                 }
@@ -223,7 +225,8 @@ static void draft_told(struct ka *k, struct ka_group *g)
                         first = t;
                 else if (t.at.file && strcmp(first.text.text, t.text.text) != 0)
                         remark(k->im, REMARK_LEFT, t.at, NULL,
-                               "the notify scripts of %.100s on this node: they differ from those on the first node, which are used on all nodes",
+                               "the notify scripts of %.100s on this node: they differ from those on the first "
+                               "node, and haven uses the first node's scripts on all nodes",
                                g->name);
         }
         if (!first.at.file)
@@ -239,7 +242,8 @@ static void draft_told(struct ka *k, struct ka_group *g)
                 item_set(k->im, g->item, "notify", "/bin/sh -c %s notify",
                          shell_quote(k->im, first.text.text));
         remark(k->im, REMARK_OTHER, first.at, g->item,
-               "notify scripts are called as in keepalived; if one starts a service, define a 'service' in the group instead, so that haven detects its failure");
+               "notify scripts are called as in keepalived; if a script starts a service, define a 'service' in "
+               "the group instead, so that haven detects when the service fails");
 }
 
 void ka_notify(struct ka *k)
@@ -256,7 +260,8 @@ void ka_prefer(struct ka *k)
                 const struct item *failback = g->item ? item_find(g->item, "failback") : NULL;
                 if (g->weighs && failback && strcmp(failback->value->text, "manual") == 0)
                         remark(k->im, REMARK_OTHER, g->at, g->item,
-                               "nopreempt with weight: as in keepalived, a failing script does not move the group while the master is running; set 'failback = auto' to change that");
+                               "nopreempt with weight: as in keepalived, a failing script does not move the "
+                               "group while the master is running; set 'failback = auto' to change that");
                 for (int at = 0; g->counts && at < g->node_count; at++) {
                         int n = g->order[at];
                         item_add(k->im, g->item, "preference",

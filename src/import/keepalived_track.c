@@ -104,7 +104,8 @@ static void draft_script(struct ka *k, struct item *in, struct directive *d)
         draft_rhythm(k, check, d);
         if (!program && !is_port)
                 remark(k->im, REMARK_OTHER, script ? script->at : d->at, check,
-                       "script: haven runs checks as the unprivileged user haven (or nobody)%s%.50s; test this one with 'haven checks --try'",
+                       "script: haven runs checks as the unprivileged user haven (or nobody)%s%.50s; test this "
+                       "check with 'haven checks --try'",
                        user ? ", not as " : "", user ? directive_word(user, 1) : "");
         if (init_fail)
                 remark(k->im, REMARK_LEFT, init_fail->at, NULL,
@@ -246,7 +247,8 @@ static void draft(struct ka *k, struct tracked *what)
                         item_set(k->im, k->node[n].item->last, "penalty", "%d", what->penalty[n]);
                 if (what->groups[n] < k->group_count[n])
                         remark(k->im, REMARK_OTHER, what->of[n]->at, NULL,
-                               "%.100s is tracked by only some instances on node %s; in haven, it applies to all groups of that node",
+                               "%.100s is tracked by only some instances on node %s; in haven, the check "
+                               "applies to all groups of that node",
                                what->name, k->node[n].name);
         }
 }

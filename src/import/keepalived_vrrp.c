@@ -141,7 +141,8 @@ static void order_nodes(struct ka *k, const struct ka_instance *i)
         }
         if (g->node_count > 1 && g->priority[g->order[0]] == g->priority[g->order[1]])
                 remark(k->im, REMARK_OTHER, i->of[g->order[0]]->at, NULL,
-                       "%.100s has the same priority on %s and %s; keepalived then prefers the higher IP address, whereas haven follows the order of 'nodes'",
+                       "%.100s has the same priority on %s and %s; keepalived then prefers the higher IP "
+                       "address, whereas haven follows the order of 'nodes'",
                        i->name, k->node[g->order[0]].name, k->node[g->order[1]].name);
 }
 
@@ -187,7 +188,8 @@ static void join_failback(struct ka *k, const struct ka_instance *i)
                 directive_use(i->of[n], "preempt_delay");
                 if (d && !stays)
                         remark(k->im, REMARK_LEFT, d->at, NULL,
-                               "nopreempt of instance %.100s only: all instances of %.100s fail back together, as configured for the first one",
+                               "nopreempt of instance %.100s only: all instances of %.100s fail back together, "
+                               "as configured for the first instance",
                                i->name, i->group->name);
         }
 }
@@ -243,7 +245,8 @@ static const char *device_of(struct ka *k, const struct ka_instance *i)
                 const struct directive *d = directive_use(i->of[n], "interface");
                 if (d && device && strcmp(device, directive_word(d, 1)) != 0) {
                         remark(k->im, REMARK_OTHER, d->at, NULL,
-                               "interface %.50s is called %.50s on another node, so 'device' is not set; each node uses the interface that has an address in the same network",
+                               "interface %.50s is called %.50s on another node, so 'device' is not set; each "
+                               "node uses the interface that has an address in the same network",
                                directive_word(d, 1), device);
                         return NULL;
                 }

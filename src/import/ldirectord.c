@@ -248,7 +248,8 @@ static void draft_addresses(struct ld *l, struct item *group, struct names *done
                                  "device", "%s", network->device);
                 else
                         remark(l->im, REMARK_OTHER, (struct place){l->path, f->line}, group,
-                               "the file does not say which node holds %s; to make it a virtual IP, add to the group: address %s/24 { }",
+                               "the file does not say which node holds %s; to make that address a virtual IP, "
+                               "add this line to the group: address %s/24 { }",
                                name, name);
         }
 }
@@ -302,7 +303,9 @@ void import_ldirectord(struct import *im, int count, char *const *word)
         for (int i = 0; i < count && !im->failed; i++)
                 read_file(im, word[i], group, &done);
         remark(im, REMARK_OTHER, (struct place){word[0], 0}, NULL,
-               "haven uses a real server until a check reports it down, whereas ldirectord waits until a check reports it up");
+               "haven sends connections to a real server until a check reports it down, whereas ldirectord "
+               "waits until a check reports it up");
         remark(im, REMARK_OTHER, (struct place){word[0], 0}, NULL,
-               "this machine is the only node of the group; add the other load balancer to 'nodes', or copy the group into your haven.conf");
+               "this machine is the only node of the group; add the other load balancer to 'nodes', or copy the "
+               "group into your haven.conf");
 }

@@ -43,7 +43,8 @@ static const char *draft_hosts(struct mon *m, struct item *watch, const struct d
         group->used = true;
         if (mon_is_local(d)) {
                 remark(m->im, REMARK_OTHER, d->at, watch,
-                       "watch %.100s: no monitor is given the hosts of its hostgroup, so its only host is localhost",
+                       "watch %.100s: no monitor receives the hosts of the hostgroup as arguments, so the only "
+                       "host of the watch is localhost",
                        directive_word(d, 1));
                 item_add(m->im, watch, "hosts", "localhost");
                 return NULL;

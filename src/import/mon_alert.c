@@ -48,7 +48,8 @@ static struct item *find_alert(struct mon *m, const struct directive *d, const s
                        "alert exit=...: haven sends the alert regardless of the monitor's exit status");
         if (events & 1 && !t->every)
                 remark(m->im, REMARK_OTHER, d->at, NULL,
-                       "without alertevery, mon alerts after every failed run, whereas haven alerts once; set 'every' in the alert to repeat it");
+                       "without alertevery, mon alerts after every failed run, whereas haven alerts once; set "
+                       "'every' in the alert section to repeat the alert");
         grow_text(&key, "%u;%s;%s;%s", events, t->period ? t->period : "", t->after ? t->after : "",
                   t->every ? t->every : "");
         for (size_t w = from; w < d->count; w++)

@@ -186,7 +186,8 @@ static void draft_ping(struct pcm *p, struct directive *e)
         }
         if (count)
                 remark(p->im, REMARK_OTHER, e->at, NULL,
-                       "resource %s became a 'check icmp' of each node for each host; all groups leave a node that cannot reach one of the hosts",
+                       "resource %s became a 'check icmp' of each node for each host; all groups leave a node "
+                       "that cannot reach one of the hosts",
                        id);
         else
                 pcm_explain(p, e, "it has no host_list");
@@ -411,5 +412,6 @@ void import_pacemaker(struct import *im, int count, char *const *word)
         directive_report(im, p.root, reasons);
         pcm_audit(&p);
         remark(im, REMARK_OTHER, (struct place){path, 0}, NULL,
-               "the timeouts of corosync.conf are not imported; haven declares a node offline after half a second without heartbeats (see 'dead')");
+               "the timeouts of corosync.conf are not imported; haven declares a node offline after half a "
+               "second without heartbeats (see the setting 'dead')");
 }

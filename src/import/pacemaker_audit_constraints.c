@@ -116,7 +116,8 @@ static bool together_holds(struct audit *a, const struct directive *e, const str
             !starts_before(a, with->place, rsc->place))
                 return false;
         remark(a->im, REMARK_OTHER, e->at, NULL,
-               "colocation %.200s: group %s starts on a node only after group %s runs there, but is not stopped if that group fails later",
+               "colocation %.200s: group %s starts on a node only after group %s runs there, but the first "
+               "group is not stopped if the second group fails later",
                element_get(e, "id"), g->item->title, other->item->title);
         return true;
 }
@@ -204,9 +205,9 @@ static enum loss audit_pair(struct audit *a, const struct directive *e, const st
             : score < 0 ? apart_holds(e, x, y)
                         : together_holds(a, e, same_set ? y : x, same_set ? x : y))
                 return LOSS_NONE;
-        *ret_why =
-                arena_format(&a->im->arena, "the new configuration does not enforce it for %.200s and %.200s",
-                             x->id, y->id);
+        *ret_why = arena_format(
+                &a->im->arena, "the new configuration does not enforce this constraint for %.200s and %.200s",
+                x->id, y->id);
         return loss;
 }
 
@@ -286,7 +287,7 @@ static void audit_location(struct audit *a, const struct directive *e)
         if (worst != LOSS_NONE || pcm_explanation(a->p, e))
                 audit_report(a, worst == LOSS_UNSAFE, "location", e,
                              place->missing ? "its resource is not in the new configuration"
-                             : place->group ? "the new configuration does not enforce it"
+                             : place->group ? "the new configuration does not enforce this constraint"
                                             : "haven uses fence devices and ping checks on every node");
 }
 
@@ -301,5 +302,5 @@ void audit_constraints(struct audit *a)
                 else if (element_is(e, "rsc_ticket"))
                         audit_report(
                                 a, true, "ticket constraint", e,
-                                "haven has no tickets, so its resources can run at several sites at once");
+                                "haven has no tickets, so the resources of this constraint can run at several sites at once");
 }

@@ -47,7 +47,8 @@ static void audit_device(const struct audit *a, const struct directive *e, bool 
                              "it is missing from the new configuration");
         else if (strcmp(type, "fence_scsi") == 0 || strcmp(type, "fence_mpath") == 0)
                 remark(a->im, REMARK_UNSAFE, e->at, NULL,
-                       "fence device %.200s: %s protects a disk only if each node has registered its key by unfencing, which haven does not do; "
+                       "fence device %.200s: %s protects a disk only if each node has registered its key by "
+                       "unfencing, which haven does not do; "
                        "use a 'filesystem' section with 'guard = reservation' (see haven-filesystem(5)), or a power fence device",
                        element_get(e, "id"), type);
 }
@@ -71,7 +72,8 @@ static void audit_level(const struct audit *a, const struct directive *level)
                 char *copy = arena_format(&a->im->arena, "%s", devices), *save = NULL;
                 if (matches < 0) {
                         remark(a->im, REMARK_UNSAFE, level->at, NULL,
-                               "fencing level %.10s (%.200s) is not imported: its target is a node attribute or an unsupported pattern; set 'level' in the 'fence' sections",
+                               "fencing level %.10s (%.200s) is not imported: its target is a node attribute or "
+                               "an unsupported pattern; set 'level' in the 'fence' sections",
                                index, devices);
                         return;
                 }
@@ -122,7 +124,7 @@ static void audit_coverage(const struct audit *a)
         for (int n = 0; n < p->node_count; n++)
                 if (!is_fenced(a, n, NULL, NULL)) {
                         remark(a->im, REMARK_UNSAFE, p->at, NULL,
-                               "the original uses fencing, but no fence device of the new configuration can fence node %s%s",
+                               "the original configuration uses fencing, but no fence device of the new configuration can fence node %s%s",
                                p->node[n],
                                p->node_count == 2 && !arbiter
                                        ? "; add 'fence' sections for both nodes, and 'arbiter fence'"
@@ -146,10 +148,12 @@ static void audit_quorum(const struct audit *a)
                 return;
         if (p->quorum_device.file)
                 remark(a->im, REMARK_UNSAFE, p->quorum_device, NULL,
-                       "the quorum device is not imported, so a network partition can cause groups to run twice; add 'arbiter witness'");
+                       "the quorum device is not imported, so a network partition can cause a group to run on "
+                       "both sides (split brain); add 'arbiter witness'");
         else if (p->node_count > 2)
                 remark(a->im, REMARK_UNSAFE, p->at, NULL,
-                       "if the %d nodes split into equal halves, Pacemaker stops all resources, but haven can run groups twice; add an arbiter, such as 'arbiter witness'",
+                       "if the %d nodes split into equal halves, Pacemaker stops all resources, but haven can "
+                       "run a group in both halves (split brain); add an arbiter, such as 'arbiter witness'",
                        p->node_count);
 }
 
@@ -168,13 +172,14 @@ void audit_fencing(struct audit *a)
                         audit_level(a, e);
                 } else if (element_is(e, "fencing-level")) {
                         remark(a->im, REMARK_LEFT, e->at, NULL,
-                               "fencing topology: fencing is disabled in the original");
+                               "fencing topology: fencing is disabled in the original configuration");
                 } else if (element_is(e, "op") && enabled) {
                         audit_on_fail(a, e);
                 }
         if (watchdog && (watchdog[0] == '-' || pcm_time(a->im, watchdog)))
                 remark(a->im, enabled ? REMARK_UNSAFE : REMARK_LEFT, p->at, NULL,
-                       "watchdog fencing (stonith-watchdog-timeout = %.30s) is not imported, because sbd does not work without Pacemaker; add a "
+                       "watchdog fencing (stonith-watchdog-timeout = %.30s) is not imported, because sbd does "
+                       "not work without Pacemaker; add a "
                        "'watchdog' section, and set 'exclusive = data' in the groups",
                        watchdog);
         if (p->node_count < 2)
@@ -188,6 +193,7 @@ void audit_fencing(struct audit *a)
         }
         if (enabled)
                 remark(a->im, REMARK_OTHER, p->at, NULL,
-                       "the file has no fence device and does not disable fencing, so Pacemaker would start no resources; haven runs them without fencing");
+                       "the file has no fence device and does not disable fencing, so Pacemaker would start no "
+                       "resources; haven runs them without fencing");
         audit_quorum(a);
 }

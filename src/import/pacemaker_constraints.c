@@ -93,7 +93,7 @@ static const char *order_obstacle(const struct directive *e, struct side a, stru
 static const char *colocation_obstacle(const struct directive *e, double score, struct side a, struct side b)
 {
         if (!isinf(score))
-                return "'with' and 'apart' are always mandatory, and this constraint has a finite score";
+                return "this constraint has a finite score, but haven's 'with' and 'apart' are always mandatory";
         if (pcm_role_is_unpromoted(a.qualifier) || pcm_role_is_unpromoted(b.qualifier))
                 return "haven cannot place a group relative to an unpromoted instance";
         if (a.unit->everywhere || (score < 0 && b.unit->everywhere))
@@ -158,11 +158,12 @@ static void take_order(struct pcm *p, const struct directive *e, const struct di
         add_name(p, then, "after", first->title);
         if (*kind ? strcasecmp(kind, "Mandatory") != 0 : score_of(e) <= 0)
                 remark(p->im, REMARK_OTHER, e->at, then,
-                       "order %.100s is optional, but with 'after', group %s always waits for group %s",
+                       "order %.100s is optional, but it became 'after', so group %s always waits for group %s",
                        element_get(e, "id"), then->title, first->title);
         else
                 remark(p->im, REMARK_OTHER, e->at, NULL,
-                       "mandatory orders became 'after', which orders starts and stops; unlike Pacemaker, haven does not restart a group when a group that it starts after is restarted");
+                       "mandatory orders became 'after', which controls only the order in which groups start "
+                       "and stop; unlike Pacemaker, haven does not restart the later group when the earlier group is restarted");
 }
 
 static void take_colocation(struct pcm *p, const struct directive *e, const struct directive *scored,

@@ -139,7 +139,8 @@ static bool find_targets(struct pcm *p, struct device *d, const struct pcm_unit 
                 if (u->score[n] < 0) {
                         d->plug[n] = p->uname[n];
                         remark(p->im, REMARK_OTHER, d->e->at, NULL,
-                               "fence device %s has no host list; it is assumed to fence node %s, because a location constraint keeps it away from that node",
+                               "fence device %s has no host list; it is assumed to fence node %s, because a "
+                               "location constraint keeps the device away from that node",
                                d->id, p->node[n]);
                         return true;
                 }
@@ -160,7 +161,7 @@ static void assign_levels(struct pcm *p, struct device *d, int last_level[static
                         remark(p->im, REMARK_LEFT, d->e->at, NULL, "fence device %s for node %s: %s", d->id,
                                p->node[n],
                                defined ? "the fencing topology of that node does not use it"
-                                       : "the node already has nine fence devices");
+                                       : "the node already has nine fence devices, which is the maximum");
         }
 }
 
@@ -266,7 +267,8 @@ static void draft_parameter(struct pcm *p, struct item *f, const struct device *
                 remark(p->im, REMARK_LEFT, pair->at, NULL, "parameter %.60s of fence device %s: %s", name,
                        d->id,
                        strstr(name, "delay")
-                               ? "haven staggers fencing by itself; see 'delay' in a 'fence' section"
+                               ? "haven automatically delays fencing so that two nodes do not fence each other "
+                                 "at once; see 'delay' in a 'fence' section"
                        : action || ends_with(name, "_action")
                                ? "haven always calls the agent with 'off' and 'status', and for a reboot with 'on'"
                                : "haven has no equivalent");
@@ -389,12 +391,15 @@ void pcm_fences(struct pcm *p)
                 return;
         if (p->node_count == 2)
                 remark(p->im, REMARK_OTHER, p->at, item_section(p->im, NULL, "arbiter", "fence"),
-                       "fencing of a two-node cluster became 'arbiter fence': when a node stops responding, all groups stop until it has been fenced");
+                       "fencing of a two-node cluster became 'arbiter fence': when a node stops responding, all "
+                       "groups stop until it has been fenced");
         else if (p->node_count > 2)
                 remark(p->im, REMARK_OTHER, p->at, NULL,
-                       "haven fences a failed node only if it may hold a group with 'exclusive = data', so the imported groups have that setting%s",
+                       "haven fences a failed node only if that node might still be running a group with "
+                       "'exclusive = data', so the imported groups have that setting%s",
                        p->node_count % 2 ? ", except those that contain only virtual IPs"
                                          : "; with an even number of nodes, also add a witness");
         remark(p->im, REMARK_OTHER, p->at, NULL,
-               "Pacemaker fences a node on which a resource fails to stop; haven blocks the group instead, unless it has 'on-stop-failure = reset'");
+               "Pacemaker fences a node on which a resource fails to stop; haven blocks the group instead, "
+               "unless the group has 'on-stop-failure = reset'");
 }

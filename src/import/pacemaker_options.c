@@ -180,7 +180,7 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
         }
         if (is_listed(name, "is-managed is_managed maintenance"))
                 return (name[0] == 'm' ? pcm_is_true(value) : pcm_is_false(value))
-                               ? "haven manages every resource; 'haven maintenance on' suspends that for the whole cluster"
+                               ? "haven manages every resource; 'haven maintenance on' suspends resource management for the whole cluster"
                                : NULL;
         if (is_listed(name, "allow-migrate allow_migrate"))
                 return pcm_is_true(value)
@@ -223,7 +223,7 @@ static void report_pair(struct pcm *p, const struct directive *pair)
                         advice = meta_advice(p, owner, name, value);
                 else if (element_is_set(owner)) /* the value may be a secret */
                         remark(p->im, REMARK_LEFT, pair->at, NULL,
-                               "parameter %.60s%s: its members do not inherit it; set it in each resource",
+                               "parameter %.60s%s: the member resources do not inherit the parameter; set it in each resource",
                                name, of);
         }
         if (advice)

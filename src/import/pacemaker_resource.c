@@ -19,7 +19,8 @@ static void report_parameters(struct pcm *p, const struct item *r, struct direct
                                 k++;
                         if (*name && !*k && !pcm_is_legacy_meta(name))
                                 remark(p->im, REMARK_LEFT, pair->at, r,
-                                       "parameter %.60s of resource %.100s: haven's '%s' has no such setting; if you need it, use ocf { agent = heartbeat:%s } instead",
+                                       "parameter %.60s of resource %.100s: haven's '%s' has no such setting; "
+                                       "if you need it, use ocf { agent = heartbeat:%s } instead",
                                        name, element_get(e, "id"), r->word, element_get(e, "type"));
                 }
 }
@@ -68,7 +69,8 @@ static void draft_on_fail(struct pcm *p, struct item *group, const struct direct
                 pcm_group_set(p, group, "on-stop-failure", "reset", false);
         else
                 remark(p->im, REMARK_LEFT, op->at, NULL,
-                       "on-fail = %.30s of resource %.100s: haven restarts a failed resource (see 'restart') and then fails the group over; "
+                       "on-fail = %.30s of resource %.100s: haven restarts a failed resource (see 'restart') "
+                       "and then fails the group over; "
                        "'on-stop-failure' sets the action after a failed stop",
                        action, element_get(e, "id"));
 }
@@ -137,7 +139,8 @@ static void draft_agent(struct pcm *p, struct item *group, struct directive *e, 
                         if (secret_is_named(name)) {
                                 p->im->secret = true;
                                 remark(p->im, REMARK_OTHER, pair->at, r,
-                                       "parameter %.60s of resource %.100s is a secret and was copied; keep the new file readable only by root (mode 600)",
+                                       "parameter %.60s of resource %.100s is a secret and was copied; keep the "
+                                       "new file readable only by root (mode 600)",
                                        name, element_get(e, "id"));
                         }
                 }
@@ -145,7 +148,7 @@ static void draft_agent(struct pcm *p, struct item *group, struct directive *e, 
         *ret_data |= owns_data(p->im, agent, element_parameter(e, "fstype"));
         if (strcmp(element_get(e, "provider"), "pacemaker") == 0)
                 remark(p->im, REMARK_OTHER, e->at, r,
-                       "agent %s is part of Pacemaker and may not work unless Pacemaker is running", agent);
+                       "agent %s is part of Pacemaker and might not work unless Pacemaker is running", agent);
 }
 
 /* What is on a disk that DRBD copies is mounted by haven itself. */
