@@ -20,8 +20,7 @@ static const char *const place_texts[] = {
         [PLACE_COPY] = "its copy of the data is not in sync",
         [PLACE_LOOKING] = "has not reported the state of its data yet",
         [PLACE_ENDED] = "the database server has just exited on that node",
-        [PLACE_EARLIER] = "waiting until all nodes are upgraded to a release that supports replicated "
-                          "data",
+        [PLACE_EARLIER] = "waiting until all nodes run a release that supports replicated data",
 };
 
 static const char *const reason_texts[] = {

@@ -46,7 +46,7 @@ def test_an_own_address_that_is_not_there_is_named(pair):
         return next(n["text"] for n in c["beta"].status()["nodes"] if n["self"])
 
     assert own_text() == ""
-    for what, text in ("del", "no interface has 10.77.1.2, its own address"), ("add", ""):
+    for what, text in ("del", "no interface has this node's heartbeat address 10.77.1.2"), ("add", ""):
         beta.run("ip", "addr", what, "10.77.1.2/24", "dev", "back")
         wait_for(lambda text=text: own_text() == text, 10, lambda text=text: "%r, not %r" % (text, own_text()))
 

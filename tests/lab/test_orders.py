@@ -249,7 +249,7 @@ def test_explain_and_events_tell_why(pair):
 
 def timeline(node, *words, silent=()):
     done = node.haven("events", "--all", "--json", *words)
-    assert [line.split()[1] for line in done.stderr.splitlines()] == list(silent), done.stderr
+    assert [line.split(":")[1].split()[-1] for line in done.stderr.splitlines()] == list(silent), done.stderr
     events = [json.loads(line) for line in done.stdout.splitlines()]
     assert [e["wall_us"] for e in events] == sorted(e["wall_us"] for e in events)
     return events

@@ -31,8 +31,8 @@ def test_what_comes_late_makes_dead_longer(pair):
     wait_for(is_longer, 30, lambda: "dead is longer; now: %s" % speeds(c), pause=0.3)
     wait_for(lambda: all(any(e["kind"] == "timing" for e in n.events()) for n in c.running()), 10, "both tell of it")
     speed = speeds(c)["alpha"]
-    assert speed["chosen"] and speed["late_us"] >= 100000 and "late" in speed["cause"], speed
-    assert " late " in c["beta"].haven("status").stdout
+    assert speed["chosen"] and speed["late_us"] >= 100000 and "delay of" in speed["cause"], speed
+    assert " delay of " in c["beta"].haven("status").stdout
 
     # and a file that names them is obeyed
     c.reconfigure(c.text.replace("profile = auto", "profile = default"))

@@ -124,7 +124,7 @@ static void a_start_is_not_tried_again_where_it_cannot_help(void **state)
                 const char *code, *why;
                 size_t tries;
         } row[] = {{"1", "no such disk", 2},
-                   {"2", "no such disk (invalid parameters for this node)", 1},
+                   {"2", "no such disk (the agent reports invalid parameters for this node)", 1},
                    {"4", "no such disk (insufficient privileges)", 1},
                    {"5", "no such disk (required software is not installed)", 1},
                    {"6", "no such disk (invalid configuration)", 1},

@@ -279,7 +279,7 @@ def test_a_webhook_that_refuses_was_not_told(hook, code, wanted):
     """With Slack and its like the url is the secret: scheme and host are all that is said of it."""
     hook.status, hook.answer = code, b"no_text\n"
     address = hook.url.replace("http://", "http://bob:UrlPass7@") + "/T0/HOOKTOKEN8?key=HOOKTOKEN9"
-    assert tell({"kind": "webhook", "url": address}) == (wanted, "%s: status %d, expected 200-299: no_text"
+    assert tell({"kind": "webhook", "url": address}) == (wanted, "%s: HTTP status %d, expected 200-299: no_text"
                                                          % (hook.url.replace("/hook", ""), code))
 
 

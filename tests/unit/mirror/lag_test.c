@@ -122,6 +122,7 @@ static void a_stop_names_the_position_that_a_replica_needs(void **state)
         struct node *n = &p.node[0];
 
         n->m.watch = watch_new(&n->m.tree);
+        n->lead.whole_at = 0; /* events cover only what follows a full scan */
         sh(0, "ln a/x ../outside");
         play_level(&p);
         sh(0, "echo more >>../outside");
