@@ -293,7 +293,7 @@ def test_a_drill_fails_over_measures_dates_the_proof_and_goes_back(pair):
     c = pair(service="process")
     assert "10 s ago" in drill(c, "alpha").stderr
     c.wait_status(lambda s: group(s)["age_us"] > 10e6, "the group has settled")
-    assert "run 'haven drill web' there" in drill(c, "beta").stderr
+    assert "run 'haven drill web' on that node" in drill(c, "beta").stderr
     c.haven("maintenance", "on")
     assert "maintenance mode is on" in drill(c, "alpha").stderr
     c.haven("maintenance", "off")
