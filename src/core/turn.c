@@ -219,7 +219,7 @@ static void fence_turn(struct core *core)
         char text[NOTE_TEXT];
 
         fencer_look(core->fencer, core->config);
-        for (uint8_t i = 0; i < core->config->node_count; i++)
+        for (uint8_t i = 0; i < (uint8_t)core->config->node_count; i++)
                 if (fencer_outcome(core->fencer, i)[0] && cluster_fence(core->brain, i) == FENCE_NONE &&
                     cluster_node(core->brain, i, instant_now(), text, sizeof(text)) != NODE_OFFLINE)
                         fencer_forget_outcome(core->fencer, i);

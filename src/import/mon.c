@@ -66,9 +66,11 @@ static void draft_depends(struct mon *m, struct item *service, struct directive 
 
         for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
                 const struct directive *depend = directive_use(d, words[i]);
-                const char *text = depend ? directive_text(m->im, depend) : "";
+                if (!depend)
+                        continue;
+                const char *text = directive_text(m->im, depend);
                 char *copy = arena_text(&m->im->arena, text, strlen(text)), *save = NULL;
-                if (depend && strpbrk(text, "|!")) {
+                if (strpbrk(text, "|!")) {
                         remark(m->im, REMARK_LEFT, depend->at, NULL,
                                "%s with 'or' or 'not': 'depends' supports only a list of services that must all be up",
                                words[i]);

@@ -151,7 +151,7 @@ def test_the_examples_end_with_a_name_that_is_none(programs):
     for command in programs[0].values():
         done = subprocess.run([*command, "my lock"], env={"LD_LIBRARY_PATH": programs[1], "PYTHONDONTWRITEBYTECODE": "1"},
                               capture_output=True, text=True, timeout=30, check=False)
-        assert done.returncode == 1 and "no name of a lock" in done.stderr, done
+        assert done.returncode == 1 and "not a valid lock name" in done.stderr, done
 
 
 # Each result arrives at the store with its token: one line, in one write.

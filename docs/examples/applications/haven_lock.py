@@ -52,7 +52,7 @@ class Lock:
         if error == -errno.EPERM:
             raise PermissionError(self.lib.haven_lock_refusal(self.haven, self.name).decode())
         if error == -errno.EINVAL:
-            raise ValueError("%r is no name of a lock: up to 30 letters, digits, '.', '_' and '-'" % self.name.decode())
+            raise ValueError("%r is not a valid lock name: use up to 30 letters, digits, '.', '_' and '-'" % self.name.decode())
         return int(self.role.state)
 
     def token(self) -> int:

@@ -21,7 +21,7 @@ int main(int argc, char **argv)
                 int error = haven_lock(haven, argv[1], 0, &role); /* before each piece of work */
                 if (error == -EPERM || error == -EINVAL) {
                         fprintf(stderr, "%s: %s\n", argv[1],
-                                error == -EINVAL ? "is no name of a lock"
+                                error == -EINVAL ? "is not a valid lock name"
                                                  : haven_lock_refusal(haven, argv[1]));
                         return 1;
                 }

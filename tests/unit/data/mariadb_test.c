@@ -90,7 +90,7 @@ static void test_end_of_log(void **state)
 {
         struct binlog_end end;
 
-        for (uint8_t flags = 0; flags <= IN_USE; flags++) {
+        for (int flags = 0; flags <= IN_USE; flags++) {
                 struct log log = new_log(flags);
 
                 add_transaction(&log, 0, 7, 5, NULL);
