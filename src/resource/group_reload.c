@@ -111,7 +111,7 @@ static bool must_restart(const struct group_run *g, struct resource *const *list
  * addresses is affected. */
 static bool adopt_list(struct group_run *g, struct resource **list, const bool *fresh, size_t count)
 {
-        bool restarts[RESOURCES_MAX], disruptive = false;
+        bool restarts[RESOURCES_MAX] = {0}, disruptive = false;
 
         for (size_t i = 0; i < count; i++) {
                 restarts[i] = fresh[i] || must_restart(g, list, i, restarts);
