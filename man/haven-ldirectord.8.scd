@@ -116,8 +116,8 @@ The following directives send notifications, run programs or control the daemon:
 	up its own table first. The directive can be given several times.
 
 *fallbackcommand*
-	Command to run when a virtual service goes down or comes up. Its arguments are *start* (down) or *stop* (up), _ADDRESS:PORT_ and the
-	protocol.
+	Command to run when a virtual service goes down or comes up. Its arguments are an action, _ADDRESS:PORT_ and the protocol. The action is
+	*start* when the service goes down and the fallback begins, and *stop* when the service comes back up.
 
 *monitorfile*
 	File that records health check results. A line is appended when a result changes, and occasionally while the result stays the same.

@@ -175,7 +175,7 @@ leaves a node because of a failure, recent changes can be lost, up to the limit 
 
 The primary keeps serving until the target has all changes that the primary had read when the switchover began. If this takes longer than
 *start-timeout*, *haven move* fails, and the group moves later, when the target has caught up. *haven clear* withdraws the request. If the
-primary is being put in standby or is shutting down, it does not wait beyond that timeout.
+primary is being put in standby or is shutting down, it stops the group when that timeout expires, even if the target has not caught up.
 
 The primary then stops the group, scans the whole directory, and sends the remaining changes. A node that has not received these changes
 does not take over. If no node receives them, the group returns to the former primary, or waits for that node (see *MANUAL RECOVERY*).
@@ -228,8 +228,9 @@ primary again.
 
 ## Replacing the whole directory
 
-If the directory is not a mount point, you can deploy a new release of all files by renaming another directory into its place. Create that
-directory from the mirrored one with *cp -a*, so that it also has the mark. Files that are not in the new directory are deleted on the
+If the directory is not a mount point, you can deploy a new release of all files by renaming another directory into its place. Create the
+new directory by copying the mirrored directory with *cp -a*. This preserves the extended attribute by which haven recognizes a mirrored
+directory. Files that are not in the new directory are deleted on the
 other nodes.
 
 ## Permanent loss of the newest files
@@ -262,10 +263,11 @@ as complete.
 
 # LIMITS
 
-The following are not replicated and are left unchanged on each node: databases, device files, sockets, FIFOs, file systems mounted
+The following are not replicated and are left unchanged on each node: the data directories of PostgreSQL and MariaDB, device files,
+sockets, FIFOs, file systems mounted
 inside the directory, and the entries _.haven_ and _lost+found_ in the directory.
 
-Databases here means the data directories of PostgreSQL and MariaDB. A database that haven manages (*haven-databases*(5)) must be outside
+A database that haven manages (*haven-databases*(5)) must be outside
 the mirrored directory, because that directory is read-only on the replicas.
 
 btrfs subvolumes inside the directory are replicated as ordinary directories.

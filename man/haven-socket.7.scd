@@ -149,7 +149,8 @@ the name of a group instead of a lock. The response is { ok, confine }, with *er
 request if they cannot create a cgroup.
 
 The protocol does not report when the lock expires. That time is published in shared memory, which *haven_lock()* in libhaven reads (see
-_haven.h_). A program that relies on the socket alone might therefore keep working after its lock has expired if havend hangs. The only
+_haven.h_). If havend hangs, a program that relies only on the socket might therefore continue to work after its lock has expired. The
+only
 protection in that case is the fencing token, which the program's data store should check.
 
 # EXAMPLES

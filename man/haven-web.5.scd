@@ -74,8 +74,8 @@ These paths are available to all clients. They return one line of text with stat
 *404* if the group does not exist.
 
 */group/*_NAME_*/active*
-	The group is running on this node. The result is the same as that of *haven active* (see *haven*(8)). It remains correct while havend is
-	being replaced and after havend has crashed.
+	The group is running on this node. The result is the same as that of *haven active* (see *haven*(8)). It remains correct while havend
+	restarts, for example for an upgrade, and after havend has crashed.
 
 */group/*_NAME_*/replica*
 	This node has a replica of the group's database that is replicating from the primary and has all acknowledged writes. Use this path to

@@ -241,8 +241,9 @@ IPv4 virtual IPs, _arp_ignore_ and _arp_announce_ for *realserver* resources, an
 ## User namespaces
 
 In a user namespace (unprivileged LXC, rootless Podman), capabilities apply only to what the namespace owns. CAP_IPC_LOCK,
-CAP_SYS_NICE, CAP_SYS_RESOURCE and CAP_BPF have no effect. A *mirror* cannot run. Raise RLIMIT_MEMLOCK and RLIMIT_RTPRIO from outside the
-container instead. The container needs its own network namespace, because CAP_NET_RAW and CAP_NET_ADMIN do not apply to the host's network.
+CAP_SYS_NICE, CAP_SYS_RESOURCE and CAP_BPF have no effect. havend therefore cannot raise RLIMIT_MEMLOCK and RLIMIT_RTPRIO; set these
+limits from outside the container. A *mirror* cannot run in a user namespace. The container needs its own network namespace, because
+CAP_NET_RAW and CAP_NET_ADMIN do not apply to the host's network.
 The namespace must also map the user *haven* or *nobody*, which the helper processes run as.
 
 # SIGNALS
