@@ -136,7 +136,8 @@ class Standin:
                   "printf '#!/bin/sh\\necho \"$@\" >>/tmp/told.log\\n' >/tmp/told; chmod 755 /tmp/told")
 
     def write(self, text, name="www"):
-        self.alpha.run("cat >/etc/ha.d/conf/%s <<'END'\n%sEND" % (name, text))
+        """Atomically: on a slow guest, the daemon would see the truncated file as a change of its own."""
+        self.alpha.run("cat >/etc/ha.d/new <<'END' && mv /etc/ha.d/new /etc/ha.d/conf/%s\n%sEND" % (name, text))
 
     def ask(self, *words):
         return self.alpha.run("cd / && %s %s %s" % (self.socket, program(), " ".join(words)), check=False)
