@@ -95,7 +95,9 @@ def test_unlogged_tables(group):
     assert ask_in(alpha, "my shop", "select count(*) from carts") == ["0"]
 
     ask_in(alpha, "my shop", "insert into carts default values")
+    wait_for(lambda: alpha.seen["complete"] == ["beta"], WAIT, alpha.story)  # the cluster switches over only to such a replica
     switch_over(g, alpha, beta)
+    wait_for(lambda: beta.seen["complete"] == ["alpha"], WAIT, beta.story)
     switch_over(g, beta, alpha)
     assert ask_in(alpha, "my shop", "select count(*) from carts") == ["0"], "outdated contents must not return"
     assert not glob.glob(place + "/*/*/*haven-unlogged")
