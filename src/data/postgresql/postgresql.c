@@ -98,8 +98,7 @@ static bool connect_here(struct data *d)
                 return false;
         }
         pg->conn = pg_connect_local(d, "postgres", pg->why, sizeof(pg->why));
-        if (pg->conn == NULL &&
-            strstr(pg->why, "\"postgres\"") != NULL) /* somebody has removed that database */
+        if (pg->conn == NULL && strstr(pg->why, "\"postgres\"") != NULL) /* that database was dropped */
                 pg->conn = pg_connect_local(d, "template1", pg->why, sizeof(pg->why));
         return pg->conn != NULL;
 }
