@@ -299,7 +299,9 @@ static void refused(struct teller *t, const char *why)
         struct desk *d = t->desk;
         char text[DELIVER_REASON + 96];
 
-        log_info("alert %s: %s; permanently rejected (alerts in the message: %zu)", t->name, why, t->count);
+        log_info(
+                "alert %s: %s; permanently rejected by the recipient (number of alerts in the rejected message: %zu)",
+                t->name, why, t->count);
         t->delay = SPAN_ZERO;
         if (t->count > 1) {
                 t->most = (t->count + 1) / 2;
@@ -307,8 +309,10 @@ static void refused(struct teller *t, const char *why)
         } else if (!t->bare) {
                 t->bare = true;
         } else {
-                text_format(text, sizeof(text),
-                            "%s; permanently rejected, even without its text; the alert was dropped", why);
+                text_format(
+                        text, sizeof(text),
+                        "%s; permanently rejected, even without its text; the alert was dropped and will not be retried",
+                        why);
                 d->hooks.on_trouble(d->hooks.user, t->name, text);
                 t->dropped++;
                 t->most = 0;
@@ -333,8 +337,9 @@ static void on_done(void *user, enum delivery_end end, const char *why, const ch
                 return;
         }
         if (t->bare)
-                d->hooks.on_trouble(d->hooks.user, t->name,
-                                    "delivered without its text, which the recipient rejected");
+                d->hooks.on_trouble(
+                        d->hooks.user, t->name,
+                        "delivered without its text, because the recipient rejected the full alert");
         else if (why[0] != '\0')
                 d->hooks.on_trouble(d->hooks.user, t->name, why);
         else if (t->trouble[0] != '\0')
@@ -617,8 +622,9 @@ static void view_limit(const struct desk *d, const struct config_alert *a, bool 
         if (wait.us == 0)
                 return;
         strftime(at, sizeof(at), "%H:%M", localtime_r(&next, &tm));
-        snprintf(text, sizeof(text), "rate limit of %d in %s reached%s; next delivery at %s", a->most,
-                 duration_readable(a->most_window, window), news ? " for informational alerts" : "", at);
+        snprintf(text, sizeof(text), "rate limit of %d messages in %s reached%s; next delivery at %s",
+                 a->most, duration_readable(a->most_window, window), news ? " for informational alerts" : "",
+                 at);
         add_trouble(v, a->name, text);
 }
 

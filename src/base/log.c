@@ -127,8 +127,9 @@ static bool write_kept(void)
         if (sink.lost) {
                 char text[96];
                 snprintf(text, sizeof(text),
-                         "%s: %u log messages were dropped because the log was not being read", sink.name,
-                         sink.lost);
+                         "%s: %u log messages were dropped because the log was not being read fast enough by "
+                         "the program that receives it",
+                         sink.name, sink.lost);
                 write_line(LOG_LEVEL_WARNING, text);
                 sink.lost = 0;
         }

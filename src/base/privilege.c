@@ -76,8 +76,9 @@ const char *privilege_explain(int capability, int error, char text[static PRIVIL
 
 static void format_unmapped(char text[static PRIVILEGE_TEXT])
 {
-        text_copy(text, PRIVILEGE_TEXT,
-                  "the user namespace does not map that user; map 65536 IDs (/etc/subuid, /etc/subgid)");
+        text_copy(
+                text, PRIVILEGE_TEXT,
+                "the user namespace does not map the ID of the target user; map 65536 IDs (/etc/subuid, /etc/subgid)");
 }
 
 bool privilege_user_switch_denied(char text[static PRIVILEGE_TEXT])

@@ -22,8 +22,9 @@ static const struct {
         [PROTECTION_REALTIME] = {"realtime-priority", "real-time priority", "CPU load can delay heartbeats"},
         [PROTECTION_OOM] = {"oom-protection", "OOM protection",
                             "the kernel might kill havend when memory runs out"},
-        [PROTECTION_CGROUP] = {"cgroup", "cgroup tracking",
-                               "a process that detaches might keep running after its group stops"},
+        [PROTECTION_CGROUP] =
+                {"cgroup", "cgroup tracking",
+                 "a process that detaches (daemonizes) might keep running after its group stops"},
         [PROTECTION_PID_NAMESPACE] = {"pid-namespace", "PID namespace isolation",
                                       "a process resource might keep running if haven-guard is killed"},
         [PROTECTION_BOUNDING_SET] = {"bounding-set", "capability bounding",

@@ -32,9 +32,10 @@ static int parse_network(const char *text, struct route *r, char *why, size_t si
         if (strcmp(text, "default") == 0)
                 return 0; /* of the gateway's family */
         if (ip_parse_prefix(text, &r->to, &r->bits) < 0)
-                return wrong(why, size,
-                             "does not begin with a network; write \"default\" or a network such as "
-                             "10.9.0.0/16");
+                return wrong(
+                        why, size,
+                        "does not begin with a network (the destination of the route); write \"default\" or a "
+                        "network such as 10.9.0.0/16");
         network = ip_network(&r->to, r->bits);
         if (!ip_equal(&network, &r->to)) {
                 snprintf(why, size, "has host bits set in its network; write %s/%u", ip_format(&network, ip),
@@ -48,12 +49,12 @@ static int parse_network(const char *text, struct route *r, char *why, size_t si
 static const char *reason_not(const char *word)
 {
         if (strcmp(word, "dev") == 0)
-                return "must not contain 'dev'; the route always uses the interface of the address";
+                return "must not contain 'dev'; the route always uses the interface of the virtual IP";
         if (strcmp(word, "src") == 0 || strcmp(word, "from") == 0)
-                return "must not specify a source; the route always uses the address as its source";
+                return "must not specify a source; the route always uses the virtual IP as its source address";
         if (strcmp(word, "table") == 0)
-                return "must not contain 'table'; set table = NUMBER in the address section, for all of "
-                       "its routes";
+                return "must not contain 'table'; set table = NUMBER in the address section, which applies "
+                       "to all routes of that section";
         return "is not a valid route; write NETWORK via GATEWAY, optionally followed by metric NUMBER";
 }
 

@@ -98,7 +98,9 @@ json_t *agents_describe(const char *agent, char why[static AGENTS_WHY])
         else if (run.status != 0)
                 snprintf(why, AGENTS_WHY, "%.*s", (int)strcspn(run.output, "\n"), run.output);
         else if (!(meta = json_loads(run.output, 0, NULL)))
-                snprintf(why, AGENTS_WHY, "haven-agent returned invalid JSON");
+                snprintf(
+                        why, AGENTS_WHY,
+                        "haven-agent returned invalid JSON; check that haven and haven-agent are of the same release");
         free(run.output);
         return meta;
 }

@@ -109,7 +109,8 @@ static const char *wrong_with(const json_t *parameter, const char *text)
                 return "a number";
         if (strcmp(type, "boolean") == 0 && !is_boolean(text))
                 return "yes or no";
-        return is_choice(parameter, text) ? NULL : "one of the values that 'haven agents' lists";
+        return is_choice(parameter, text) ? NULL
+                                          : "one of the allowed values (listed by 'haven agents AGENT')";
 }
 
 static void check_parameter(struct subject *s, const char *setting, struct config_place where)
@@ -169,7 +170,9 @@ static void note_time(const struct subject *s, const char *word, span own, const
         char text[SPAN_TEXT], needed[SPAN_TEXT];
 
         if (own.us > 0 && own.us < least.us)
-                say(s, s->resource->place, "ocf %s: %s = %s is shorter than the %s that the agent recommends",
+                say(s, s->resource->place,
+                    "ocf %s: %s = %s is shorter than the %s that the agent recommends, so a slow "
+                    "operation might be treated as a failure",
                     s->resource->name, word, span_format(own, text), span_format(least, needed));
 }
 

@@ -112,7 +112,8 @@ static enum cli_status run_steps(struct trial *t)
                                 "stop it first");
                 if (i > 0 && call(t, "stop", text) != AGENT_SUCCESS)
                         return cli_fail(
-                                "cannot stop the resource after the failed test, so it might still be running: %s",
+                                "cannot stop the resource after the failed test, so the resource might still be "
+                                "running on this machine: %s",
                                 text);
                 return cli_fail("agent %s failed the test and is not safe to use in a cluster; the "
                                 "resource is not running now",
@@ -160,8 +161,8 @@ static bool agreed(const struct arguments *a, const struct config_resource *r)
                          r->agent);
                 return false;
         }
-        printf("This test starts %s on this machine. If another machine is using its data, the data "
-               "will be corrupted.\n"
+        printf("This test starts %s on this machine. If another machine is using the data of this "
+               "resource, the data will be corrupted.\n"
                "Type yes to continue: ",
                r->agent);
         fflush(stdout);

@@ -11,18 +11,20 @@ static const struct {
 } options[OPTIONS] = {
         [OPTION_HELP] = {"help", 'h', NULL, "show this help"},
         [OPTION_JSON] = {"json", 0, NULL, "print the output as JSON"},
-        [OPTION_LINKS] = {"links", 0, NULL, "show the state of each link in both directions"},
+        [OPTION_LINKS] = {"links", 0, NULL, "show the state of each heartbeat link, in both directions"},
         [OPTION_FOLLOW] = {"follow", 'f', NULL, "keep printing new events as they occur"},
         [OPTION_COUNT] = {"count", 'n', "NUMBER", "show the last NUMBER events (default 20, maximum 1000)"},
         [OPTION_PRINT] = {"print", 0, NULL, "print the complete configuration, including defaults"},
-        [OPTION_SECRETS] = {"secrets", 0, NULL,
-                            "with --print: include passwords, so that the output can be loaded"},
+        [OPTION_SECRETS] =
+                {"secrets", 0, NULL,
+                 "with --print: include passwords, so that the output is a usable configuration file"},
         [OPTION_RUNNING] = {"against-running", 0, NULL,
                             "compare the configuration with the current state of this machine"},
         [OPTION_NODE] = {"node", 'n', "NODE", "name of this node (default: the host name)"},
-        [OPTION_REMOVE] = {"remove", 0, NULL, "print the command that removes the rules"},
-        [OPTION_CONFIRM] = {"confirm", 0, "DURATION",
-                            "revert to the previous configuration unless confirmed within DURATION"},
+        [OPTION_REMOVE] = {"remove", 0, NULL, "print the command that removes haven's firewall rules"},
+        [OPTION_CONFIRM] =
+                {"confirm", 0, "DURATION",
+                 "revert to the previous configuration unless you run 'haven confirm' within DURATION"},
         [OPTION_STATE_DIR] = {"state-dir", 0, "DIR",
                               "state directory of havend (default: " CLI_STATE_DIR ")"},
         [OPTION_FORCE] = {"force", 0, NULL, "overwrite existing data"},
@@ -30,23 +32,26 @@ static const struct {
         [OPTION_YES] = {"yes", 'y', NULL, "do not ask for confirmation"},
         [OPTION_NODES] = {"nodes", 0, "NUMBER",
                           "reserve space for NUMBER nodes (default: as configured, maximum 16)"},
-        [OPTION_TRY] = {"try", 0, "SECTION", "run SECTION, written as 'TYPE { ... }', once as a test"},
+        [OPTION_TRY] = {"try", 0, "SECTION",
+                        "test SECTION, a configuration section written as 'TYPE { ... }'"},
         [OPTION_ROTATE] = {"rotate", 0, NULL, "perform the next of the three steps of a key rotation"},
         [OPTION_WAIT] = {"wait", 'w', NULL, "wait until the group runs on this node"},
         [OPTION_GRACE] = {"grace", 0, "DURATION",
                           "time between SIGTERM and SIGKILL when COMMAND must stop (default 10s)"},
         [OPTION_WAIT_FOR] = {"wait", 'w', "SECONDS",
-                             "if the lock is held, wait up to this long (also accepts 5m, 2h)"},
-        [OPTION_WITHIN] = {"within", 0, "DURATION", "how long the token is valid (default 10m, maximum 1h)"},
+                             "wait up to this long if the lock is held (seconds, or a duration such as 5m)"},
+        [OPTION_WITHIN] = {"within", 0, "DURATION",
+                           "how long the one-time join token is valid (default 10m, maximum 1h)"},
         [OPTION_OUTPUT] = {"output", 'o', "FILE",
                            "write to FILE, which must not exist (default: standard output)"},
         [OPTION_ALL] = {"all", 'a', NULL, "show the events of all reachable nodes"},
         [OPTION_PORT] = {"port", 'p', "PORT",
-                         "TCP port to test (default: that of the group's first tcp or tls check)"},
+                         "TCP port to test (default: the port of the group's first tcp or tls check)"},
         [OPTION_ACCEPT_LOSS] = {"accept-loss", 0, NULL,
-                                "continue with the data on the node, even though newer data is lost"},
-        [OPTION_RECEIVER] = {"receiver", 0, "NAME",
-                             "print the mirror configuration for NAME, a server outside the cluster"},
+                                "continue with the chosen node's data, and lose any newer changes"},
+        [OPTION_RECEIVER] =
+                {"receiver", 0, "NAME",
+                 "print the mirror configuration for NAME, a non-cluster server that receives copies"},
         [OPTION_NO_WAIT] = {"no-wait", 0, NULL, "do not wait until the group has moved"},
 };
 
@@ -125,7 +130,9 @@ static enum cli_status say_too_many(const struct command *c, const char *word)
 {
         if (strcmp(c->name, "status") == 0)
                 return command_usage_error(
-                        c, "unexpected argument '%s'; for one group, use 'haven explain %s'", word, word);
+                        c,
+                        "unexpected argument '%s'; to see the state of a single group, run 'haven explain %s'",
+                        word, word);
         if (strcmp(c->name, "restart") == 0)
                 return command_usage_error(
                         c,

@@ -67,9 +67,8 @@ static void look_at_forwarding(const struct config_group *g, const struct config
                 FILE *f = behind ? fopen(setting[i].path, "re") : NULL;
                 if (f && fgetc(f) == '0')
                         fprintf(stderr,
-                                "on this machine: group %s: director %s: %s is 0, so responses from %s "
-                                "cannot reach clients; run 'sysctl -w %s=1' and add the setting to "
-                                "/etc/sysctl.d\n",
+                                "on this machine: group %s: director %s: %s is 0, so responses from real server %s "
+                                "cannot reach clients; run 'sysctl -w %s=1' and add the setting to /etc/sysctl.d\n",
                                 g->name, r->name, setting[i].name, behind->name, setting[i].name);
                 if (f)
                         fclose(f);
@@ -103,17 +102,18 @@ static void print_told(const struct config_group *g, const struct config_directo
         printf("established connections survive a failover (they are synchronized over %s)",
                d->sync_interface);
         if (early)
-                printf("; to keep all of them during a failback, set failback = \"after 15s\"");
+                printf("; to also keep all connections when the group moves back to its preferred node, set "
+                       "failback = \"after 15s\"");
 }
 
 static void print_untold(const struct config_director *d)
 {
         if (d->virtual_count > 0 && hashed(d) == d->virtual_count)
-                printf("established TCP connections survive a failover, because servers are chosen by a "
-                       "hash of the client");
+                printf("established TCP connections survive a failover, because the real server is chosen by "
+                       "a hash of the client address");
         else
                 printf("established connections are lost in a failover%s, because sync-interface is not set",
-                       hashed(d) ? " (except TCP with scheduler sh or mh)" : "");
+                       hashed(d) ? " (except TCP connections of services that use scheduler sh or mh)" : "");
 }
 
 static void print_nft(const struct config_director *d)
@@ -123,8 +123,8 @@ static void print_nft(const struct config_director *d)
         else if (d->virtual_count > 0 && hashed(d) == d->virtual_count)
                 printf("uses nftables; most established TCP connections survive a failover");
         else
-                printf("uses nftables; an established TCP connection survives a failover only if its "
-                       "server sends before the client does, or with scheduler sh or mh");
+                printf("uses nftables; an established TCP connection survives a failover only if the real "
+                       "server sends the next packet before the client does, or if the scheduler is sh or mh");
 }
 
 void check_print_directors(const struct config_group *g)

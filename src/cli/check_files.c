@@ -93,7 +93,8 @@ static void look_at_own_addresses(const struct config *c, int self)
                 const struct ip *own = config_link_ip(c, l, self);
                 if (own && !client_is_own(ip_format(own, text)))
                         fprintf(stderr,
-                                "on this machine: node %s: address %s is not configured on any interface\n",
+                                "on this machine: node %s: address %s is not configured on any interface; add the "
+                                "address to an interface, or correct the node section\n",
                                 c->node[self].name, text);
         }
 }

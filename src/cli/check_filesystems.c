@@ -15,10 +15,12 @@ static const char *guard_text(const struct config_resource *r)
 {
         switch (r->guard) {
         case DISK_GUARD_RESERVATION:
-                return "protected by a SCSI reservation, which blocks all nodes except the "
-                       "active one";
-        case DISK_GUARD_LEASE: return "protected by the cluster and by a disk heartbeat";
-        default: return "protected only by the cluster's choice of a single node that mounts it";
+                return "protected by a SCSI reservation, which lets only the active node write to the disk";
+        case DISK_GUARD_LEASE:
+                return "protected by the cluster and by a disk heartbeat, which shows whether another node is using the disk";
+        default:
+                return "protected only by the cluster's choice of a single node that mounts it; the disk "
+                       "itself does not block other nodes";
         }
 }
 

@@ -94,7 +94,7 @@ static void look_at_database(struct server *s, const char *hex)
                 "on this machine: postgresql %s: a failover or switchover empties the UNLOGGED tables ",
                 s->resource->name);
         text_print(stderr, tables + strlen("tables="));
-        fputs("; to replicate one, run ALTER TABLE ... SET LOGGED\n", stderr);
+        fputs("; to replicate such a table and keep its rows, run ALTER TABLE ... SET LOGGED\n", stderr);
 }
 
 void check_postgresql(const struct config_resource *r)

@@ -48,8 +48,8 @@ static void compare_address(struct comparison *c, const struct config_group *g,
 
         ip_format(&r->ip, text);
         if (here->bits != r->prefix)
-                differs(c, g, "this machine has %s/%u, but the configuration specifies /%u", text, here->bits,
-                        r->prefix);
+                differs(c, g, "this machine has %s/%u, but the configuration specifies the prefix length /%u",
+                        text, here->bits, r->prefix);
         if (r->device[0] && strcmp(r->device, here->device) != 0)
                 differs(c, g, "%s is on interface %s, but the configuration specifies %s", text, here->device,
                         r->device);
@@ -94,8 +94,7 @@ static void compare_tables(struct comparison *c, const struct config_group *g, c
                                g->name, wanted->count);
                 if (changes.foreign)
                         differs(c, g,
-                                "%zu virtual services on this machine are not in the configuration; list "
-                                "them with 'ipvsadm -Sn'",
+                                "%zu IPVS virtual services on this machine are not in the configuration; list them with 'ipvsadm -Sn'",
                                 changes.foreign);
         }
         changes_free(&changes);
@@ -137,7 +136,8 @@ static void compare_group(struct comparison *c, const struct config_group *g)
         bool here = compare_addresses(c, g, &count);
 
         if (count == 0)
-                printf("group %s has no virtual IP, so its current node cannot be determined\n", g->name);
+                printf("group %s has no virtual IP, so haven cannot determine which node currently runs the group\n",
+                       g->name);
         else if (here && !listed)
                 differs(c, g,
                         "the group is active on this machine, but its 'nodes' setting does not include %s",
@@ -146,7 +146,8 @@ static void compare_group(struct comparison *c, const struct config_group *g)
                 differs(c, g, "the group is active on %s, but haven would run it on its preferred node %s",
                         self, first);
         else if (!here && g->node[0] == c->self)
-                differs(c, g, "the group is not active on this machine, which is its preferred node");
+                differs(c, g,
+                        "the group is not active on this machine, which is its preferred node; haven would run the group here");
         else
                 printf("group %s: %s, which matches the configuration\n", g->name,
                        here ? "active on this machine" : "not active on this machine");

@@ -68,8 +68,8 @@ static void look_at(const struct config_group *g, const struct config_resource *
                 strcmp(property(output, "Type"), "oneshot") == 0 ? find_instance(r->unit, wants) : NULL;
         if (instance)
                 fprintf(stderr,
-                        "on this machine: group %s: service %s: %s only starts other units, so a failure "
-                        "of the server would go unnoticed; use %s instead\n",
+                        "on this machine: group %s: service %s: %s only starts other units, so a failure of "
+                        "the server would go unnoticed; name the server's own unit (%s) instead\n",
                         g->name, r->name, r->unit, instance);
 }
 

@@ -59,7 +59,9 @@ static void print_self(const struct config *c)
         char host[HOST_NAME_MAX + 1] = "";
 
         if (gethostname(host, sizeof(host) - 1) == 0 && config_find_host(c, host) < 0)
-                printf("no node matches the host name %s; start havend with -n NODE on this machine\n", host);
+                printf("no node matches the host name %s; start havend with -n NODE on this machine, where "
+                       "NODE is a node name from the configuration\n",
+                       host);
 }
 
 const char *offline_what_frees(const struct config *c, const struct config_group *g, bool *ret_by_hand)
@@ -109,9 +111,9 @@ static void print_mirrors(const struct config_group *g)
         for (size_t i = 0; i < g->resource_count && g->node_count > 1; i++) {
                 if (g->resource[i].kind != RESOURCE_MIRROR)
                         continue;
-                printf("  mirror %s: a switchover loses no changes", g->resource[i].name);
+                printf("  mirror %s: a switchover (planned move) loses no changes", g->resource[i].name);
                 print_span("; a failover can lose the changes of the last ", g->resource[i].loss);
-                printf(", and the group does not start on a replica that lags by more than that\n");
+                printf(", and the group does not start on a replica that lags by more than that time\n");
         }
 }
 
@@ -165,13 +167,12 @@ static void print_promise(const struct config *c)
         if (c->node_count < 2)
                 return;
         if (c->node_count % 2)
-                printf("quorum: a majority of the nodes, which prevents split brain; an even number of "
-                       "nodes would need an arbiter, which can be added only while havend is stopped on "
-                       "all nodes\n");
+                printf("quorum: a majority of the nodes, which prevents split brain; if you change to an "
+                       "even number of nodes, you must add an arbiter (tiebreaker) while havend is stopped on all nodes\n");
         else if (arbiter_kind_is_strong(c->arbiter.kind))
                 printf("arbiter %s (strong): quorum is a majority of the nodes and the arbiter, which "
-                       "prevents split brain; an odd number of nodes uses no arbiter, which can be "
-                       "removed only while havend is stopped on all nodes\n",
+                       "prevents split brain; if you change to an odd number of nodes, you must remove the "
+                       "arbiter while havend is stopped on all nodes\n",
                        kind);
         else if (c->arbiter.kind == ARBITER_NONE)
                 printf("arbiter none (weak): a network partition can run a group on both sides (split "
@@ -197,7 +198,7 @@ static void print_takeover(const struct config *c)
                                "release keeps its previous timeout until you set profile = auto");
                 printf("; 'haven status' shows the current value)");
         } else if (c->dead.us <= PACE_MOST.us && config_dead_least(c).us < c->dead.us) {
-                printf(" (profile = auto would tune this timeout automatically)");
+                printf(" (the setting profile = auto would tune this timeout automatically)");
         }
         printf("; a failover then takes a few milliseconds plus the start time of the services\n");
 }
@@ -210,15 +211,14 @@ static void print_disk(const struct config *c)
         if (c->arbiter.kind != ARBITER_DISK)
                 return;
         printf("disk %s: when a node fails, groups keep running only if the first write and read of "
-               "this disk take less than",
+               "this arbiter disk after the failure take less than",
                c->arbiter.device);
         print_span(" ", need.first);
         print_span("; while the node is down, each further write and read can take up to ", need.each);
         print_span("; a failover takes up to ", span_add(c->dead, c->heartbeat));
-        print_span(
-                " plus two or three such disk operations; if the failed node was the leader and depended on the "
-                "disk's vote, the failover takes ",
-                need.dead);
+        print_span(" plus the time for two or three writes and reads of the disk; if the failed node was "
+                   "the cluster leader and needed the disk's vote for its quorum, the failover takes ",
+                   need.dead);
         putchar('\n');
 }
 
@@ -237,8 +237,8 @@ static void print_lines(const struct config *c)
                                        config_link_serial(c, l, m, n)->device, s->baud);
                                 print_span(" ", span_us(takes.us / 1000 * 1000));
                                 if (takes.us > c->heartbeat.us)
-                                        printf(", which is longer than the heartbeat interval, so only the newest "
-                                               "heartbeats are sent");
+                                        printf(", which is longer than the heartbeat interval, so some heartbeats are skipped on "
+                                               "this line and only the newest are sent");
                                 putchar('\n');
                         }
 }
@@ -274,7 +274,7 @@ static void print_service(const struct config_watch *w, const struct config_serv
         }
         for (size_t i = 0; i < s->period_count; i++)
                 printf("%s%s", i ? ", " : "; alerts during ", period_format(&s->period[i], period));
-        print_depends("; no alerts while one of these is down: ", s->depends);
+        print_depends("; no alerts while one of these dependencies is down: ", s->depends);
         putchar('\n');
 }
 
@@ -286,7 +286,7 @@ static void print_watch(const struct config_watch *w)
                 printf("the node that runs group %s", w->group);
         else
                 printf("the leader");
-        print_depends("; no alerts while one of these is down: ", w->depends);
+        print_depends("; no alerts while one of these dependencies is down: ", w->depends);
         putchar('\n');
         for (size_t i = 0; i < w->service_count; i++)
                 print_service(w, &w->service[i]);
@@ -316,7 +316,8 @@ static void print_reload(const struct config *c)
                 return;
         print_span("reloading a configuration of this size delays heartbeats by about ", holds);
         print_span(", but the failure timeout is ", c->dead);
-        printf("; set dead = %s or more\n", span_format(span_times(holds, 2), least));
+        printf("; to avoid a false failover during a reload, set dead = %s or more in the cluster section\n",
+               span_format(span_times(holds, 2), least));
 }
 
 enum cli_status command_check(const struct command *command, const struct arguments *a)

@@ -92,8 +92,9 @@ static enum cli_status print_all(const json_t *view, const json_t *checks)
                 view_print_checks(v, cli_colour(), stdout);
         free(v);
         if (error)
-                return cli_fail("the response from havend contains no status; run 'haven version' to "
-                                "check for a version mismatch");
+                return cli_fail(
+                        "the response from havend contains no status; run 'haven version' to check whether "
+                        "haven and havend are of different versions");
         json_array_foreach(own, i, one)
         {
                 print_own(one);

@@ -147,13 +147,14 @@ static enum cli_status refuse_init(const struct area *a, const char *path, uint8
         if (read_header(a, &h, &is)) {
                 if (!force)
                         return cli_fail(
-                                "%s is already initialized for cluster %s (%u nodes); initializing it again "
-                                "erases the recorded votes; to do that, stop havend on all nodes, then add --force",
+                                "%s is already initialized for cluster %s (%u nodes); initializing it again erases "
+                                "the recorded votes of the leader elections; to initialize it anyway, stop havend on "
+                                "all nodes, then add --force",
                                 path, h.cluster, h.node_count);
                 if (written_meanwhile(a, &h, &node))
                         return cli_fail(
-                                "%s: node %u of cluster %s is currently writing to it; stop havend on all "
-                                "nodes first; nothing was written",
+                                "%s: node %u of cluster %s is currently writing to it as its arbiter disk; stop "
+                                "havend on all nodes first; nothing was written",
                                 path, node + 1u, h.cluster);
                 return CLI_DONE;
         }
@@ -255,7 +256,7 @@ static void show_life(uint8_t i, const struct slot *s, time_t now)
         if (s->life_is != DISK_OK)
                 printf("node %u, poison pills: %s\n", i + 1u, disk_refusal_text(s->life_is));
         else if (s->life.taken)
-                printf("node %u accepted a poison pill %s ago; its watchdog timeout is %s\n", i + 1u,
+                printf("node %u accepted a poison pill %s ago; the node's watchdog timeout is %s\n", i + 1u,
                        duration_readable(since(s->life.written, now), age),
                        duration_readable(s->life.watchdog, watchdog));
         else
@@ -263,7 +264,7 @@ static void show_life(uint8_t i, const struct slot *s, time_t now)
                        duration_readable(since(s->life.written, now), age),
                        s->life.watchdog.us
                                ? "its watchdog timeout is "
-                               : "it has no armed watchdog, so it cannot be fenced with a poison pill",
+                               : "the node has no armed watchdog, so it cannot be fenced with a poison pill",
                        s->life.watchdog.us ? duration_readable(s->life.watchdog, watchdog) : "");
 }
 
@@ -286,7 +287,7 @@ static void show_text(const char *path, const struct disk_header *h, const struc
                         continue;
                 }
                 int64_t seconds = (int64_t)now - (int64_t)r->written;
-                printf("node %u: %s of term %u, sequence number %llu, written %s ago, cluster state "
+                printf("node %u: %s of election term %u, sequence number %llu, written %s ago, cluster state "
                        "version %u.%u.%u, %u bytes\n",
                        i + 1u, kind_names[r->kind], r->term, (unsigned long long)r->seq,
                        duration_readable(span_s(seconds > 0 ? seconds : 0), age), r->version.term,

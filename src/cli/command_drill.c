@@ -68,9 +68,10 @@ static enum cli_status open_client(struct drill *d, const char *target)
                 pause_ms(20);
         if (d->client && client_answered(d->client))
                 return CLI_DONE;
-        return cli_fail("no response from %s port %d, so the drill was not started; specify the port of the "
-                        "service with --port",
-                        address, port);
+        return cli_fail(
+                "no response from %s port %d, so the drill was not started; check that the service is "
+                "running, or specify its port with --port",
+                address, port);
 }
 
 /* Where the group is started now, into `node`; "" while it is not. `ret_lost`: the other node could not start
@@ -200,8 +201,8 @@ enum cli_status command_drill(const struct command *command, const struct argume
         if (status == CLI_DONE)
                 status = fail_over(&d);
         if (status == CLI_DONE) {
-                printf("failover complete: the outage lasted %s; after a real node failure, it would be longer "
-                       "by the failure timeout (setting 'dead')\n",
+                printf("failover complete: the outage lasted %s; after a real node failure, the outage would "
+                       "be longer by the failure timeout (setting 'dead')\n",
                        duration_readable(d.outage, outage));
                 fflush(stdout);
                 status = go_back(&d);

@@ -59,8 +59,8 @@ static void print_past(const struct reading *r, const json_t *silent)
         json_array_foreach(silent, i, one)
         {
                 fprintf(stderr,
-                        "haven: no events received from %s: it is unreachable or runs an older release; "
-                        "run 'haven events' on that node\n",
+                        "haven: no events received from %s: the node is unreachable or runs an older haven "
+                        "release that cannot send events; run 'haven events' on that node\n",
                         json_string_value(one));
         }
         if (r->about && r->most > 0 && json_array_size(r->past) == 0)
@@ -102,8 +102,9 @@ static json_t *next_line(struct reading *r, enum cli_status *ret_status)
                 }
         }
         if (bad)
-                *ret_status =
-                        cli_fail("invalid response on %s; is it the control socket of havend?", r->a->socket);
+                *ret_status = cli_fail(
+                        "invalid response on %s; check that this path is the control socket of havend",
+                        r->a->socket);
         return line;
 }
 

@@ -81,7 +81,8 @@ static enum cli_status wait_for_end(const struct arguments *a)
                 if (!look(a, power, &status))
                         return status;
                 if (strcmp(power, "off") == 0) {
-                        printf("%s is fenced, as confirmed by its fence device\n", a->word[0]);
+                        printf("%s is fenced, as confirmed by its fence device; its groups can now start on other nodes\n",
+                               a->word[0]);
                         return CLI_DONE;
                 }
                 if (strcmp(power, "fencing") == 0 && !begun) {
@@ -117,7 +118,7 @@ enum cli_status command_confirm_off(const struct command *command, const struct 
 
         snprintf(question, sizeof(question),
                  "Are you sure that node %.32s is powered off? If it is still running, starting its "
-                 "groups on another node may corrupt their data.",
+                 "groups on another node can corrupt their data.",
                  a->word[0]);
         enum cli_status status = make_sure(a, question);
         if (status == CLI_DONE)

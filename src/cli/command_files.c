@@ -80,9 +80,9 @@ static enum cli_status show(const struct config_resource *r, json_t *all)
                 json_array_append_new(
                         all, json_pack("{s:s, s:s, s:o}", "mirror", r->name, "aside", first, "files", files));
         else if (found.files)
-                printf("  %llu quarantined files, %llu bytes. These changes never reached the active "
-                       "node. To restore a file, copy it\n"
-                       "  into %s on the active node. Files that are not needed can be deleted.\n",
+                printf("  %llu quarantined files, %llu bytes. These files contain changes that never reached the active node.\n"
+                       "  To restore a file, copy it into %s on the active node. You can delete the files "
+                       "that you do not need.\n",
                        found.files, found.bytes, r->name);
         else
                 puts("  no quarantined files on this node");
@@ -93,8 +93,8 @@ static enum cli_status order(const char *path, const char *word)
 {
         int error = apart_order(path, word);
 
-        return error ? cli_fail("cannot record the request for mirror %s: %s%s", path, strerror(-error),
-                                error == -EPERM ? "; run as root" : "")
+        return error ? cli_fail("cannot save the --force or --accept-loss request for mirror %s: %s%s", path,
+                                strerror(-error), error == -EPERM ? "; run as root" : "")
                      : CLI_DONE;
 }
 
@@ -120,7 +120,9 @@ enum cli_status command_files(const struct command *command, const struct argume
         size_t count = 0;
 
         if (orders && a->count == 0)
-                return command_usage_error(command, "this option requires a DIRECTORY");
+                return command_usage_error(
+                        command,
+                        "this option requires a DIRECTORY: specify the path of the mirrored directory");
         struct config *c = offline_config_at(NULL);
         if (c && a->given[OPTION_RECEIVER]) {
                 status = files_print_receiver(c, a->value[OPTION_RECEIVER]);
@@ -151,7 +153,7 @@ enum cli_status command_files(const struct command *command, const struct argume
                                 ? cli_fail("%s has no mirror%s %s", c->path, orders ? "" : " or drbd",
                                            a->word[0])
                                 : cli_fail(
-                                          "%s has no mirror; to add one, write 'mirror /srv/www { }' in a group",
+                                          "%s has no mirror (replicated directory); to add one, write 'mirror /srv/www { }' in a group",
                                           c->path);
         config_free(c);
         return c ? status : CLI_NOT_DONE;

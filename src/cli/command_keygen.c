@@ -64,9 +64,10 @@ enum cli_status command_keygen(const struct command *command, const struct argum
                 return rotate(path);
 
         if (access(path, F_OK) == 0)
-                return cli_fail("%s already exists and may be in use by the cluster; move it away first, or "
-                                "specify another file",
-                                path);
+                return cli_fail(
+                        "%s already exists and might be in use as the cluster key; rename that file first, or "
+                        "specify another file",
+                        path);
         key_generate(1, &keys.key[0]);
         int error = key_save(path, &keys);
         key_wipe(&keys);

@@ -35,8 +35,8 @@ static struct view *read_view(const json_t *answer, enum cli_status *ret_status)
         if (view_from_json(json_object_get(answer, "view"), v) == 0)
                 return v;
         *ret_status =
-                cli_fail("the response from havend contains no status; run 'haven version' to check for a "
-                         "version mismatch");
+                cli_fail("the response from havend contains no status; run 'haven version' to check whether "
+                         "haven and havend are of different versions");
         free(v);
         return NULL;
 }
@@ -105,7 +105,7 @@ static bool is_hopeless(const struct view *v, const struct wish *w, const struct
         if (!g)
                 snprintf(text, size, "group %s is no longer in the configuration", w->group);
         else if (v->maintenance)
-                snprintf(text, size, "%s will move when maintenance ends", g->name);
+                snprintf(text, size, "%s will move when maintenance ends ('haven maintenance off')", g->name);
         else if (w->node && cli_has_word(g->failed_on, w->node))
                 snprintf(text, size,
                          "%s failed to start on %s; see 'haven events --all' for the cause, fix it, then "
@@ -213,8 +213,9 @@ enum cli_status command_move(const struct command *command, const struct argumen
         if (a->count == 3 && !has_to)
                 return command_usage_error(command, "unexpected argument '%s'", a->word[2]);
         if (a->given[OPTION_ACCEPT_LOSS] && !w.node)
-                return command_usage_error(command,
-                                           "--accept-loss requires the NODE whose data is to be kept");
+                return command_usage_error(
+                        command,
+                        "--accept-loss requires the NODE whose data is to be kept: haven move GROUP NODE --accept-loss");
         enum cli_status status = a->given[OPTION_NO_WAIT] ? CLI_DONE : note_owner(a, &w);
 
         if (status != CLI_DONE)

@@ -83,7 +83,9 @@ enum cli_status command_maintenance(const struct command *command, const struct 
         if (!on && strcmp(a->word[0], "off") != 0)
                 return command_usage_error(command, "expected 'on' or 'off', not '%s'", a->word[0]);
         if (!on && a->count > 1)
-                return command_usage_error(command, "'off' does not accept a duration or a comment");
+                return command_usage_error(
+                        command,
+                        "'off' does not accept a duration or a comment; run 'haven maintenance off' without further arguments");
         json_t *r = json_pack("{s:s, s:b}", "command", command->name, "on", on);
         if (a->count > 1 && is_duration(a->word[1])) {
                 r = with(r, "for", a->word[1]);

@@ -130,13 +130,17 @@ static void print_end(const struct report *r)
         if (r->lost_by_none)
                 printf("at least one group cannot run even when all nodes are online\n");
         else if (r->lost_by_one)
-                printf("%u of %u nodes are single points of failure: if one of them fails, at least one group cannot run\n",
+                printf("%u of %u nodes are single points of failure: if one of those nodes fails, at least "
+                       "one group cannot run\n",
                        r->lost_by_one, r->settings->node_count);
         else
                 printf("the cluster survives the failure of any %s%s\n",
-                       r->lost_by_two ? "one node, but not of every pair of nodes"
-                                      : "two nodes, one after the other",
-                       r->by_hand ? "; blocked groups need manual intervention" : "");
+                       r->lost_by_two
+                               ? "one node, but not of every pair of nodes: if certain pairs fail, a group stops"
+                               : "two nodes, one after the other",
+                       r->by_hand
+                               ? "; blocked groups need manual intervention before they start on another node"
+                               : "");
 }
 
 /* --- for programs --- */

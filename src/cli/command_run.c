@@ -72,8 +72,9 @@ enum cli_status command_run(const struct command *command, const struct argument
                                            "--grace: '%s' is not a duration of up to 1h, such as 30s",
                                            a->value[OPTION_GRACE]);
         if (a->word[0][0] == '@')
-                return command_usage_error(command, "'%s' is not a group name; use 'haven lock' for locks",
-                                           a->word[0]);
+                return command_usage_error(
+                        command, "'%s' is not a group name; to run a command under a lock, use 'haven lock'",
+                        a->word[0]);
         if (!here_directory(a->socket, directory, sizeof(directory)) || !run_open(&r, directory))
                 return CLI_NOT_RUN;
         int status = run(&r, directory, a->given[OPTION_WAIT]);

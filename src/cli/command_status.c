@@ -18,8 +18,9 @@ static enum cli_status print_view(const json_t *json, print_fn *print)
         if (!error)
                 print(v, cli_colour(), stdout);
         free(v);
-        return error ? cli_fail("the response from havend contains no status; run 'haven version' to "
-                                "check for a version mismatch")
+        return error ? cli_fail(
+                               "the response from havend contains no status; run 'haven version' to check whether "
+                               "haven and havend are of different versions")
                      : CLI_DONE;
 }
 

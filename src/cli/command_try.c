@@ -179,7 +179,7 @@ enum cli_status command_try(const char *text, bool as_json)
         error = look_once(fd, check, &report);
         close(fd); /* it ends on that */
         if (error == -EPIPE || error == -ECONNRESET)
-                cli_fail("haven-checker exited before the check had a result");
+                cli_fail("haven-checker exited before the check had a result; run the command again");
         else if (error)
                 cli_fail("no response from haven-checker: %s", strerror(-error));
         else

@@ -221,7 +221,8 @@ static enum cli_status take_views(struct watch *w)
                 if (status != CLI_DONE)
                         return status;
         }
-        return bad ? cli_fail("invalid response on %s; is it the control socket of havend?", w->socket)
+        return bad ? cli_fail("invalid response on %s; check that this path is the control socket of havend",
+                              w->socket)
                    : CLI_DONE;
 }
 

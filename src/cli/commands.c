@@ -9,8 +9,9 @@
 
 const struct command commands[] = {
         {"status", "", 0, 0, BIT(OPTION_JSON) | BIT(OPTION_LINKS), "show the state of the cluster",
-         "Shows the leader, the quorum, each node with its links, and each group with its node and\n"
-         "the time since its last change. For each problem, it shows the cause and what to do.\n\n"
+         "Shows the cluster leader, the quorum, and each node with its heartbeat links. For each group,\n"
+         "shows where the group runs and when its state last changed. For each problem, shows the cause\n"
+         "and what to do.\n\n"
          "  haven status\n"
          "  haven status --links     the state of each link in both directions\n"
          "  haven status --json      for scripts; the JSON keys are stable\n",
@@ -36,8 +37,9 @@ const struct command commands[] = {
          "  haven explain web\n",
          command_explain},
         {"checks", "", 0, 0, BIT(OPTION_JSON) | BIT(OPTION_TRY), "show the state of all health checks",
-         "Lists the health checks of all groups, the monitored services of other hosts, and any\n"
-         "acknowledgments and silences. The state 'unknown' means that a check has no result yet.\n"
+         "Lists the health checks of all groups, the monitored services of other hosts, and any alerts\n"
+         "that are suppressed by 'haven ack' or 'haven silence'.\n"
+         "The state 'unknown' means that a check has no result yet.\n"
          "With --try, runs one check immediately; this does not require havend.\n\n"
          "  haven checks\n"
          "  haven checks --json\n"
@@ -47,7 +49,8 @@ const struct command commands[] = {
          "list, describe or test OCF resource agents",
          "Lists the installed OCF resource agents, or describes one with its parameters and timeouts.\n"
          "With --try, tests an agent by starting and stopping its resource twice on this machine.\n"
-         "SECTION is an ocf section, or the name of one in FILE (default: " CLI_CONFIG ").\n"
+         "SECTION is the text of an ocf section, or the name of an ocf section in FILE\n"
+         "(default: " CLI_CONFIG ").\n"
          "Does not require havend.\n\n"
          "  haven agents\n"
          "  haven agents heartbeat:IPaddr2\n"
@@ -57,13 +60,14 @@ const struct command commands[] = {
         {"files", "[DIRECTORY]", 0, 1,
          BIT(OPTION_JSON) | BIT(OPTION_FORCE) | BIT(OPTION_ACCEPT_LOSS) | BIT(OPTION_RECEIVER),
          "list quarantined files of mirrored directories",
-         "Lists the quarantined files on this node. A file is quarantined if it was changed here while\n"
-         "another node was active, or if this node failed before it had replicated the change. haven\n"
-         "never deletes these files. For DRBD on LVM, lists the snapshots that hold such changes.\n\n"
+         "Lists the quarantined files on this node. haven quarantines (sets aside) a mirrored file in two\n"
+         "cases: the file was changed here while another node was active, or this node failed before it\n"
+         "had replicated a change to the file. haven never deletes quarantined files. For DRBD on LVM,\n"
+         "lists the snapshots that hold changes that were never replicated.\n\n"
          "  haven files\n"
          "  haven files --accept-loss /srv/www   continue with this node's files; newer ones are lost\n"
          "  haven files --force /srv/www         the disk was replaced: copy the files to it again\n"
-         "  haven files --receiver web3          print /etc/haven/mirror.conf for the non-member web3\n",
+         "  haven files --receiver web3          print /etc/haven/mirror.conf for web3 (not a node)\n",
          command_files},
         {"active", "GROUP", 1, 1, 0, "test whether a group runs on this node",
          "Exits with status 0 if the group runs on this node, 1 if it does not, and 3 if havend is not\n"
@@ -74,10 +78,12 @@ const struct command commands[] = {
         {"run", "GROUP COMMAND...", 2, 1024, BIT(OPTION_WAIT) | BIT(OPTION_GRACE),
          "run a command only while a group runs on this node",
          "Runs COMMAND if the group runs on this node. Before the group moves, COMMAND receives SIGTERM,\n"
-         "and the move waits until COMMAND has exited. If this node loses its lease, COMMAND is killed before\n"
-         "another node can start the group. The environment contains HAVEN_GROUP and HAVEN_TOKEN, a fencing\n"
-         "token that increases with each new owner. Requires root.\n\n"
-         "Exit status: that of COMMAND; 124 if the group left this node; 125 if COMMAND was not run.\n\n"
+         "and the move waits until COMMAND has exited. If this node loses its lease (its time-limited\n"
+         "permission to run groups), COMMAND is killed before another node can start the group.\n"
+         "COMMAND gets the environment variables HAVEN_GROUP and HAVEN_TOKEN. HAVEN_TOKEN is a fencing\n"
+         "token: a number that increases each time a node takes over the group. Requires root.\n\n"
+         "Exit status: the exit status of COMMAND; 124 if the group left this node;\n"
+         "125 if COMMAND was not run.\n\n"
          "  haven run shop -- /usr/local/bin/send-invoices --all\n"
          "  haven run --wait shop -- runuser -u www-data -- php worker.php\n",
          command_run},
@@ -85,27 +91,31 @@ const struct command commands[] = {
          "run a command while holding a cluster-wide lock",
          "Acquires the lock NAME, runs COMMAND, and releases the lock when COMMAND exits. Locks need no\n"
          "configuration. If the lock is already held, COMMAND is not run, unless --wait is given. If this\n"
-         "node loses its lease, COMMAND is killed before another node can acquire the lock. The environment\n"
-         "contains HAVEN_LOCK and HAVEN_TOKEN, a fencing token that increases with each new holder.\n\n"
-         "Exit status: that of COMMAND; 124 if the lock was lost; 125 if COMMAND was not run.\n\n"
+         "node loses its lease (its time-limited permission to run groups and hold locks), COMMAND is\n"
+         "killed before another node can acquire the lock. COMMAND gets the environment variables HAVEN_LOCK\n"
+         "and HAVEN_TOKEN. HAVEN_TOKEN is a fencing token: a number that increases each time the lock is\n"
+         "acquired.\n\n"
+         "Exit status: the exit status of COMMAND; 124 if the lock was lost; 125 if COMMAND was not run.\n\n"
          "  haven lock nightly -- /usr/local/bin/report --mail\n"
          "  haven lock --wait 300 schema -- ./migrate\n",
          command_lock},
         {"unlock", "NAME", 1, 1, 0, "force the release of a lock",
-         "Terminates the program that holds the lock NAME, and kills it if it does not exit. The next\n"
-         "waiting program then acquires the lock. Use this only if the holder hangs: a lock is released\n"
-         "automatically when its holder exits.\n\n"
+         "Terminates the program that holds the lock NAME, and kills the program if it does not exit. The\n"
+         "next waiting program then acquires the lock. Use this command only if the program hangs, because\n"
+         "a lock is released automatically when the program that holds it exits.\n\n"
          "  haven unlock nightly\n",
          command_group_order},
         {"ack", "WHAT [TEXT]", 1, 2, 0, "acknowledge a failure and stop its alerts",
          "Stops further alerts about a failure until the service recovers. Recipients of earlier alerts\n"
-         "are notified of the acknowledgment. WHAT is WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST or @HOST.\n\n"
+         "are notified of the acknowledgment. WHAT selects the monitored services. It has the form WATCH,\n"
+         "WATCH:SERVICE, WATCH:SERVICE@HOST or @HOST, where WATCH is the name of a watch section.\n\n"
          "  haven ack web:http@10.1.0.11 \"new disk is on its way\"\n",
          command_ack},
         {"silence", "DURATION WHAT... [TEXT]", 2, 17, 0, "suppress alerts for a limited time",
-         "Suppresses alerts about WHAT for DURATION, for example during planned work. A failure that\n"
-         "persists afterwards is then reported. A last argument that contains a space is recorded as\n"
-         "the reason. 'haven enable WHAT' ends the silence early.\n\n"
+         "Suppresses alerts about WHAT for DURATION, for example during planned work. If a service is still\n"
+         "down when the silence ends, an alert is sent then. If the last argument contains a space, it is\n"
+         "recorded as the reason. See 'haven ack --help' for the forms of WHAT.\n"
+         "'haven enable WHAT' ends the silence early.\n\n"
          "  haven silence 2h web db:sql \"moving the rack\"\n",
          command_silence},
         {"disable", "WHAT [TEXT]", 1, 2, 0, "suppress alerts until 'haven enable'",
@@ -118,14 +128,14 @@ const struct command commands[] = {
          command_ack},
         {"lvs", "", 0, 0, BIT(OPTION_JSON), "show the state of the load balancers",
          "Shows each virtual service of the directors (load balancers) on this node, with the weights,\n"
-         "connections and health checks of its real servers. Also shows where the kernel's table differs\n"
-         "from the intended state.\n\n"
+         "connections and health checks of its real servers. Also shows where the kernel's\n"
+         "load-balancing table differs from what haven intends it to contain.\n\n"
          "  haven lvs\n"
          "  haven lvs --json         for scripts; the JSON keys are stable\n",
          command_lvs},
         {"drain", "SERVER", 1, 1, 0, "stop sending new connections to a real server",
          "Sets the weight of the server to 0 in all directors of this node. Established connections\n"
-         "continue, and new ones go to other servers. 'haven lvs' shows how many remain.\n\n"
+         "continue, and new ones go to other servers. 'haven lvs' shows how many connections remain.\n\n"
          "  haven drain 10.0.0.11         all services of the server\n"
          "  haven drain 10.0.0.11:80      one service\n"
          "  haven undrain 10.0.0.11       put the server back into service\n",
@@ -134,9 +144,9 @@ const struct command commands[] = {
          "Cancels 'haven drain'.\n\n  haven undrain 10.0.0.11\n", command_drain},
         {"move", "GROUP [NODE]", 1, 3, BIT(OPTION_NO_WAIT) | BIT(OPTION_ACCEPT_LOSS),
          "move a group to another node (switchover)",
-         "Moves the group, and the groups that must run with it, to NODE. Waits until the group has\n"
-         "started there, or reports why it cannot start. The group stays there until its next failure\n"
-         "or until 'haven clear GROUP'. 'haven switchover' is another name for this command.\n\n"
+         "Moves the group, and the groups that must run on the same node, to NODE. Waits until the group\n"
+         "has started there, or reports why it cannot start. The group stays on NODE until its next failure\n"
+         "or until you run 'haven clear GROUP'. 'haven switchover' is another name for this command.\n\n"
          "  haven move web           move to the node that the group would fail over to\n"
          "  haven move web beta\n"
          "  haven move shop-db beta --accept-loss\n"
@@ -148,15 +158,16 @@ const struct command commands[] = {
          "  haven switchover shop-db beta\n",
          command_move},
         {"drill", "GROUP", 1, 1, BIT(OPTION_PORT), "test a failover and measure the outage",
-         "Simulates a failure of the group on this node, which must be its active node. Measures how long\n"
+         "Simulates a failure of the group on this node. The group must be running here. Measures how long\n"
          "clients get no response until another node serves the group, then moves the group back. Alerts\n"
          "are sent as for a real failure, and 'haven status' shows the result of the last drill. A drill is\n"
-         "refused if no other node is eligible, in maintenance mode, and within 10 s after a move.\n\n"
+         "refused if no other node is eligible to run the group, if maintenance mode is on, or if the group\n"
+         "has moved within the last 10 s.\n\n"
          "  haven drill web\n"
          "  haven drill web --port 80\n",
          command_drill},
         {"stop", "GROUP", 1, 1, 0, "stop a group and keep it stopped",
-         "Stops the group and keeps it stopped, even across reboots, until 'haven start'.\n\n"
+         "Stops the group and keeps it stopped, even across reboots, until you run 'haven start'.\n\n"
          "  haven stop web\n"
          "  haven start web\n",
          command_group_order},
@@ -165,14 +176,14 @@ const struct command commands[] = {
          "  haven start web\n",
          command_group_order},
         {"clear", "GROUP", 1, 1, 0, "clear the failures and move requests of a group",
-         "Allows the group to run again on the nodes on which it has failed. Use it after you have fixed\n"
-         "the cause. It also cancels 'haven move', so the group may return to its preferred node\n"
+         "Allows the group to run again on the nodes on which it has failed. Use this command after you\n"
+         "have fixed the cause. It also cancels 'haven move', so the group might return to its preferred node\n"
          "immediately.\n\n"
          "  haven clear web\n",
          command_group_order},
         {"standby", "NODE [for DURATION]", 1, 3, 0, "move all groups off a node and keep them off",
-         "Moves all groups off the node and prevents groups from starting there. The node continues to\n"
-         "vote. With a duration, standby ends automatically.\n\n"
+         "Moves all groups off the node and prevents groups from starting there. The node still counts\n"
+         "toward the quorum. If you give a duration, standby ends automatically after that time.\n\n"
          "  haven standby beta\n"
          "  haven standby beta for 2h\n"
          "  haven online beta        end standby\n",
@@ -180,29 +191,32 @@ const struct command commands[] = {
         {"online", "NODE", 1, 1, 0, "allow a standby node to run groups again",
          "Cancels 'haven standby'.\n\n  haven online beta\n", command_node_order},
         {"fence", "NODE", 1, 1, BIT(OPTION_YES), "power off a node through its fence device",
-         "The leader powers off the node through its fence devices and waits until they confirm it.\n"
+         "The cluster leader powers off NODE through the fence devices of NODE, and waits until the devices\n"
+         "confirm that the power is off.\n"
          "The groups of that node then start on other nodes.\n\n"
          "  haven fence beta\n"
          "  haven fence beta --yes   do not ask for confirmation\n",
          command_fence},
         {"confirm-off", "NODE", 1, 1, BIT(OPTION_YES), "confirm manually that a node is powered off",
-         "Use this for an unreachable node that haven cannot fence. Its groups can then start on other\n"
-         "nodes. If the node is still running, data may be corrupted, so disconnect its power first.\n"
+         "Tells haven that an unreachable node is powered off. Use this command if haven cannot fence the\n"
+         "node. The groups of the node can then start on other nodes. If the node is still running, data\n"
+         "can be corrupted, so disconnect its power first.\n"
          "An event records who gave the confirmation.\n\n"
          "  haven confirm-off beta\n",
          command_confirm_off},
         {"maintenance", "on|off [DURATION] [TEXT]", 1, 100, 0, "turn cluster-wide maintenance mode on or off",
          "In maintenance mode, haven does not start, stop or move anything, even after a failure.\n"
-         "The exceptions are a node that stops havend and one that loses its lease; see haven(8).\n"
+         "There are two exceptions, described in haven(8): havend is stopped on a node, or a node loses its\n"
+         "lease (its time-limited permission to run groups).\n"
          "Monitoring continues. With a duration, maintenance mode ends automatically. 'haven status'\n"
-         "shows TEXT and the user who turned it on.\n\n"
+         "shows TEXT and the user who turned maintenance mode on.\n\n"
          "  haven maintenance on 2h \"new kernel\"\n"
          "  haven maintenance off\n",
          command_maintenance},
         {"reload", "", 0, 0, BIT(OPTION_CONFIRM), "reload the configuration on this node",
-         "Validates the configuration file as 'haven check' does, and applies it only if it has no errors.\n"
+         "Validates the configuration file as 'haven check' does, and applies the file only if it is valid.\n"
          "Unchanged resources keep running. With --confirm, havend reverts to the previous configuration\n"
-         "unless you run 'haven confirm' in time.\n\n"
+         "unless you run 'haven confirm' within the given duration.\n\n"
          "  haven check && haven reload\n"
          "  haven reload --confirm 60s\n",
          command_reload},
@@ -212,9 +226,10 @@ const struct command commands[] = {
          "  haven confirm\n",
          command_confirm},
         {"restart", "", 0, 0, 0, "restart havend without interrupting its groups",
-         "Replaces the running havend with the installed one while its groups keep running. Use it on each\n"
-         "node in turn to upgrade a cluster. The new havend is tested first; if that test fails, nothing\n"
-         "changes. In contrast, 'systemctl restart havend' moves the groups to other nodes first.\n\n"
+         "Replaces the running havend with the installed version while the groups keep running. To upgrade\n"
+         "a cluster, run this command on each node in turn.\n"
+         "The new havend is tested first; if that test fails, nothing changes.\n"
+         "In contrast, 'systemctl restart havend' moves the groups to other nodes first.\n\n"
          "  haven restart\n",
          command_restart},
         {"check", "[FILE]", 0, 1,
@@ -225,7 +240,7 @@ const struct command commands[] = {
          "  haven check new.conf\n"
          "  haven check - < new.conf       read standard input\n"
          "  haven check --print new.conf   print all settings and defaults, with *** for passwords\n"
-         "  haven check --print --secrets  include the passwords, so that the output can be loaded\n"
+         "  haven check --print --secrets  include the passwords, to get a usable configuration file\n"
          "  haven check --against-running  compare with the current addresses and IPVS table, for\n"
          "                                 example before migrating from keepalived\n",
          command_check},
@@ -252,7 +267,8 @@ const struct command commands[] = {
          "print nftables rules that protect cluster traffic",
          "Prints rules that allow only cluster nodes to send heartbeats and pings to the link addresses of\n"
          "this node. The rules replace the table 'inet haven' and affect no other traffic. If another table\n"
-         "drops cluster traffic, you must allow it there as well. Does not require havend.\n\n"
+         "drops cluster traffic, you must allow that traffic in that table as well.\n"
+         "Does not require havend.\n\n"
          "  haven firewall | nft -f -\n"
          "  haven firewall -n beta new.conf\n"
          "  haven firewall --remove | nft -f -\n",
@@ -261,21 +277,23 @@ const struct command commands[] = {
          "Writes a new random key to FILE (default: " CLI_KEY "), readable only by root.\n"
          "An existing key is never overwritten. All nodes need the same key. Does not require havend.\n\n"
          "With --rotate, replaces the key of a running cluster in three steps. After each step, copy the\n"
-         "file to every node and run 'haven reload' there, in any order and without a time limit.\n\n"
+         "file to every node and run 'haven reload' there. You can update the nodes in any order, and\n"
+         "there is no time limit between the steps.\n\n"
          "  haven keygen\n"
          "  haven keygen --rotate\n"
          "  scp -p /etc/haven/key beta:/etc/haven/key\n",
          command_keygen},
         {"password", "NAME", 1, 1, 0, "create a login for the dashboard",
-         "Prompts for a password, or reads it from standard input, and prints an entry for the file named\n"
-         "by 'users' in the web section. If a name occurs twice in that file, the last entry applies. havend\n"
-         "reloads the file automatically. Does not require havend.\n\n"
+         "Prompts for a password, or reads it from standard input, and prints an entry for the dashboard's\n"
+         "user file (setting 'users' in the web section). If a name occurs twice in that file, the last entry\n"
+         "applies. havend reloads the file automatically. Does not require havend.\n\n"
          "  haven password anna >>/etc/haven/web-users\n",
          command_password},
         {"init", "", 0, 0, BIT(OPTION_NODE) | BIT(OPTION_STATE_DIR) | BIT(OPTION_FORCE),
          "create the persistent state of a new node",
-         "Creates the persistent state of this node. Run it once, before havend starts for the first time.\n"
-         "A node without persistent state cannot vote until the other nodes have readmitted it.\n"
+         "Creates the persistent state of this node. Run this command once, before havend starts for the\n"
+         "first time. A node without persistent state cannot vote in leader elections until the other nodes\n"
+         "have accepted it as a voter again.\n"
          "Does not require havend.\n\n"
          "  haven init\n"
          "  haven init -n beta --state-dir /var/lib/haven\n",
@@ -284,34 +302,34 @@ const struct command commands[] = {
          "invite a new server to join the cluster",
          "Prints a 'haven join' command to run on the new server, and waits for that server. The command\n"
          "contains a one-time token that is valid for 10 minutes. The new server receives the configuration\n"
-         "and the cluster key. If NODE is not in the configuration yet, it is added with its ADDRESS after\n"
-         "the new server has joined. Does not require havend.\n"
-         "\n"
+         "and the cluster key. If NODE is not in the configuration yet, NODE and its ADDRESS are added to\n"
+         "the configuration after the new server has joined. Does not require havend.\n\n"
          "  haven invite                     any configured node that has not joined yet\n"
          "  haven invite web2 192.168.0.2    an additional node\n",
          command_invite},
         {"join", "ADDRESS [WORD]", 1, 2, 0, "join a cluster after 'haven invite'",
          "Fetches the configuration and the cluster key from the server on which 'haven invite' is waiting,\n"
-         "and validates them. Existing files are kept as FILE.before-join. WORD is the one-time token; if it\n"
-         "is omitted, it is read from standard input.\n\n"
+         "and validates them. Each file that is replaced is first saved as FILE.before-join. WORD is the\n"
+         "one-time token that 'haven invite' printed. If you omit WORD, it is read from standard input.\n\n"
          "  haven join 192.168.0.1 k3mw9q-7xh4dn-2ytrcp\n",
          command_join_cluster},
         {"disk", "init|show|measure|clear DEVICE [NUMBER]", 2, 3,
          BIT(OPTION_CONFIG) | BIT(OPTION_FORCE) | BIT(OPTION_JSON) | BIT(OPTION_NODES),
          "initialize, inspect or test an arbiter disk",
          "DEVICE is a shared block device, or a file on a shared file system. Does not require havend.\n\n"
-         "  init      Initializes DEVICE as the arbiter disk. Run it once, on one node. A device that is\n"
-         "            mounted or contains data is refused; --force overwrites it unless it is mounted.\n"
+         "  init      Initializes DEVICE as the arbiter disk (quorum tiebreaker). Run it once, on one node.\n"
+         "            A mounted device is always refused. A device that contains data is overwritten only\n"
+         "            with --force.\n"
          "  show      Prints the records that each node has written.\n"
          "  measure   Measures the write and read latency, and compares it with the configured timeouts.\n"
          "            This is safe while the cluster is running.\n"
-         "  clear     Removes the pending poison pills for node NUMBER.\n\n"
+         "  clear     Removes the pending poison pills (reset requests) for node NUMBER.\n\n"
          "  haven disk init /dev/disk/by-id/wwn-0x5000c500a1b2c3d4 -c haven.conf\n"
          "  haven disk show /dev/disk/by-id/wwn-0x5000c500a1b2c3d4 --json\n",
          command_disk},
         {"version", "", 0, 0, 0, "show the installed and the running version",
-         "Prints the version of this program and that of the running havend. They differ after an upgrade,\n"
-         "until you run 'haven restart'.\n\n"
+         "Prints the version of this program and the version of the running havend. The two versions differ\n"
+         "after an upgrade, until you run 'haven restart'.\n\n"
          "  haven version\n",
          command_version},
         {"help", "[COMMAND]", 0, 1, 0, "list the commands, or show help for one",

@@ -54,8 +54,8 @@ static enum cli_status say_no_daemon(const char *path, int error)
         case ENOENT:
                 if (havend_lives(path)) {
                         fprintf(stderr,
-                                "haven: havend is running, but its socket %s was deleted; 'systemctl "
-                                "reload havend' recreates it without stopping any group\n",
+                                "haven: havend is running, but its socket %s was deleted; 'systemctl reload havend' "
+                                "recreates the socket without stopping any group\n",
                                 path);
                         return CLI_NO_DAEMON;
                 }
@@ -219,8 +219,8 @@ bool release_differs(const json_t *answer, char text[static RELEASE_TEXT])
         if (runs && strcmp(runs, HAVEN_VERSION) == 0)
                 return false;
         snprintf(text, RELEASE_TEXT,
-                 "havend %.24s is running, but haven %s is installed; run 'haven restart' to switch "
-                 "without moving any group",
+                 "havend %.24s is running, but haven %s is installed; run 'haven restart' to switch to "
+                 "the installed version without moving any group",
                  runs ? runs : "of an earlier release", HAVEN_VERSION);
         return true;
 }
@@ -268,7 +268,9 @@ enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t 
                 error = connection_fill(&c); /* havend may have told us why it closes */
         connection_close(&c);
         if (bad)
-                return cli_fail("invalid response on %s; is it the control socket of havend?", socket);
+                return cli_fail(
+                        "invalid response on %s; check that this path is the control socket of havend",
+                        socket);
         if (!answer)
                 return say_lost(error, patience_s);
         if (json_is_true(json_object_get(answer, "ok"))) {

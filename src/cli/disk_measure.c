@@ -109,7 +109,7 @@ static enum cli_status judge(const struct config *c, span slowest)
         if (need.each.us < twice.us)
                 return cli_fail(
                         "the disk is too slow (maximum %s): groups would stop if a disk operation took twice "
-                        "that long; set dead = %s or more in the arbiter disk section",
+                        "that long; to increase the disk timeout, set dead = %s or more in the arbiter disk section",
                         took,
                         span_format(span_s((twice.us * 5 / 2 + c->heartbeat.us) / 1000000 + 1), better));
         return CLI_DONE;
@@ -152,8 +152,10 @@ static enum cli_status measure(const struct arguments *a, const struct config *c
                 return CLI_DONE;
         }
         printf("%s: measured %zu operations%s\n", path, s.count,
-               area.direct ? ""
-                           : " through the page cache, which is safe only if all nodes share this kernel");
+               area.direct
+                       ? ""
+                       : " through the page cache, which is safe only if all nodes share this kernel (for "
+                         "example, as containers on one host)");
         print_line("write", s.wrote, s.count);
         print_line("write and read all records", s.took, s.count);
         return judge(c, s.took[s.count - 1]);

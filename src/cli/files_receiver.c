@@ -63,8 +63,8 @@ enum cli_status files_print_receiver(const struct config *c, const char *receive
                 return cli_fail("%s", why);
         key_for_data(&keys, data);
         secret_of_mirrors(data, secret);
-        printf("# Install as /etc/haven/mirror.conf on %s with mode 0600. Its keys give read access "
-               "to the mirrored files.\n"
+        printf("# Install as /etc/haven/mirror.conf on %s with mode 0600. The keys in this file give "
+               "read access to the mirrored files.\n"
                "receiver = %s\n",
                receiver, receiver);
         for (size_t g = 0; g < c->group_count; g++)

@@ -77,8 +77,8 @@ static void explain(const struct config_group *g, const struct snapshot *s)
         const struct config_resource *mounted = config_filesystem(g);
         const char *type = mounted && mounted->fstype[0] ? mounted->fstype : "ext4";
 
-        printf("  A snapshot holds changes that only this node had before it was resynchronized. To "
-               "inspect and remove it:\n"
+        printf("  A snapshot holds changes that only this node had before DRBD resynchronized the node.\n"
+               "  To inspect a snapshot and then remove it:\n"
                "    mount -t %s -o ro%s /dev/%s/%s /mnt\n"
                "    lvremove %s/%s\n"
                "  A snapshot that is 100 %% used has overflowed, and its contents are lost.\n",

@@ -111,7 +111,8 @@ static bool agree(int fd, const char *word, const char *where, struct join_keys 
         else if (error)
                 fail("%s: %s", where, strerror(-error));
         else if (!join_agree(&asking, answer, ret_keys))
-                fail("the server at %s failed to prove that it knows the token; no data was exchanged",
+                fail("the server at %s failed to prove that it knows the token; no data was exchanged; "
+                     "check that this is the address that 'haven invite' printed",
                      where);
         else
                 return true;

@@ -106,8 +106,8 @@ static bool choose_named(struct invitation *v, const char *name, char *const *ad
         v->guest = config_find_host(v->config, name);
         if (has_addresses(&v->config->node[v->guest], address, count))
                 return true;
-        cli_fail("%s already has node %s with a different address; change the file first, or omit the "
-                 "address",
+        cli_fail("%s already has node %s with a different address; change the address in the file "
+                 "first, or omit the address from this command",
                  v->path, name);
         return false;
 }
@@ -169,10 +169,10 @@ int invite_judge(const struct invitation *v, const char *host, char *why, size_t
                         "the joining machine has the same host name as the inviting node ('%s'); rename the joining machine",
                         host);
         else if (is_online(v, c->node[node].name))
-                snprintf(why, size,
-                         "node %s is already online in the cluster; do two machines have the same "
-                         "host name?",
-                         c->node[node].name);
+                snprintf(
+                        why, size,
+                        "node %s is already online in the cluster; check whether two machines have the same host name",
+                        c->node[node].name);
         else
                 return node;
         return -1;

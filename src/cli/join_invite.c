@@ -34,7 +34,8 @@ static int answer(const struct invitation *v, int fd, char *asks)
         int node = invite_judge(v, host, why, sizeof(why));
         uint8_t *bytes = node < 0 ? NULL : invite_pack(v, node, &n);
         if (node >= 0 && !bytes)
-                snprintf(why, sizeof(why), "%s can no longer read its configuration",
+                snprintf(why, sizeof(why),
+                         "%s can no longer read its configuration; run 'haven check' on that node",
                          v->config->node[v->self].name);
         if (!bytes) {
                 printf("%s has the correct token but was rejected: %s\n", host, why);
@@ -91,7 +92,8 @@ static void tell_the_others(const struct invitation *v, int node, bool runs)
                         printf("%s also needs the new configuration: scp -p %s %s:%s && ssh %s %s\n",
                                c->node[i].name, v->path, c->node[i].name, v->path, c->node[i].name,
                                runs ? "haven reload" : "'haven reload || systemctl start havend'");
-        printf("if you use 'haven firewall', load its rules again on each node\n");
+        printf("if you use 'haven firewall', load its rules again on each node so that they include "
+               "the new node: haven firewall | nft -f -\n");
 }
 
 static enum cli_status welcome(const struct invitation *v, int node)
@@ -104,8 +106,8 @@ static enum cli_status welcome(const struct invitation *v, int node)
                                                     : "; run 'haven invite' again for each remaining node");
         if (v->text && !write_text(v))
                 return cli_fail(
-                        "%s was modified in the meantime or is not writable; copy the section of node %s "
-                        "from the configuration on %s, then run 'haven reload'",
+                        "%s was modified in the meantime or is not writable, so the new node was not added to "
+                        "this file; copy the section of node %s from the configuration on %s, then run 'haven reload'",
                         v->path, name, name);
         if (v->text) {
                 printf("added node %s to %s\n", name, v->path);

@@ -122,7 +122,8 @@ static bool put_configuration(struct taking *t)
                 return fail(
                         t,
                         "haven " HAVEN_VERSION
-                        " on the joining machine rejects the configuration; is it an older version than haven on %s?",
+                        " on the joining machine rejects the configuration; check whether that version is "
+                        "older than the version of haven on %s",
                         t->parcel->from);
         return true;
 }
@@ -163,7 +164,7 @@ static bool check(struct taking *t)
 static void print_needs(const struct taking *t)
 {
         const struct config *c = t->config;
-        const char *before = "services that only haven may start: ";
+        const char *before = "services that only haven may start (do not enable them in systemd): ";
 
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t r = 0; r < c->group[g].resource_count; r++)
@@ -182,7 +183,8 @@ static enum cli_status take(const struct join_message *m, int fd)
 
         if (join_parcel_decode(m->bytes, m->n, &p) != 0)
                 return cli_fail(
-                        "cannot decode the received data; haven on this machine might be an older version than on the inviting node");
+                        "cannot decode the received data; haven on this machine might be an older version "
+                        "than on the inviting node; install the same version on both");
         bool good = put_configuration(&t) && put_key(&t) && forget_other_cluster(&t) && check(&t);
         if (!good)
                 places_undo(&t.places);

@@ -68,11 +68,11 @@ static void print_server(const json_t *server, bool there, const char *before, F
 static void print_standing(const json_t *service, FILE *to)
 {
         if (strcmp(cli_text(service, "standing"), "self") == 0)
-                fprintf(to, "; this node is also a real server, and its table lists only itself until it "
-                            "becomes active");
+                fprintf(to,
+                        "; this node is also a real server, and until it runs the group, its table lists no other server");
         else if (strcmp(cli_text(service, "standing"), "out") == 0)
-                fprintf(to, "; its address is a local address of this node, so it is added to the table only "
-                            "when this node becomes active");
+                fprintf(to, "; this address is a local address of this node, so the entry is added to the "
+                            "kernel's table only when this node runs the group");
 }
 
 /* `there`: in the kernel, if all is well. */
@@ -111,7 +111,7 @@ static void print_director(const json_t *director, FILE *to)
         if (active && strcmp(cli_text(director, "backend"), "nft") == 0)
                 fprintf(to, " (nftables)");
         if (ready)
-                fprintf(to, ", ready to take over (its table is loaded in the kernel)");
+                fprintf(to, ", ready to take over (its load-balancing table is loaded in the kernel)");
         if (cli_number(director, "foreign"))
                 fprintf(to, "; %lld other virtual services are not managed by haven",
                         cli_number(director, "foreign"));

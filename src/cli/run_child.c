@@ -41,7 +41,9 @@ static bool may_start(const struct run *r, const char *directory)
         enum run_confined confined = run_confine_self(&r->child, directory, r->name, why, sizeof(why));
 
         if (confined == RUN_NO_ANSWER) {
-                cli_fail("%s was not run: havend did not answer the request for a cgroup", program);
+                cli_fail("%s was not run: havend did not answer the request for a cgroup, which is needed to "
+                         "stop the command reliably; try again",
+                         program);
                 return false;
         }
         if (!is_still_held(r))

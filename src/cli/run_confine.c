@@ -130,10 +130,12 @@ enum run_confined run_confine_self(const struct run_child *c, const char *direct
         bool confined = json_is_true(json_object_get(answer, "ok"));
         const char *error = json_string_value(json_object_get(answer, "error"));
         /* only a havend that knows the request repeats it */
-        text_copy(why, size,
-                  error && json_object_get(answer, "confine")
-                          ? error
-                          : "the running havend is too old to provide a cgroup; run 'haven restart'");
+        text_copy(
+                why, size,
+                error && json_object_get(answer, "confine")
+                        ? error
+                        : "the running havend is too old to provide a cgroup; run 'haven restart' to switch to "
+                          "the installed version");
         json_decref(answer);
         return confined ? RUN_CONFINED : RUN_UNCONFINED;
 }

@@ -257,7 +257,8 @@ static int look_whether_full(struct asker *a, long timeout_ms)
         json_decref(json);
         if (full)
                 return fail(
-                        a, "etcd is full (alarm NOSPACE) and cannot vote; compact etcd and disarm the alarm");
+                        a,
+                        "etcd is full (alarm NOSPACE) and cannot vote; compact etcd, then run 'etcdctl alarm disarm'");
         a->looked = time(NULL);
         return 0;
 }

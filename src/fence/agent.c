@@ -128,7 +128,9 @@ int agent_prepare(const struct config *c, const struct config_fence *f, int node
         fits &= add(a, "nodename=%s\n", name);
         if (fits)
                 return 0;
-        snprintf(text, AGENT_TEXT, "the agent's options exceed the limit of %d bytes", AGENT_INPUT);
+        snprintf(text, AGENT_TEXT,
+                 "the agent's options exceed the limit of %d bytes; shorten them in the fence section",
+                 AGENT_INPUT);
         return -E2BIG;
 }
 
@@ -149,7 +151,10 @@ int agent_complete(struct agent *a, const struct known_one *known, char text[sta
                 return known->error;
         }
         if (n->password_file[0] && !add_value(a, "password", strlen("password"), known->password)) {
-                snprintf(text, AGENT_TEXT, "the agent's options exceed the limit of %d bytes", AGENT_INPUT);
+                snprintf(
+                        text, AGENT_TEXT,
+                        "the agent's options exceed the limit of %d bytes; shorten them in the fence section",
+                        AGENT_INPUT);
                 return -E2BIG;
         }
         a->as_user = n->user[0] != '\0';

@@ -204,7 +204,7 @@ static void after_status(struct job *j)
                         struct device *d = &j->device[i];
                         if (takes_part(j, d) && d->result == AGENT_DONE)
                                 blame(j, d,
-                                      "the action 'off' succeeded, but the status query still reports 'on'");
+                                      "the action 'off' succeeded, but the status query still reports 'on', so the node might still be running");
                         else if (takes_part(j, d) && d->result == AGENT_FAILED)
                                 blame(j, d, d->text);
                 }
@@ -240,7 +240,7 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
                 text_copy(
                         text, size,
                         "the agent does not cycle power, so the device stays off and the node might still be running; reboot the node before you switch the device on");
-                return "device left off; the node may still be running";
+                return "device left off; the node might still be running";
         }
         if (d->agent.on_again)
                 text_format(

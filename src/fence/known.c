@@ -65,7 +65,7 @@ static int read_password(struct known_one *k)
         if (!S_ISREG(st.st_mode) || st.st_mode & 077 || (st.st_uid != 0 && st.st_uid != geteuid())) {
                 text_format(
                         k->text, KNOWN_TEXT,
-                        "password file %.80s has owner uid %u and mode %03o; run chown root and chmod 600 on it",
+                        "password file %.80s has owner uid %u and mode %03o; run 'chown root' and 'chmod 600' on the file",
                         path, st.st_uid, st.st_mode & 07777);
                 return -EPERM;
         }

@@ -248,8 +248,9 @@ static void line_open(struct line *l)
         if (error && fd >= 0)
                 close(fd);
         if (error == -EBUSY && l->error != error)
-                log_warning("serial %s: in use by %s; waiting until it is free", l->device,
-                            owner[0] ? owner : "another program");
+                log_warning(
+                        "serial %s: in use by %s; waiting until it is free; until then, this serial line carries no heartbeats",
+                        l->device, owner[0] ? owner : "another program");
         else if (!error && owner[0])
                 log_warning(
                         "serial %s: also opened by %s, which reads some of the heartbeats before haven can; stop that program, or use another serial line",

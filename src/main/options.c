@@ -20,7 +20,7 @@ static const char usage[] =
         "      --run-dir DIR    directory for the lock file and control socket (default: " PATH_RUN_DEFAULT
         ")\n"
         "      --state-dir DIR  directory for persistent state (default: " PATH_STATE_DEFAULT ")\n"
-        "      --can-take-over LAYOUT  only test whether this havend can replace the running one\n"
+        "      --can-take-over LAYOUT  only test whether this havend can replace the running havend\n"
         "  -h, --help           show this help and exit\n"
         "      --version        show the version and exit\n\n"
         "See havend(8), haven(8) and haven.conf(5).\n";
@@ -69,7 +69,7 @@ static bool take_layout(const char *given, unsigned *ret_layout, FILE *errors)
                 return true;
         fprintf(errors,
                 "havend: '%s' is not a valid shared memory layout version; this option is used by "
-                "'haven restart'\n",
+                "'haven restart' and is not meant to be given manually\n",
                 given);
         return false;
 }

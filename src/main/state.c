@@ -315,14 +315,17 @@ int state_init(const char *dir, const char *node, bool force, char text[static S
         if (state_exists(dir) && !force) {
                 snprintf(
                         text, STATE_TEXT,
-                        "%s: this node is already initialized; --force erases the node's saved votes and is safe only if havend is stopped here and no other node depends on this node's vote",
+                        "%s: this node is already initialized; --force erases its saved election votes, which "
+                        "is safe only if havend is stopped here and no other node needs this node's vote for a quorum",
                         dir);
                 return -EEXIST;
         }
         int lock = state_exists(dir) ? state_lock(dir) : -1;
         if (lock == -EWOULDBLOCK) {
-                snprintf(text, STATE_TEXT,
-                         "%s: the state directory is in use by a running havend; stop it first", dir);
+                snprintf(
+                        text, STATE_TEXT,
+                        "%s: the state directory is in use by a running havend; stop it first ('systemctl stop havend')",
+                        dir);
                 return -EBUSY;
         }
         error = forget_copies(dir, text);

@@ -83,7 +83,8 @@ bool core_start(struct supervisor *s, instant now)
         assert(s->core == 0);
         s->restart_at = instant_add(now, span_ms(1000));
         if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == -1) {
-                log_error("core: cannot create a socket: %s; retrying in 1 s", strerror(errno));
+                log_error("core: cannot create a socket for starting haven-core: %s; retrying in 1 s",
+                          strerror(errno));
                 return false;
         }
         s->ledger->core++;
@@ -93,7 +94,7 @@ bool core_start(struct supervisor *s, instant now)
                 core_become(s, pair[1], self);
         close(pair[1]);
         if (pid == -1) {
-                log_error("core: cannot fork: %s; retrying in 1 s", strerror(errno));
+                log_error("core: cannot fork a process for haven-core: %s; retrying in 1 s", strerror(errno));
                 close(pair[0]);
                 return false;
         }
@@ -120,9 +121,10 @@ static void on_line(struct supervisor *s, const char *line)
         } else if (strcmp(line, SAY_RESTART) == 0) {
                 handover(s);
         } else {
-                log_warning("core: sent the unknown request '%s'; run 'haven restart' so that havend and "
-                            "haven-core are of the same release",
-                            line);
+                log_warning(
+                        "core: haven-core sent the unknown request '%s'; run 'haven restart' so that havend "
+                        "and haven-core are of the same release",
+                        line);
         }
 }
 
@@ -171,7 +173,7 @@ static void end(struct supervisor *s, int exit_status)
 static void core_left(struct supervisor *s)
 {
         if (release_wanted(s))
-                release_everything(s, "haven-core exited without releasing all resources");
+                release_everything(s, "haven-core exited without releasing all resources of its groups");
         end(s, HAVEND_EXIT_OK);
 }
 
@@ -236,11 +238,15 @@ void core_died(struct supervisor *s, int status, instant now)
         } else if (s->clearing) {
                 s->restart_at = now; /* killed by us; the next one waits until nothing of it is left */
         } else if (s->stopping && !release_wanted(s)) {
-                log_info("core: %s during shutdown; it held no resources", how);
+                log_info(
+                        "core: %s during shutdown; haven-core was running no resources, so nothing needs to be cleaned up",
+                        how);
                 end(s, HAVEND_EXIT_OK);
         } else if (!s->ready_once) {
                 /* it has said why itself */
-                log_error("core: %s during startup; havend was not started", how);
+                log_error(
+                        "core: %s during startup; havend was not started; see the preceding messages for the cause",
+                        how);
                 end(s, WIFEXITED(status) && status != 0 ? WEXITSTATUS(status) : HAVEND_EXIT_FAILURE);
         } else {
                 restart_later(s, how, now);
@@ -254,7 +260,7 @@ void core_stop(struct supervisor *s, bool again, instant now)
                 end(s, HAVEND_EXIT_FAILURE);
                 return;
         }
-        log_info("stopping: handing over the groups before exiting");
+        log_info("stopping: handing over the groups to other nodes before exiting");
         notify("STOPPING=1");
         s->stopping = true;
         s->stop_until = instant_add(now, STOP_PATIENCE);

@@ -106,11 +106,13 @@ int handover_rehearse(struct supervisor *s)
         int error = path_program("haven-core", s->core_program);
 
         if (error)
-                fprintf(stderr, "havend %s: %s: %s; the installation is incomplete\n", HAVEN_VERSION,
-                        s->core_program, strerror(-error));
+                fprintf(stderr, "havend %s: %s: %s; the installation is incomplete; reinstall haven\n",
+                        HAVEN_VERSION, s->core_program, strerror(-error));
         else if (s->options.ledger_layout > LEDGER_VERSION)
                 fprintf(stderr,
-                        "havend %s is older than the running havend and cannot read its shared memory (it supports layout %d, not %u); stop and start havend instead, which moves this node's groups to other nodes\n",
+                        "havend %s is older than the running havend and cannot read its shared memory (the "
+                        "older version supports memory layout %d, but layout %u is in use); stop and start "
+                        "havend instead, which moves this node's groups to other nodes\n",
                         HAVEN_VERSION, LEDGER_VERSION, s->options.ledger_layout);
         if (error || s->options.ledger_layout > LEDGER_VERSION)
                 return HAVEND_EXIT_FAILURE;
@@ -198,8 +200,8 @@ void handover_resume(struct supervisor *s)
         log_open("havend", s->options.foreground, LOG_LEVEL_INFO);
         int error = resume(s, parsed);
         if (error) {
-                log_error("restart: cannot take over: %s%s", strerror(-error),
-                          failed ? "" : "; reverting to the previous havend");
+                log_error("restart: cannot take over from the previous havend process: %s%s",
+                          strerror(-error), failed ? "" : "; reverting to the previous havend");
                 if (!failed && s->former != -1)
                         go_back(s, words);
                 exit(HAVEND_EXIT_FAILURE);

@@ -67,8 +67,10 @@ static int open_locked(const char *path)
                         lock_read(fd, text);
                         close(fd);
                         if (error == -EWOULDBLOCK)
-                                log_error("%s: another havend (pid %d) is already using this run directory",
-                                          path, atoi(text));
+                                log_error(
+                                        "%s: another havend (pid %d) is already using this run directory; stop that havend, "
+                                        "or specify another directory with --run-dir",
+                                        path, atoi(text));
                         return error;
                 }
                 if (fstat(fd, &ours) == 0 && stat(path, &named) == 0 && ours.st_ino == named.st_ino &&

@@ -41,7 +41,7 @@ static unsigned addresses_remove(struct ledger *l, bool all, unsigned *removed)
                         continue;
                 int error = removal_do(&removal, &a->ip, a->prefix, a->ifindex);
                 if (error) {
-                        log_error("address %s: cannot remove it: %s; retrying in 1 s",
+                        log_error("address %s: cannot remove it from its interface: %s; retrying in 1 s",
                                   ip_format(&a->ip, text), strerror(-error));
                         left++;
                         continue;
@@ -126,8 +126,8 @@ void release_everything(struct supervisor *s, const char *why)
         s->clear_until = instant_add(instant_now(), CLEAR_PATIENCE);
         release_clear(s, instant_now());
         atomic_fetch_add(&l->released, 1);
-        log_error("released by the supervisor: %s; %u group%s, %u address%s removed, %u remaining, "
-                  "processes killed%s%s",
+        log_error("released by the supervisor: %s; havend stopped %u group%s by force: %u address%s "
+                  "removed, %u remaining, processes killed%s%s",
                   why, groups, groups == 1 ? "" : "s", removed, removed == 1 ? "" : "es", left,
                   core ? ", including haven-core" : "", error ? " (some could not be killed)" : "");
         if (error)

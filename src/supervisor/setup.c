@@ -74,8 +74,8 @@ static uint64_t boot_next(const char *state_dir)
 
         if (boot)
                 return boot;
-        log_error("%s/%s: %s; this node cannot vote until the other nodes readmit it (for a new cluster, "
-                  "run 'haven init')",
+        log_error("%s/%s: %s; this node cannot vote in leader elections until the other nodes accept it "
+                  "as a voter again (for a new cluster, run 'haven init')",
                   state_dir, PATH_BOOT,
                   error == -EBADMSG ? "corrupt boot counter"
                   : error           ? strerror(-error)
@@ -137,9 +137,10 @@ static void warn_of_others(const char *state_dir)
 
         if (stat(state_dir, &st) == 0 &&
             ((st.st_uid != 0 && st.st_uid != geteuid()) || (st.st_mode & S_IWOTH)))
-                log_warning("%s is writable by users other than root, who could alter this node's votes; "
-                            "run: chown root %s; chmod 700 %s",
-                            state_dir, state_dir, state_dir);
+                log_warning(
+                        "%s is writable by users other than root, who could alter this node's saved votes in "
+                        "leader elections; run: chown root %s; chmod 700 %s",
+                        state_dir, state_dir, state_dir);
 }
 
 /* Of two that go by one state each could promise what the other breaks. */
@@ -149,7 +150,9 @@ static int state_take(struct supervisor *s)
 
         warn_of_others(s->options.state_dir);
         if (fd == -EWOULDBLOCK) {
-                log_error("%s: another havend is already using this state directory", s->options.state_dir);
+                log_error("%s: another havend is already using this state directory; stop that havend, or "
+                          "specify another directory with --state-dir",
+                          s->options.state_dir);
                 return fd;
         }
         s->state_lock = fd < 0 ? -1 : fd; /* not there, not readable: said when it is read */
@@ -161,7 +164,7 @@ int supervisor_setup(struct supervisor *s)
         int error = path_program("haven-core", s->core_program);
 
         if (error) {
-                log_error("%s: %s; the installation of haven is incomplete", s->core_program,
+                log_error("%s: %s; the installation of haven is incomplete; reinstall haven", s->core_program,
                           strerror(-error));
                 return HAVEND_EXIT_FAILURE;
         }

@@ -59,12 +59,14 @@ static void failed(struct supervisor *s, const char *what, int error, instant no
         struct ledger *l = s->ledger;
 
         if (atomic_load(&l->watchdog_state) != -error)
-                log_error("watchdog %s: %s: %s%s; retrying every 10 s", l->watchdog_device, what,
-                          strerror(error),
-                          error == EBUSY
-                                  ? " (another program is using it; for systemd, set RuntimeWatchdogSec=0)"
-                          : error == ENOENT ? " (load the driver of the watchdog, or softdog)"
-                                            : "");
+                log_error(
+                        "watchdog %s: %s: %s%s; retrying every 10 s", l->watchdog_device, what,
+                        strerror(error),
+                        error == EBUSY
+                                ? " (another program is using it; if that program is systemd, set RuntimeWatchdogSec=0)"
+                        : error == ENOENT
+                                ? " (load the kernel module for the hardware watchdog, or the module softdog)"
+                                : "");
         atomic_store(&l->watchdog_state, -error);
         s->watchdog_due = instant_add(now, OPEN_RETRY);
         if (s->watchdog != -1)
@@ -132,10 +134,12 @@ static void say_armed(const struct ledger *l, enum watchdog_closing closing)
 {
         static const char *const then[] = {
                 [WATCHDOG_GOES_ON] =
-                        "; the watchdog cannot be disarmed, so havend must not stay stopped for longer than this timeout",
+                        "; the watchdog cannot be disarmed, so the machine is also reset if havend stays "
+                        "stopped for longer than this timeout",
                 [WATCHDOG_NEEDS_V] = "",
                 [WATCHDOG_DISARMED] =
-                        ("; the driver disarms the watchdog if havend is killed, so the other nodes cannot rely on a reset; load the driver with nowayout=1"),
+                        ("; the driver disarms the watchdog if havend is killed, so the other nodes cannot "
+                         "rely on a reset of this machine; load the driver with nowayout=1"),
         };
 
         log_info("watchdog %s: armed (%s); it resets this machine after %u s without a keepalive%s",
@@ -209,12 +213,12 @@ static void hunger(struct supervisor *s, instant now)
         char left[DURATION_TEXT];
 
         if (!s->watchdog_hungry)
-                log_error("watchdog: keepalives stopped because %s; unless this is resolved, the machine "
-                          "is reset in %s",
-                          atomic_load(&s->ledger->reset_wanted)
-                                  ? "a reset was requested"
-                                  : "the lease expired before all resources were released",
-                          duration_readable(span_ms(span_to_ms(span_between(now, bites))), left));
+                log_error(
+                        "watchdog: keepalives stopped because %s; unless the keepalives resume, the machine is reset in %s",
+                        atomic_load(&s->ledger->reset_wanted)
+                                ? "a reset was requested"
+                                : "the lease expired before all resources were released",
+                        duration_readable(span_ms(span_to_ms(span_between(now, bites))), left));
         s->watchdog_hungry = true;
         s->watchdog_due = instant_add(now, span_ms(100)); /* to feed it again when all is let go */
 }
@@ -239,8 +243,9 @@ static void machine_reset(struct supervisor *s)
                 pause();
         log_error("%s: cannot reset the machine%s", SYSRQ,
                   s->watchdog == -1
-                          ? ", and no watchdog is armed; a group that fails to stop here remains blocked"
-                          : "; the watchdog will reset it");
+                          ? ", and no watchdog is armed; a group that fails to stop here remains blocked and "
+                            "cannot start on another node"
+                          : "; the watchdog will reset it when the watchdog timeout expires");
         if (fd != -1)
                 close(fd);
         s->reset_at = INSTANT_NEVER;
@@ -289,10 +294,11 @@ void watchdog_end(struct supervisor *s)
         if (s->watchdog == -1)
                 return;
         if (exclusive_held(s->ledger) || atomic_load(&s->ledger->reset_wanted))
-                log_error("watchdog: remains armed because %s",
-                          atomic_load(&s->ledger->reset_wanted)
-                                  ? "a reset was requested and other nodes rely on that reset"
-                                  : "not all resources were released");
+                log_error(
+                        "watchdog: remains armed because %s",
+                        atomic_load(&s->ledger->reset_wanted)
+                                ? "a reset was requested and other nodes rely on that reset before they take over this node's groups"
+                                : "not all resources were released");
         else if (write(s->watchdog, "V", 1) == 1 && s->watchdog_disarms)
                 log_info("watchdog: disarmed");
         else

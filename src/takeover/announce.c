@@ -79,7 +79,7 @@ void announce_defend(struct address *a, const struct heard *heard, instant now)
         a->defended_at = now;
         wire_announce(a->wire);
         address_emit(a, ADDRESS_EV_CONFLICT,
-                     "duplicate IP address: %s is also claimed by %s on %s; announced it again",
+                     "duplicate IP address: %s is also claimed by %s on %s; haven announced it again",
                      ip_format(&a->ip, ip),
                      heard->has_mac ? mac_format(heard->mac, mac) : "a host with an unknown MAC address",
                      a->device);

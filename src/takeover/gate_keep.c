@@ -21,9 +21,9 @@ static void hang(struct takeover *t, struct link *link)
         if (r == -ENODEV) /* gone already: the message of it is on its way */
                 link->hook_error = 0;
         else if (r < 0)
-                log_error(
-                        "gate: cannot attach the eBPF lease filter to %s: %s; traffic on this interface will not be blocked when the lease expires",
-                        link->name, gate_hang_error(r));
+                log_error("gate: cannot attach the eBPF lease filter to %s: %s; virtual IP traffic on this "
+                          "interface will not be blocked when this node's cluster lease expires",
+                          link->name, gate_hang_error(r));
         else if (again)
                 log_info("gate: the eBPF lease filter is now attached to %s", link->name);
 }
@@ -107,7 +107,8 @@ static void begin_ahead(struct takeover *t, uint32_t instance)
         int r = gate_ahead_new(instance, program, &t->ahead);
         if (r < 0)
                 log_warning(
-                        "gate: cannot monitor whether another eBPF (TCX) program runs before haven's lease filter: %s",
+                        "gate: cannot monitor whether another eBPF program is attached ahead of haven's lease "
+                        "filter, where it could bypass the filter: %s",
                         strerror(-r));
 }
 
@@ -152,8 +153,8 @@ void takeover_gate_clear_left(struct takeover *t, uint32_t instance)
 
         removal_end(&removal);
         if (r < 0)
-                log_warning("gate: cannot list the addresses that a previous havend left behind: %s; "
-                            "removing only the configured addresses",
+                log_warning("gate: cannot list the addresses that a previous havend left behind: %s; havend "
+                            "removes only the addresses that are in the current configuration",
                             strerror(-r));
 }
 

@@ -105,6 +105,7 @@ void own_first(struct address *a)
                 r = lease_write(a, now);
         if (r < 0) /* the watch tells, and it is restored */
                 log_warning(
-                        "%s: cannot move the virtual IP behind the node's own address in the interface's address list: %s",
+                        "%s: cannot reorder the addresses of this interface so that the node's own address "
+                        "comes before the virtual IP: %s",
                         a->device, strerror(-r));
 }

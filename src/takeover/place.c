@@ -33,8 +33,8 @@ static bool promote_secondaries(const struct link *link)
                 return false;
         if (read(fd, &value, 1) == 1 && value == '0' && pwrite(fd, "1", 1, 0) == 1) {
                 value = '1';
-                log_info("%s: enabled promote_secondaries, so that removing a virtual IP does not remove "
-                         "other addresses",
+                log_info("%s: enabled promote_secondaries (a sysctl), so that removing a virtual IP does not "
+                         "remove other addresses",
                          link->name);
         }
         close(fd);
@@ -87,9 +87,10 @@ static void enter(struct address *a, const struct link *link)
                              address_on_heard, a, &a->wire);
         if (r < 0) {
                 a->wire = NULL;
-                log_warning("%s: cannot listen for ARP or neighbor discovery: %s; retrying when the "
-                            "interfaces change",
-                            link->name, strerror(-r));
+                log_warning(
+                        "%s: cannot listen for ARP or neighbor discovery: %s; haven tries again at the next "
+                        "change of a network interface",
+                        link->name, strerror(-r));
                 return;
         }
         a->ifindex = link->index;

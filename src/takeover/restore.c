@@ -59,9 +59,10 @@ static void removed_by_others(struct address *a, instant now)
                 return;
         }
         if (is_fight(a, now)) {
-                snprintf(why, sizeof(why),
-                         "another program removed %s from %s more than %d times in %d s; giving up", ip,
-                         a->device, LIMIT, WINDOW_S);
+                snprintf(
+                        why, sizeof(why),
+                        "another program removed %s from %s more than %d times in %d s; giving up on restoring the address",
+                        ip, a->device, LIMIT, WINDOW_S);
                 lost(a, why);
                 return;
         }
@@ -90,7 +91,8 @@ void restore_removed(struct address *a)
         } else if (put_back(a, now)) {
                 address_emit(
                         a, ADDRESS_EV_REMOVED,
-                        "%s expired on %s because haven renewed it too late; haven restored the address, because the cluster lease is still valid",
+                        "%s expired on %s because haven renewed its lifetime too late; haven restored the "
+                        "address, because the cluster lease is still valid",
                         ip_format(&a->ip, ip), a->device);
         }
 }

@@ -93,10 +93,10 @@ void verify_alarm(struct address *a)
                 at += (size_t)snprintf(text + at, sizeof(text) - at, "%s%s", i ? ", " : "",
                                        ip_format(&a->asked[i], ip));
         address_set_state(a, ADDRESS_HELD, "assigned to %s, not verified: no reply from %s", a->device, text);
-        address_emit(
-                a, ADDRESS_EV_UNVERIFIED,
-                "no reply within %d s from the neighbors %s, which might still send traffic to the previous node; announcements continue",
-                VERIFY_ALARM_S, text);
+        address_emit(a, ADDRESS_EV_UNVERIFIED,
+                     "no reply within %d s from the neighbors %s, which might still send traffic to the "
+                     "previous node; haven keeps announcing the address",
+                     VERIFY_ALARM_S, text);
 }
 
 void verify_proven(struct address *a, const struct ip *by, instant now)

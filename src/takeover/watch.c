@@ -67,9 +67,10 @@ static void read_lost(struct watch *w)
         int r = read_all(w);
 
         if (r < 0)
-                log_warning("takeover: cannot reload the interface list after lost netlink messages: %s; "
-                            "carrier loss and address removal may go unnoticed; retrying in 1 s",
-                            strerror(-r));
+                log_warning(
+                        "takeover: cannot reload the interface list after lost netlink messages: %s; haven "
+                        "might not notice a lost link or a removed address; retrying in 1 s",
+                        strerror(-r));
 }
 
 static void on_again(uv_timer_t *timer)

@@ -107,9 +107,9 @@ void witness_file_load(struct witness_process *p, struct served *s)
         if (!wrong)
                 return;
         memset(kept, 0, sizeof(*kept));
-        log_warning(
-                "%s: %s/%s: %s; this witness cannot vote until the cluster leader readmits it, which requires a quorum without the witness",
-                s->name, p->state_dir, name, wrong);
+        log_warning("%s: %s/%s: %s; this witness cannot vote until the nodes have formed a quorum without "
+                    "the witness and their leader accepts it as a voter again",
+                    s->name, p->state_dir, name, wrong);
 }
 
 static void on_thread(uv_work_t *work)
@@ -127,8 +127,10 @@ static void on_written(uv_work_t *work, int status)
 
         s->writing.busy = false;
         if (error && !s->trouble[0])
-                log_error("%s: cannot write %s/%s: %s; this witness cannot grant new votes", s->name,
-                          s->process->state_dir, s->writing.name, strerror(-error));
+                log_error(
+                        "%s: cannot write %s/%s: %s; this witness cannot grant new votes in leader elections "
+                        "until the file is writable",
+                        s->name, s->process->state_dir, s->writing.name, strerror(-error));
         s->trouble[0] = '\0';
         if (error)
                 snprintf(s->trouble, sizeof(s->trouble), "cannot write its state: %.80s", strerror(-error));

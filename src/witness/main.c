@@ -168,8 +168,8 @@ static void begin_serving(struct witness_process *p)
                 while (life == 0);
                 witness_init(&s->witness, &kept, life, instant_now());
                 s->refilled = instant_now();
-                log_info("%s: %s, term %u", s->name, kept.voter ? "serving" : "waiting to be readmitted",
-                         kept.term);
+                log_info("%s: %s, term %u", s->name,
+                         kept.voter ? "serving" : "waiting to be accepted as a voter", kept.term);
         }
 }
 

@@ -67,13 +67,16 @@ static void note_change(const struct served *s)
         const struct witness_kept *is = &s->witness.kept;
 
         if (is->voter && !s->answer.was_voter)
-                log_info("%s: readmitted in term %u", s->name, is->term);
+                log_info("%s: the cluster leader accepted this witness as a voter in election term %u",
+                         s->name, is->term);
         else if (!is->voter && s->answer.was_voter)
                 log_warning(
-                        "%s: the saved state (term %u) is older than a vote that this witness has given, and might have been restored from a backup; this witness cannot vote until the cluster leader readmits it, which requires a quorum without the witness",
+                        "%s: the saved state (election term %u) is older than a vote that this witness has "
+                        "given, and might have been restored from a backup; this witness cannot vote until "
+                        "the nodes have formed a quorum without the witness and their leader accepts it as a voter again",
                         s->name, s->answer.was_term);
         else if (is->term != s->answer.was_term || is->vote != s->answer.was_vote)
-                log_info("%s: term %u: vote granted", s->name, is->term);
+                log_info("%s: term %u: vote granted in the election of a cluster leader", s->name, is->term);
 }
 
 /* As it is now: what it says of times is conservative when it leaves later. */

@@ -16,9 +16,10 @@ static json_t *report_cluster(const struct served *s, instant now)
                 "{s:s, s:s, s:s, s:I, s:s, s:I, s:I, s:I, s:I}", "name", s->name, "state",
                 k->voter ? "voter" : "lost", "text",
                 s->trouble[0] ? s->trouble
-                : k->voter    ? ""
-                              : "no saved state; the witness votes again after a leader that has a quorum "
-                                "without it has readmitted it",
+                : k->voter
+                        ? ""
+                        : "no saved state; the witness can vote again after the nodes have formed a quorum "
+                          "without the witness and their leader has accepted it as a voter",
                 "term", (json_int_t)k->term, "document", document, "asked", (json_int_t)s->asked, "overtaken",
                 (json_int_t)s->old, "too_many", (json_int_t)s->too_many, "silent_us",
                 (json_int_t)(s->last.us ? span_between(s->last, now).us : -1));
