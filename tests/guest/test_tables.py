@@ -124,6 +124,6 @@ def test_what_is_imported_wants_the_table_that_is_there(lab, guest):
     compare(path, True, name="alpha")
     alpha.run("ipvsadm -e -t %s:80 -r %s:80 -m -w 7; ipvsadm -A -t %s:81 -s rr" % (VIP, words["one"], VIP))
     compare(path, False, "haven would change the IPVS table: tcp %s:80: setting %s:80" % (VIP, words["one"]),
-            "1 virtual services on this machine are not in the configuration", name="alpha")
+            "1 IPVS virtual services on this machine are not in the configuration", name="alpha")
     alpha.run("ldirectord %s stop; ipvsadm -C" % words["path"], timeout=180)
     compare(path, False, "haven would change the IPVS table: tcp %s:80: added" % VIP, name="alpha")

@@ -61,7 +61,7 @@ def test_a_socket_that_somebody_deleted_comes_back(pair):
     os.unlink(alpha.socket)
     # a command waits for a moment, within which the core may have made it anew by itself
     lost = alpha.machine.run(haven_program(), "-s", alpha.socket, "status", check=False)
-    assert lost.returncode == 0 or lost.returncode == 3 and "'systemctl reload havend' recreates it" in lost.stderr, lost
+    assert lost.returncode == 0 or lost.returncode == 3 and "'systemctl reload havend' recreates the socket" in lost.stderr, lost
     alpha.machine.kill(alpha.machine.pids("havend"), signal.SIGHUP)
     wait_for(lambda: alpha.haven("status", check=False).returncode == 0, 10, "it answers again")
     assert state(c) == before

@@ -539,13 +539,15 @@ static void one_that_is_refused_for_good_silences_nothing(void **state)
         free(text);
         for (size_t i = 0; i < COUNT(names); i++)
                 assert_int_equal(seen[i], 1);
-        assert_non_null(strstr(trouble, "delivered without its text, which the recipient rejected"));
+        assert_non_null(
+                strstr(trouble, "delivered without its text, because the recipient rejected the full alert"));
 
         make_server("echo 554 no; exit 3"); /* nothing at all is taken */
         desk_raise(desk, ALERT_DOWN, "group-failed", "web", "", NULL);
         until(0);
-        assert_non_null(strstr(trouble,
-                               "554 no; permanently rejected, even without its text; the alert was dropped"));
+        assert_non_null(strstr(
+                trouble,
+                "554 no; permanently rejected, even without its text; the alert was dropped and will not be retried"));
         end();
 }
 
@@ -588,7 +590,7 @@ static void news_leave_room_for_failures(void **state)
         assert_int_equal(v.waiting, 11);
         assert_non_null(strstr(
                 v.trouble,
-                "alert exec: rate limit of 12 in 1 h reached for informational alerts; next delivery at "));
+                "alert exec: rate limit of 12 messages in 1 h reached for informational alerts; next delivery at "));
         desk_raise(desk, ALERT_DOWN, "node-down", "beta", "", NULL);
         until(10);
         assert_non_null(strstr(told(), "down beta\n"));

@@ -43,7 +43,7 @@ def test_check_says_what_a_takeover_costs_of_files(good, tmp_path):
     files.write_text(good.read_text() + "group site { nodes = {alpha, beta}  mirror /srv/www { loss = 2s } }\n"
                      "group tools { nodes = {alpha, beta}  everywhere = yes  process tool { command = /bin/true } }\n")
     said = haven("check", str(files)).stdout
-    assert "mirror /srv/www: a switchover loses no changes; a failover can lose the changes of the last 2 s," in said
+    assert "mirror /srv/www: a switchover (planned move) loses no changes; a failover can lose the changes of the last 2 s," in said
     assert "group tools: alpha, beta; runs on all of these nodes at the same time\n" in said
 
 
@@ -63,10 +63,11 @@ postgresql.service) echo Wants=network.target postgresql@15-main.service; echo L
     done = haven("check", str(good))
     assert done.returncode == 0 and done.stderr.splitlines() == [
         "on this machine: mirror {0}/www: the directory does not exist; run: mkdir -p {0}/www".format(tmp_path),
-        "on this machine: node %s: address 192.0.2.1 is not configured on any interface" % host,
+        "on this machine: node %s: address 192.0.2.1 is not configured on any interface; "
+        "add the address to an interface, or correct the node section" % host,
         "on this machine: group web: service apache2: systemd unit apache2.service does not exist; install its package",
         "on this machine: group web: service postgresql: postgresql.service only starts other units, so a failure of the "
-        "server would go unnoticed; use postgresql@15-main.service instead"], done
+        "server would go unnoticed; name the server's own unit (postgresql@15-main.service) instead"], done
 
 
 def test_check_names_what_a_mirror_leaves_alone(good, tmp_path):

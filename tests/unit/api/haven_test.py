@@ -102,7 +102,7 @@ def test_a_slip_of_a_command_is_recognized():
         assert wrong.stderr == "haven: unknown command 'statsu' (did you mean 'status'?); 'haven --help' lists the commands\n"
     assert "did you mean" not in haven("list").stderr
     assert "did you mean 'events'?" in haven("logs").stderr
-    assert "for one group, use 'haven explain web'" in haven("status", "web").stderr
+    assert "to see the state of a single group, run 'haven explain web'" in haven("status", "web").stderr
     assert "'haven stop web', then 'haven start web'" in haven("restart", "web").stderr
 
 
@@ -449,7 +449,7 @@ def test_check_tells_good_from_bad(good, tmp_path):
     assert "(split brain); to prevent this, add a node or a witness," in haven("check", str(alone)).stdout
     three = tmp_path / "three.conf"
     three.write_text(alone.read_text() + "node gamma { address = {10.0.0.3, fd00::3} }\n")
-    assert "prevents split brain; an even number of nodes would need an arbiter" in haven("check", str(three)).stdout
+    assert "prevents split brain; if you change to an even number of nodes, you must add an arbiter" in haven("check", str(three)).stdout
     bad = tmp_path / "bad.conf"
     bad.write_text(good.read_text().replace("failback = auto", "failback = sometimes"))
     wrong = haven("check", str(bad))
@@ -537,7 +537,7 @@ def test_check_says_when_a_reload_takes_too_long(good):
                     + "group lb { nodes = {alpha}  director d { %s } }\n" % large)
     said = haven("check", str(good))
     assert re.search(r"reloading a configuration of this size delays heartbeats by about [0-9.]+ m?s, but the failure timeout is 60 ms; "
-                     r"set dead = [0-9.]+m?s or more", said.stdout), said
+                     r"to avoid a false failover during a reload, set dead = [0-9.]+m?s or more in the cluster section", said.stdout), said
 
 
 WATCHED = """
@@ -556,7 +556,7 @@ def test_check_says_what_is_watched(good):
     lines = haven("check", str(good)).stdout.splitlines()
     assert lines[-5:] == [
         "watch routers: 1 host, checked from the leader", "  bgp: tcp every 1 s, detects a failure within 4 s",
-        "watch shop: 2 hosts, checked from the node that runs group web; no alerts while one of these is down: routers:bgp",
+        "watch shop: 2 hosts, checked from the node that runs group web; no alerts while one of these dependencies is down: routers:bgp",
         "  web: http page every 5 s, detects a failure within 9 s; alerts during mon-fri",
         "no alert is configured: only 'haven status' and 'haven events' show failures"]
     good.write_text(good.read_text() + "alert journal { }\n")
@@ -577,14 +577,15 @@ group lb {
 """
 DIRECTORS = [  # failback, words of the director, of the first service; what becomes of connections
     ("auto", "sync-interface = eth1", "", "established connections survive a failover (they are synchronized over eth1); "
-     "to keep all of them during a failback, set failback = \"after 15s\""),
+     "to also keep all connections when the group moves back to its preferred node, set failback = \"after 15s\""),
     ('"after 20s"', "sync-interface = eth1", "", "established connections survive a failover (they are synchronized over eth1)"),
-    ("manual", "", "", "established connections are lost in a failover (except TCP with scheduler sh or mh), "
+    ("manual", "", "", "established connections are lost in a failover (except TCP connections of services that use scheduler sh or mh), "
      "because sync-interface is not set"),
-    ("manual", "", "scheduler = mh", "established TCP connections survive a failover, because servers are chosen by a hash of the client"),
+    ("manual", "", "scheduler = mh", "established TCP connections survive a failover, because "
+     "the real server is chosen by a hash of the client address"),
     ("manual", "backend = nft", "scheduler = mh", "uses nftables; most established TCP connections survive a failover"),
-    ("manual", "backend = nft", "", "uses nftables; an established TCP connection survives a failover only if its server "
-     "sends before the client does, or with scheduler sh or mh"),
+    ("manual", "backend = nft", "", "uses nftables; an established TCP connection survives a failover only if the real server "
+     "sends the next packet before the client does, or if the scheduler is sh or mh"),
     ("manual", "backend = nft  masquerade = yes", "", "uses nftables; established connections are lost in a failover"),
 ]
 
@@ -628,7 +629,8 @@ def test_prove_says_what_each_failure_does(tmp_path):
     assert lines[1] == ["(none)", "beta", "alpha", "alpha", "1/2", "gamma", "0/1"]
     assert lines[2] == ["alpha", "beta", "gamma", "gamma", "1/1"]
     assert lines[3] == ["beta", "gamma", "alpha", "alpha", "1/2", "gamma", "1/1"]
-    assert fine.stdout.endswith("survives the failure of any one node, but not of every pair of nodes\n")
+    assert fine.stdout.endswith("survives the failure of any one node, but not of every pair of nodes: "
+                                  "if certain pairs fail, a group stops\n")
     conf.write_text(PROVEN % "load = 2")
     bad = haven("prove", str(conf))
     assert bad.returncode == 1
@@ -650,7 +652,7 @@ def test_prove_says_what_a_disk_waits_for(tmp_path):
     proven = haven("prove", str(conf))
     assert proven.returncode == 0, proven
     assert "files with /srv/data: if its node becomes unreachable, the group is blocked until the node returns" in proven.stdout
-    assert proven.stdout.endswith("blocked groups need manual intervention\n")
+    assert proven.stdout.endswith("blocked groups need manual intervention before they start on another node\n")
     assert json.loads(haven("prove", "--json", str(conf)).stdout)["data"][0]["by_hand"] is True
     conf.write_text(conf.read_text() + "watchdog { }\n")
     proven = haven("prove", str(conf))

@@ -55,7 +55,7 @@ def test_the_revision_of_the_running_havend_is_shown(daemon, tmp_path):
 
 
 def test_a_havend_of_another_release_is_named_with_what_to_do(daemon, tmp_path):
-    cure = f"haven {VERSION} is installed; run 'haven restart' to switch without moving any group"
+    cure = f"haven {VERSION} is installed; run 'haven restart' to switch to the installed version without moving any group"
     view = json.loads(haven("status", "--json", path=daemon).stdout)
     with Other(tmp_path / "1", {"ok": True, "view": view, "version": "0.0.9"}) as path:
         assert haven("version", path=path).stdout.endswith(f"\nhavend 0.0.9\nhavend 0.0.9 is running, but {cure}\n")

@@ -221,8 +221,9 @@ static void off_is_not_believed_while_the_status_says_on(void **state)
 
         fence_beta(b, "fence bmc { agent = @/one  node = beta  option = \"lie=1\" }\n");
         assert_false(b->off);
-        assert_string_equal(b->text,
-                            "fence bmc: the action 'off' succeeded, but the status query still reports 'on'");
+        assert_string_equal(
+                b->text,
+                "fence bmc: the action 'off' succeeded, but the status query still reports 'on', so the node might still be running");
 }
 
 static void nor_while_its_status_cannot_be_had(void **state)
@@ -281,7 +282,7 @@ static void a_password_that_others_may_read_is_refused(void **state)
         write_file(b->dir, "secret", "x\n", 0644);
         fence_beta(b, "fence bmc { agent = @/one  node = beta  password-file = @/secret }\n");
         assert_false(b->off);
-        assert_non_null(strstr(b->text, "mode 644; run chown root and chmod 600 on it"));
+        assert_non_null(strstr(b->text, "mode 644; run 'chown root' and 'chmod 600' on the file"));
         assert_string_equal(read_text(b, "calls"), "");
 }
 
@@ -365,7 +366,7 @@ static void storage_fencing_is_not_undone(void **state)
         fence_beta(b, "fence san { agent = @/one  node = beta }\n");
         assert_true(b->off);
         assert_string_equal(read_text(b, "calls"), "one off 0\none status 0\none metadata 0\n");
-        assert_string_equal(fencer_outcome(b->fencer, 1), "device left off; the node may still be running");
+        assert_string_equal(fencer_outcome(b->fencer, 1), "device left off; the node might still be running");
 }
 
 static void an_agent_without_metadata_is_not_switched_on(void **state)
