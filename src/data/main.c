@@ -121,7 +121,7 @@ static void become_user(const char *name, const char *engine)
         if (initgroups(name, gid) == -1 || setresgid(gid, gid, gid) == -1 || setresuid(uid, uid, uid) == -1) {
                 char cause[PRIVILEGE_TEXT];
 
-                text_format(why, sizeof(why), "cannot become user %s: %s", name,
+                text_format(why, sizeof(why), "cannot switch to user %s to run the database server: %s", name,
                             privilege_explain_user_switch(-errno, cause));
                 fail(why);
         }
@@ -140,7 +140,8 @@ static void load_engine(const char *name)
         void *object = dlopen(path, RTLD_NOW | RTLD_LOCAL);
         data.engine = object == NULL ? NULL : dlsym(object, "data_engine");
         if (data.engine == NULL) {
-                text_format(why, sizeof(why), "cannot load haven's support for %s: %s", name, dlerror());
+                text_format(why, sizeof(why), "cannot load haven's support module for %s: %s", name,
+                            dlerror());
                 fail(why);
         }
 }

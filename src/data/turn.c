@@ -196,7 +196,7 @@ static enum data_step refuse_to_lead(struct data *d)
         d->is.left = d->memory.led;
         data_text(
                 d,
-                "cannot become the primary: the data was restored or replaced, and might lack acknowledged writes");
+                "cannot become the primary: the data was restored or replaced on this node, and might lack acknowledged writes");
         return DATA_DONE;
 }
 
@@ -208,8 +208,9 @@ static enum data_step step_to_lead(struct data *d)
         if (d->is.role == DATA_ROLE_LEADER && epoch_none(d->is.epoch))
                 return d->engine->follow(d); /* nobody has allowed that */
         if (order < 0 || (order == 0 && d->memory.left))
-                return wait_to_lead(d,
-                                    "no longer the primary; waiting for the cluster to choose the next one");
+                return wait_to_lead(
+                        d,
+                        "this node is no longer the primary; waiting for the cluster to choose the next primary");
         if (d->is.role != DATA_ROLE_LEADER && !d->leading && d->want.begin == DATA_KEPT &&
             data != DATA_COPY_MARKED)
                 return (data == DATA_COPY_STALE || data == DATA_COPY_NONE) && d->was.data == data
@@ -262,7 +263,7 @@ static enum data_step take_step(struct data *d)
         if (!d->wanted)
                 return DATA_DONE;
         if (w->alone && w->goal != DATA_DOWN && d->is.role == DATA_ROLE_DOWN) {
-                data_text(d, "stopped; haven does not start it in maintenance mode");
+                data_text(d, "the server is stopped; haven does not start it in maintenance mode");
                 return DATA_DONE;
         }
         switch (w->goal) {

@@ -162,7 +162,7 @@ def test_server_crashes(group):
     old = g.epoch
     os.kill(alpha.server(), signal.SIGKILL)
     alpha.until("ended", epoch=None, left=old)
-    alpha.says("waiting for the cluster to choose the next one")
+    alpha.says("waiting for the cluster to choose the next primary")
     g.give(alpha)
     alpha.until("leads", role="leader", epoch=g.epoch)
     writer.more()
@@ -297,10 +297,10 @@ def test_copy_by_a_newer_release(group):
     g.join(beta)
     writer.more()
     writer.check(beta)
-    assert not any("may contain duplicate rows" in event for event in beta.events)
+    assert not any("might contain duplicate rows" in event for event in beta.events)
     with open(beta.data + "/mariadb_backup_binlog_info", "w", encoding="ascii"):
         pass  # as it lies there since an earlier haven did not know it
-    beta.says("may contain duplicate rows")
+    beta.says("might contain duplicate rows")
     beta.until("is not synchronous", data="stale")
 
 

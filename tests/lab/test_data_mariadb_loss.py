@@ -126,7 +126,7 @@ def test_diverged_data_is_preserved_and_never_synchronous(group):
         assert b"only on beta" in f.read()
     beta.until("replicates", text="replicating from alpha")
     beta.ask("flush privileges")
-    beta.says("full copies did not help")
+    beta.says("full copies of the primary's data did not help")
     beta.until("is not synchronous", data="stale")
     alpha.until("gets no acknowledgements", answers=[], complete=[])
 

@@ -169,8 +169,10 @@ static void answer(struct data *d, struct drbd *m)
         m->waited = waits;
         if (m->ask.count > 0 && said != DRBD_NOT_YET) {
                 if (said == DRBD_COUNTS_NOT)
-                        data_event(d, "continuing without %s, which is no longer a synchronous replica",
-                                   peer_name(d));
+                        data_event(
+                                d,
+                                "continuing without %s, which is no longer a synchronous replica; writes are now stored on this node only",
+                                peer_name(d));
                 drbd_ask_answer(&m->ask, said);
                 m->frozen_since = data_now_ms();
         }
@@ -239,7 +241,7 @@ static void lose_disk(struct data *d, const struct drbd *m)
                 data_copy_void(d);
         if (!m->now.primary || d->memory.left)
                 return;
-        data_text(d, "the backing disk %s is detached or has failed", d->settings.disk);
+        data_text(d, "the backing disk %s is detached or has failed; see dmesg", d->settings.disk);
         data_lead_failed(d);
 }
 
@@ -568,9 +570,10 @@ static enum data_step carry_out(struct data *d, struct drbd *m, const struct drb
                         return attach(d, m);
                 break;
         case DRBD_DETACH:
-                data_event(d,
-                           "this node no longer runs the group; failing the writes that are waiting for %s",
-                           peer_name(d));
+                data_event(
+                        d,
+                        "this node no longer runs the group; returning an error for the writes that are waiting for %s",
+                        peer_name(d));
                 m->detached = true; /* before it shows: else it would look like a disk that fails */
                 break;
         default: break;
@@ -585,7 +588,7 @@ static enum data_step enter_next(struct data *d, const struct drbd *m, const str
                 data_lead_failed(d);
                 data_text(
                         d,
-                        "cannot remain primary: DRBD is not replicating writes to %s, but the cluster still regards that node as synchronous",
+                        "cannot remain primary: DRBD is not replicating writes to %s, but the cluster still regards that node as a synchronous replica",
                         peer_name(d));
                 return DATA_FAILED;
         }

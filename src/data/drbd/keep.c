@@ -63,8 +63,7 @@ static void note_kept(struct data *d, struct drbd_keep *k)
         data_memory_save(&d->settings, &d->memory);
         data_event(
                 d,
-                "the data that only this node has is kept as snapshot /dev/%s; 'haven files' shows how to inspect "
-                "and remove it",
+                "the data that only this node has is kept as snapshot /dev/%s; 'haven files' shows how to inspect and remove the snapshot",
                 snapshot + 1);
 }
 
@@ -196,7 +195,7 @@ static enum data_step wait_for_operator(struct data *d, struct drbd_keep *k)
 
         text_format(
                 why, sizeof(why),
-                "%s is not a logical volume. If you need the data on it, copy the data elsewhere, then run 'drbdadm invalidate %s' on this node, or set keep = no",
+                "%s is not a logical volume. If you need the data on that disk, copy the data elsewhere, then run 'drbdadm invalidate %s' on this node, or set keep = no",
                 d->settings.disk, d->settings.resource);
         fail(d, k, why);
         return DATA_FAILED;

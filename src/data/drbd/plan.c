@@ -18,10 +18,13 @@ static const char *lacks(const struct drbd_state *s, const struct drbd_wish *w)
         case DRBD_NO_DISK: return "cannot become primary: the backing disk is detached or has failed";
         case DRBD_COMING: return "attaching the backing disk";
         case DRBD_INCONSISTENT:
-                return w->chosen && s->fresh ? NULL
-                                             : "cannot become primary: the data on this node is incomplete";
+                return w->chosen && s->fresh
+                               ? NULL
+                               : "cannot become primary: the data on this node is incomplete; it must first be resynchronized from the other node";
         case DRBD_OUTDATED:
-                return w->chosen ? NULL : "cannot become primary: the data on this node is outdated";
+                return w->chosen
+                               ? NULL
+                               : "cannot become primary: the data on this node is outdated; the other node might have newer data";
         default: return NULL;
         }
 }
@@ -90,7 +93,7 @@ static struct drbd_plan follow(const struct drbd_state *s, const struct drbd_wis
                 return do_it(DRBD_DOWN);
         if (stays_away(s, w))
                 return wait_for(
-                        "waiting for the cluster to mark this replica as out of date before it reconnects");
+                        "waiting for the cluster to mark this replica as out of date before the replica reconnects to the primary");
         if (s->link == DRBD_ALONE)
                 return do_it(w->yields ? DRBD_YIELD : DRBD_CONNECT);
         return do_it(DRBD_REST);

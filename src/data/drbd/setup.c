@@ -92,7 +92,7 @@ static int write_resource(struct data *d, struct drbd_setup *m, const struct drb
         if (n == 0)
                 return fail(
                         d,
-                        "one of the paths %s, %s and %s contains a character that DRBD's configuration does not allow",
+                        "one of the paths %s, %s and %s contains a character that DRBD's configuration does not allow; use paths without special characters",
                         d->settings.disk, file->program, file->socket);
         text_format(path, sizeof(path), FILES "/%s.res", d->settings.resource);
         ssize_t had = file_read(path, there, sizeof(there));
@@ -179,7 +179,7 @@ static void leave_what_is_up(struct data *d, struct drbd_setup *m)
                 return;
         data_event(
                 d,
-                "%s on disk %s remains in use. To change to %s on disk %s, run 'systemctl restart havend' on this node while the other node is in sync",
+                "%s on disk %s remains in use, although the configuration has changed. To change to %s on disk %s, run 'systemctl restart havend' on this node while the other node is in sync",
                 device, disk, m->device, d->settings.disk);
         text_copy(m->device, sizeof(m->device), device);
         text_copy(d->settings.disk, sizeof(d->settings.disk), disk);

@@ -255,23 +255,26 @@ static enum data_step learn_end(struct data *d)
         char path[MARIA_PATH], text[GTID_TEXT * 2], position[GTID_TEXT];
 
         if (m->end.file[0] == '\0' && !read_end(d)) {
-                data_text(d, "cannot read the binary log position of the copied data");
+                data_text(d,
+                          "cannot read the binary log position of the data that was copied from the primary");
                 return DATA_FAILED;
         }
         if (d->want.owner != m->end.owner && d->want.owner != DATA_NOBODY) {
                 data_text(
                         d,
-                        "the primary changed before the GTID position of the copied data was known; copying again");
+                        "the primary changed before the GTID position of the copied data was known; copying the data again from the new primary");
                 return DATA_FAILED;
         }
         if (!m->end.answered) {
-                data_text(d, "copied the data; asking %s for its GTID position",
+                data_text(d, "copied the data; asking %s which GTID position the copied data corresponds to",
                           d->settings.node[m->end.owner].name);
                 return DATA_AGAIN;
         }
         if (!m->end.known) {
-                data_text(d, "%s cannot determine the GTID position of the copied data; copying again",
-                          d->settings.node[m->end.owner].name);
+                data_text(
+                        d,
+                        "%s cannot determine the GTID position of the data that was copied to this node; copying the data again",
+                        d->settings.node[m->end.owner].name);
                 return DATA_FAILED;
         }
         text_format(text, sizeof(text), "%s\t%llu\t%s\n", m->end.file, (unsigned long long)m->end.at,
@@ -399,7 +402,7 @@ static enum data_step begin(struct data *d, const char *why)
         if (m->clones >= CLONES_MOST) {
                 data_text(
                         d,
-                        "replication is stopped for up to 30 minutes, because the last %u full copies did not help: %s",
+                        "replication is stopped for up to 30 minutes, because the last %u full copies of the primary's data did not help: %s",
                         m->clones, why != NULL ? why : "the data directory is empty");
                 return DATA_FAILED;
         }

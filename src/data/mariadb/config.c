@@ -231,7 +231,7 @@ static int choose_socket(struct reading *r, char why[static DATA_TEXT])
         if (text_format(here, sizeof(here), "%s/haven.sock", r->s->data) >= sizeof(r->config->socket)) {
                 text_format(
                         why, DATA_TEXT,
-                        "the path %s is too long to hold the server's socket; use a data directory with at most %zu characters",
+                        "the path %s is too long to hold the server's socket; use a data directory whose path has at most %zu characters",
                         r->s->data, sizeof(r->config->socket) - sizeof("/haven.sock"));
                 return -ENAMETOOLONG;
         }

@@ -193,7 +193,7 @@ static void send_copy(char **argument)
         for (unsigned i = 0; i < sizeof(size); i++)
                 size[i] = (uint8_t)(n >> 8 * i);
         if (!stream_send_begin(&s, call(argument[0], argument[1]), secret, size))
-                fail("the program that listens at %s is not a replica waiting for a copy of the data",
+                fail("cannot send a copy of the data: the program that listens at %s is not a replica waiting for that copy",
                      argument[0]);
         int from = run(program, STDOUT_FILENO, &pid);
         pump_out(&s, from);
@@ -261,7 +261,7 @@ static void accept_owner(int listening, const char *secret, struct stream *s, ui
                 for (size_t i = 0; i < CALLERS; i++)
                         fds[i + 1] = (struct pollfd){.fd = callers[i].fd, .events = POLLIN};
                 if (poll(fds, COUNT(fds), COMES_MS) <= 0)
-                        fail("the primary did not connect to send the data");
+                        fail("the primary did not connect to this replica to send the data; check the network and the firewall between the nodes");
                 for (size_t i = 0; i < CALLERS && owner == NULL; i++) {
                         if (fds[i + 1].revents == 0)
                                 continue;
@@ -327,7 +327,7 @@ static void make_room(const struct places *p, uint64_t size, bool may_remove)
                 fail("not enough space in %s: the primary's data needs %llu MB, %llu MB are free, and the old data occupies %llu MB; free some space, for example by moving preserved data out of its subdirectory .haven",
                      p->data, (unsigned long long)(size + LEAVE_FREE) / MEGA,
                      (unsigned long long)room_in(p->data) / MEGA, (unsigned long long)old / MEGA);
-        say("deleting the old data to make room; the primary has all transactions that the old data contains");
+        say("deleting the old data on this replica to make room for a new copy; no transaction is lost, because the primary has all transactions that the old data contains");
         remove_old(p->data);
 }
 
@@ -340,8 +340,8 @@ static void pump_in(struct stream *s, int to)
 
         while (!last) {
                 if (!stream_receive(s, bytes, &n, &last))
-                        fail("the transfer was interrupted after %llu MB: %s", (unsigned long long)got / MEGA,
-                             strerror(errno));
+                        fail("the transfer of the data from the primary was interrupted after %llu MB: %s",
+                             (unsigned long long)got / MEGA, strerror(errno));
                 for (size_t done = 0; done < n;) {
                         ssize_t w = write(to, bytes + done, n - done);
 
@@ -441,7 +441,7 @@ static void receive_copy(char **argument)
         make_directory(p.before);
         make_directory(p.new);
         int listening = listen_at(argument[0], argument[1]);
-        say("waiting for the primary to connect");
+        say("waiting for the primary to connect and send a copy of the data");
         accept_owner(listening, secret, &s, &size);
         close(listening);
         make_room(&p, size, strcmp(argument[3], "may-remove") == 0);

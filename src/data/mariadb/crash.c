@@ -181,7 +181,7 @@ bool maria_crash_announce(struct data *d)
         maria_crash_forget(&d->settings);
         data_event(
                 d,
-                "the server becomes the primary after a crash, so its non-transactional tables might lack recent changes or contain part of a statement; verify their contents: %s",
+                "the server becomes the primary after a crash, so its non-transactional tables might lack recent changes or contain the changes of a partly executed statement; verify their contents: %s",
                 m->table_names);
         return true;
 }

@@ -236,11 +236,14 @@ static void find_difference(struct data *d)
                         m->differs, sizeof(m->differs),
                         "the server crashed, so its non-transactional tables might differ from the primary's");
         else if (maria_clone_is_doubtful(&d->settings))
-                text_copy(m->differs, sizeof(m->differs),
-                          "an earlier haven release made this copy, and it may contain duplicate rows");
+                text_copy(
+                        m->differs, sizeof(m->differs),
+                        "the data of this replica was copied by an earlier haven release, and might contain duplicate rows");
         else if (s->filter != NULL && s->sql_runs)
-                text_format(m->differs, sizeof(m->differs),
-                            "the replication filter %s was set on this replica", s->filter);
+                text_format(
+                        m->differs, sizeof(m->differs),
+                        "the replication filter %s was set on this replica, so the replica might lack some changes",
+                        s->filter);
 }
 
 static enum data_step follow_owner(struct data *d)
@@ -313,7 +316,7 @@ static enum data_step start_to_follow(struct data *d, bool somebody)
         if (!somebody) {
                 data_text(
                         d,
-                        "the server did not shut down cleanly; it will be started when the cluster has chosen a primary");
+                        "the server did not shut down cleanly; haven will start the server when the cluster has chosen a primary");
                 return DATA_DONE;
         }
         if (maria_note_led(d) && !maria_start_failed(d)) {
@@ -348,7 +351,7 @@ static enum data_step see_to_data(struct data *d, bool somebody)
                 return maria_clone(d, is == MARIA_DATA ? "the data on this node does not belong to this group"
                                                        : NULL);
         if (is == MARIA_NONE) {
-                data_text(d, "no data yet; waiting for a primary");
+                data_text(d, "this node has no data yet; waiting for a primary to copy the data from");
                 return DATA_AGAIN;
         }
         return DATA_DONE;

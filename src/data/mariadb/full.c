@@ -49,7 +49,7 @@ bool maria_wake(struct data *d)
                 return false;
         data_event(
                 d,
-                "disk space is available again; restarting the server, which would otherwise wait up to a minute before it retries");
+                "disk space is available again; restarting the server, which would otherwise wait up to a minute before it tries to write again");
         maria_kill(d);
         return true;
 }

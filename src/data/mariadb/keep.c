@@ -78,8 +78,8 @@ bool maria_keep_tail(struct data *d)
         m->tail_saved = true;
         data_event(
                 d,
-                "the binary log %s transactions that %s does not have; they are saved in %s (read it with mariadb-binlog)",
-                parsed ? "ends with" : "may end with", d->settings.node[d->want.owner].name, path);
+                "the binary log %s transactions that %s does not have; they are saved in %s (read that file with mariadb-binlog)",
+                parsed ? "ends with" : "might end with", d->settings.node[d->want.owner].name, path);
         return true;
 }
 
@@ -132,7 +132,7 @@ bool maria_keep_earlier(struct data *d)
         (void)files_sync_directory(maria_own(&d->settings, "", prefix));
         data_event(
                 d,
-                "renamed %s to %s, because it might contain data that no other node has; delete it when you no longer need it",
+                "renamed %s to %s, because it might contain data that no other node has; delete the renamed directory when you no longer need that data",
                 before, path);
         return true;
 }

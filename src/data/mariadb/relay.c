@@ -189,7 +189,7 @@ static struct search find_received(struct data *d)
                 search_orphaned_files(d, &s);
         if (!s.found && !s.interrupted && s.unreadable[0] == '\0' && !maria_relay_is_applied(m))
                 text_copy(s.unreadable, sizeof(s.unreadable),
-                          "it ends before the last transaction that was received");
+                          "the relay log ends before the last transaction that was received");
         return s;
 }
 

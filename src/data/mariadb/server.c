@@ -247,8 +247,10 @@ enum data_step maria_await(struct data *d)
                                   (int)m->now.pid, (unsigned long long)(now - m->since) / 1000, m->sql_error);
                 return DATA_AGAIN;
         }
-        data_text(d, "killed the server (process %d), because it did not respond within start-timeout: %s",
-                  (int)m->now.pid, m->sql_error);
+        data_text(
+                d,
+                "killed the server (process %d), because it did not respond within the time set by start-timeout: %s",
+                (int)m->now.pid, m->sql_error);
         maria_kill(d);
         return DATA_FAILED;
 }
@@ -426,13 +428,13 @@ enum data_step maria_demote(struct data *d)
                 maria_do(m, "set global rpl_semi_sync_master_enabled = 0");
                 m->since = 0;
                 d->is.answers = 0;
-                data_text(d, "no longer accepts writes");
+                data_text(d, "the server no longer accepts writes");
                 return DATA_DONE;
         }
         if (data_now_ms() > m->since + DEMOTE_MS) {
                 data_event(
                         d,
-                        "killing the server: it cannot become read-only while commits are waiting for a replica's acknowledgement");
+                        "killing the server: it cannot become read-only while commits are waiting for a replica's acknowledgment");
                 maria_kill(d);
         }
         return DATA_AGAIN;

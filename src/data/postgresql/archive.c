@@ -143,7 +143,7 @@ static int move_one(const char *from, const char *to)
 
 static void report_failure(struct data *d, int r)
 {
-        data_text(d, "cannot keep the WAL files that are not archived yet (%s/%s): %s", d->settings.data,
+        data_text(d, "cannot preserve the WAL files that are not archived yet (%s/%s): %s", d->settings.data,
                   STATUS, strerror(-r));
 }
 

@@ -43,7 +43,7 @@ static void check_server(struct data *d)
                                 name, pg_value(r, i, 1), pg_value(r, i, 2));
                 else
                         n += text_format(text + n, sizeof(text) - n,
-                                         "%s%s is %s in %s, but haven has overridden it with on",
+                                         "%s%s is %s in %s, but haven has overridden it with the value 'on'",
                                          n == 0 ? "" : "; ", name, pg_value(r, i, 1), pg_value(r, i, 2));
         }
         PQclear(r);

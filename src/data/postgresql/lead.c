@@ -279,7 +279,7 @@ enum data_step pg_lead(struct data *d)
         if (pg->replacing) {
                 data_text(
                         d,
-                        "cannot become the primary: the data is incomplete, because a rewind was interrupted");
+                        "cannot become the primary: the data is incomplete, because a rewind was interrupted (pg_rewind did not finish)");
                 return DATA_FAILED;
         }
         if (pg->restart) {

@@ -213,8 +213,10 @@ bool pg_programs_fit(struct data *d)
                         "PostgreSQL %d is not installed on this node; install postgresql-%d, or set 'programs' to the directory of its executables",
                         p->version, p->version);
         else if (p->version == 0)
-                data_text(d, "'programs' is set to %s, which contains no working postgres executable",
-                          p->programs);
+                data_text(
+                        d,
+                        "'programs' is set to %s, which contains no working postgres executable; correct the setting",
+                        p->programs);
         else if (data != 0 && data != p->version)
                 data_text(
                         d,

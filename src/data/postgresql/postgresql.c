@@ -581,9 +581,11 @@ static enum data_step follow(struct data *d)
         if (pg_data_refuses(d))
                 return DATA_FAILED;
         if (nobody && (d->empty || pg->replacing) && pg_clone_end(d)) {
-                data_text(d, pg->replacing
-                                     ? "a rewind was interrupted; waiting for a primary to copy the data from"
-                                     : "no data yet; waiting for a primary");
+                data_text(
+                        d,
+                        pg->replacing
+                                ? "a rewind was interrupted (pg_rewind did not finish), so the data is incomplete; waiting for a primary to copy the data from"
+                                : "this node has no data yet; waiting for a primary to copy the data from");
                 return DATA_DONE;
         }
         step = mend(d, nobody);

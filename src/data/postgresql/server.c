@@ -195,7 +195,10 @@ static enum data_step begin_start(struct data *d)
         if (!spooled)
                 argv[5] = NULL;
         if (port_is_taken(port_wanted(d))) {
-                data_text(d, "cannot start the server: port %u is in use by another program", port_wanted(d));
+                data_text(
+                        d,
+                        "cannot start the server: port %u is in use by another program; stop that program, or configure another port",
+                        port_wanted(d));
                 return DATA_FAILED;
         }
         turn_log(pg);
@@ -224,7 +227,8 @@ enum data_step pg_start(struct data *d)
         uint64_t limit = d->settings.start_timeout == 0 ? START_MS : d->settings.start_timeout * 1000ULL;
 
         if (pg->running.leftovers) {
-                data_text(d, "waiting for the processes of the previous server to exit");
+                data_text(d,
+                          "waiting for the processes of the previous PostgreSQL server on this node to exit");
                 return DATA_AGAIN;
         }
         if (pg->running.pid == 0 && d->server.pid == 0)
