@@ -65,7 +65,7 @@ void director_failed(struct director *d, const char *text)
                 if (d->active)
                         log_warning("director: %s; retrying in 3 s", text);
                 else if (!known)
-                        log_warning("director: not ready to take over: %s", text);
+                        log_warning("director: not ready to take over load balancing on this node: %s", text);
                 director_begin(d, TASK_NONE);
                 break;
         case TASK_NONE: break;
@@ -113,7 +113,9 @@ void director_tell(const struct director *d, const struct changes *c)
                         d->setup.on_change(d->setup.user, &c->change[i]);
         }
         if (c->count > TOLD_MOST)
-                log_info("director: %zu more changes are not shown", c->count - TOLD_MOST);
+                log_info(
+                        "director: %zu more changes to the load balancer's table were made but are not logged",
+                        c->count - TOLD_MOST);
 }
 
 bool director_tends(const struct director *d)
@@ -406,7 +408,7 @@ size_t director_drain(struct director *d, const struct ip *ip, uint16_t port, bo
                                    &(struct drained){*ip, port}, drain);
         if (error)
                 log_warning(
-                        "director: cannot save the list of drained servers to %s: %s; these servers will be back in service after havend restarts",
+                        "director: cannot save the list of drained servers to %s: %s; if havend restarts, these servers will receive new connections again",
                         director_file(d, "drained", path), strerror(-error));
         director_look_soon(d);
         return places;

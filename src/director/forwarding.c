@@ -47,8 +47,9 @@ void director_look_at_forwarding(struct director *d)
                         continue;
                 const struct real_server *r = find_behind(&d->actual, setting[i].family, &own);
                 if (r)
-                        snprintf(text, sizeof(text), "%s is 0, so clients cannot reach %s; set it to 1",
-                                 setting[i].name, ip_format(&r->ip, ip));
+                        snprintf(text, sizeof(text),
+                                 "sysctl %s is 0, so clients cannot reach %s; set it to 1", setting[i].name,
+                                 ip_format(&r->ip, ip));
         }
         own_free(&own);
         if (strcmp(text, d->shut) == 0)

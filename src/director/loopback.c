@@ -321,13 +321,15 @@ int loopback_set(const struct loopback *l, char why[static LOOPBACK_WHY])
                 return silenced;
         int added = address_ensure(&l->ip);
         if (added < 0) {
-                snprintf(why, LOOPBACK_WHY, "cannot add the address to lo: %s", strerror(-added));
+                snprintf(why, LOOPBACK_WHY, "cannot add the address to the loopback interface lo: %s",
+                         strerror(-added));
                 return added;
         }
         if (added)
-                snprintf(why, LOOPBACK_WHY, "the address was missing from lo");
+                snprintf(why, LOOPBACK_WHY, "the address was missing from the loopback interface lo");
         else if (silenced)
-                snprintf(why, LOOPBACK_WHY, "arp_ignore or arp_announce had been lowered");
+                snprintf(why, LOOPBACK_WHY,
+                         "the sysctl arp_ignore or arp_announce had been lowered outside haven");
         return added || silenced;
 }
 
@@ -343,7 +345,8 @@ int loopback_clear(const struct loopback *l, char why[static LOOPBACK_WHY])
         if (!error)
                 error = address_drop(&l->ip);
         if (error) {
-                snprintf(why, LOOPBACK_WHY, "cannot remove the address from lo: %s", strerror(-error));
+                snprintf(why, LOOPBACK_WHY, "cannot remove the address from the loopback interface lo: %s",
+                         strerror(-error));
                 return error;
         }
         *u = k.user[--k.user_count];

@@ -45,7 +45,7 @@ static void tell_ready(struct run *r)
                 return;
         if (write(r->ready, "", 1) != 1)
                 log_warning(
-                        "haven-ldirectord: cannot report readiness: the process that started the daemon has exited");
+                        "haven-ldirectord: cannot report that the daemon is ready: the process that started the daemon has exited");
         close(r->ready);
         r->ready = -1;
 }
@@ -188,7 +188,7 @@ static void reload(struct run *r)
         plan = r->s->plan;
         r->s->plan = (struct plan){0};
         if (director_set_plan(r->director, &plan) < 0)
-                say("out of memory while applying the new configuration; the previous one stays in effect");
+                say("out of memory while applying the new configuration; the previous configuration stays in effect");
         follow_others(f, old, old_count);
         for (size_t i = 0; i < old_count; i++)
                 free(old[i]);

@@ -231,7 +231,7 @@ def test_a_machine_answers_until_its_cable_is_out(lab, stage):
     for address in (stage.address, '"%s"' % stage.server.address6[lab.networks[0]]):
         assert stage.look("icmp", address=address, packets=3, timeout="9s")["reason"] == "works"
     far = stage.look("icmp", address=stage.address, rtt="1us")
-    assert far["reason"] == "limit" and "limit 1 us" in far["said"]
+    assert far["reason"] == "limit" and "limit is 1 us" in far["said"]
     lab.power_cut(stage.server)
     dead = [stage.look(*kind, address=stage.address, timeout=BRIEF, **more)["reason"]
             for kind, more in ((("icmp",), {}), (("tcp",), {"port": 80}))]

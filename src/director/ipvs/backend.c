@@ -180,7 +180,7 @@ static void compare(struct director *d)
                 leave_what_stays(d);
         d->ipvs.phase = PHASE_MAKE;
         if (error)
-                failed_by(d, "cannot compare the IPVS table with the configuration", error);
+                failed_by(d, "cannot compare the kernel's IPVS table with the configuration", error);
         else if (d->ipvs.changes.count == 0)
                 made(d);
 }
@@ -197,7 +197,8 @@ static bool plan_is_there(const struct director *d)
 static void looked(struct director *d)
 {
         if (!plan_is_there(d)) {
-                director_end(d, DIRECTOR_EV_ABSENT, "the virtual services are not in the IPVS table");
+                director_end(d, DIRECTOR_EV_ABSENT,
+                             "the virtual services are not in the kernel's IPVS table");
                 return;
         }
         d->active = d->renewed = true;

@@ -119,7 +119,8 @@ static int set_pattern(const struct making *m, char **field, const char *frame, 
         perl_free(p);
         if (p)
                 return 0;
-        text_format(text, sizeof(text), "receive is not a valid Perl regular expression: %s", why);
+        text_format(text, sizeof(text), "the value of 'receive' is not a valid Perl regular expression: %s",
+                    why);
         return wrong(m, m->s->receive ? 0 : m->f->receive_line, text);
 }
 
@@ -370,12 +371,12 @@ static void begin_connect(const struct making *m, unsigned interval_s, struct co
 static const char *not_asked(const struct ldirectord_service *f, const char *request, size_t row)
 {
         if (services[row].make == make_dns && (!request || !request[0] || !request[1]))
-                return "request is not set, so the check only pings or connects to the server";
+                return "the setting 'request' is not set, so the check only pings or connects to the server";
         if (services[row].make == make_sql &&
             (!f->login || !f->request || !check_kind_is_built(services[row].kind)))
                 return "the check only connects to the server and runs no query";
         if (services[row].make == make_radius && (!f->login || !f->secret))
-                return "login or secret is not set, so the check only pings the server and does not log in";
+                return "the setting 'login' or 'secret' is not set, so the check only pings the server and does not log in";
         return services[row].make ? NULL : services[row].lack;
 }
 

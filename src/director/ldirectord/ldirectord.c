@@ -226,9 +226,12 @@ static int one_line(struct reading *r, char *line)
                 return -ENOMEM;
         if (in_section(r, line, &text)) {
                 const struct word *w = find_word(text, IN_SERVICE, &value);
-                error = w         ? ldirectord_take(r, w, value)
-                        : text[0] ? ldirectord_wrong(r, "Unknown command %.100s", text)
-                                  : ldirectord_wrong(r, "Unknown command: the line contains only spaces");
+                error = w ? ldirectord_take(r, w, value)
+                        : text[0]
+                                ? ldirectord_wrong(r, "Unknown command %.100s", text)
+                                : ldirectord_wrong(
+                                          r,
+                                          "Unknown command: the line contains only spaces; remove the spaces");
         } else {
                 int at = r->line;
                 error = close_service(r);
@@ -288,7 +291,9 @@ static int finish(struct reading *r)
         for (size_t i = 0; i < f->service_count && !error; i++) {
                 if (!f->fork && (f->service[i].common.given & 1U << CHECKINTERVAL)) {
                         r->line = f->service[i].line;
-                        ldirectord_warn(r, "checkinterval in a virtual service is ignored when fork=no");
+                        ldirectord_warn(
+                                r,
+                                "checkinterval in a virtual service is ignored when fork=no; set checkinterval globally, or set fork=yes");
                         f->service[i].common.given &= ~(1U << CHECKINTERVAL);
                 }
                 set_timeouts(&f->common, &f->service[i].common);

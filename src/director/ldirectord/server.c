@@ -55,11 +55,11 @@ static int find_host(const struct ldirectord_place *at, const char *text, size_t
         memcpy(host, text + brackets, n - 2 * brackets);
         host[n - 2 * brackets] = '\0';
         if (ip_parse(host, ret_ip) == 0)
-                return ret_ip->family == at->family ? 0
-                                                    : wrong(at,
-                                                            "%s has the wrong IP version; use virtual6, "
-                                                            "real6 and fallback6 for IPv6 only",
-                                                            host);
+                return ret_ip->family == at->family
+                               ? 0
+                               : wrong(at,
+                                       "%s has the wrong IP version; use virtual6, real6 and fallback6 for IPv6 only, and virtual, real and fallback for IPv4",
+                                       host);
         if (host[strspn(host, "0123456789.")] == '\0') /* libc would take 011 for 9, and 10.1 for 10.0.0.1 */
                 return wrong(at,
                              "%s is not a valid IPv4 address; use four numbers from 0 to 255 without leading "
@@ -231,7 +231,8 @@ static int take_endpoint(const struct ldirectord_place *at, const char **text, s
                 if (!error && at->family == AF_INET6)
                         return wrong(at, "address ranges are supported only for IPv4");
                 if (!error && memcmp(s->ip.bytes, s->last.bytes, 4) > 0)
-                        return wrong(at, "the address range ends before it begins");
+                        return wrong(at,
+                                     "the address range ends before it begins; put the lower address first");
         }
         n = error ? 0 : port_length(*text);
         if (n == 0)

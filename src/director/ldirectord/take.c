@@ -148,7 +148,7 @@ static int take_text(struct reading *r, const struct word *w, char **field, cons
         if (strcmp(w->name, "logfile") == 0 || (n && strcmp(w->name, "monitorfile") == 0))
                 return take_path(r, w, field, text, n);
         if (n == 0 && !may_be_empty(r, w))
-                return ldirectord_wrong(r, "%s: no value set", w->name);
+                return ldirectord_wrong(r, "%s: no value set; add a value after '='", w->name);
         if (n == 0) {
                 free(*field);
                 *field = NULL;
@@ -177,7 +177,8 @@ static int take_smtp(struct reading *r, char **field, const char *value)
         if (n == 0)
                 return ldirectord_wrong(r, "smtp must be a mail server's name or address, not %s", value);
         if (value[n])
-                ldirectord_warn(r, "smtp: '%s' is read as '%.*s'", value, (int)n, value);
+                ldirectord_warn(r, "smtp: '%s' is read as '%.*s'; the rest of the value is ignored", value,
+                                (int)n, value);
         return ldirectord_keep(field, value, n);
 }
 
@@ -188,7 +189,8 @@ static void warn_of_rest(const struct reading *r, const struct word *w, const ch
         char next = digits[n + strspn(digits + n, " \t\"")];
 
         if (digits != value + (value[0] == '"') || (next && next != 's' && next != '#'))
-                ldirectord_warn(r, "%s: '%s' is read as %.*s", w->name, value, (int)n, digits);
+                ldirectord_warn(r, "%s: '%s' is read as %.*s; the other characters of the value are ignored",
+                                w->name, value, (int)n, digits);
 }
 
 static int take_number(struct reading *r, const struct word *w, unsigned *field, const char *value)
@@ -211,7 +213,8 @@ static int take_yes(struct reading *r, const struct word *w, bool *field, const 
         if (strcmp(value, "yes") != 0 && strcmp(value, "no") != 0)
                 return ldirectord_wrong(r, "%s must be 'yes' or 'no', and not '%s'", w->name, value);
         if (r->blank_behind)
-                ldirectord_warn(r, "the trailing space on this line is ignored; ldirectord would reject it");
+                ldirectord_warn(
+                        r, "the trailing space on this line is ignored; ldirectord would reject the line");
         *field = value[0] == 'y';
         return 0;
 }
@@ -234,7 +237,8 @@ static int take_status(struct reading *r, char **field, const char *value)
                 at += n + strspn(at + n, ", \t");
         }
         if (none && count > 1)
-                return ldirectord_wrong(r, "emailalertstatus: none cannot be combined with other values");
+                return ldirectord_wrong(
+                        r, "emailalertstatus: the value 'none' cannot be combined with other values");
         return ldirectord_keep(field, count ? value : "none", count ? strlen(value) : 4);
 }
 
@@ -253,7 +257,7 @@ int ldirectord_right_family(struct reading *r, const struct word *w)
 
         if (!r->service || six == section6)
                 return 0;
-        return ldirectord_wrong(r, "%s cannot be used in virtual%s; write %.*s%s", w->name,
+        return ldirectord_wrong(r, "%s cannot be used in a virtual%s section; write %.*s%s", w->name,
                                 section6 ? "6" : "", (int)(strlen(w->name) - six), w->name,
                                 section6 ? "6" : "");
 }
@@ -302,7 +306,7 @@ static int take_execute(struct reading *r, const char *value)
         struct ldirectord_file *f = r->file;
 
         if (!value[0])
-                return ldirectord_wrong(r, "execute: no value set");
+                return ldirectord_wrong(r, "execute: no value set; add a command after '='");
         for (size_t i = 0; i < f->execute_count; i++)
                 if (strcmp(f->execute[i], value) == 0)
                         return 0;

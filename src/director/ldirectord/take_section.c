@@ -116,7 +116,7 @@ static int take_netmask(struct reading *r, const char *value)
                 return 0;
         }
         if (ip_parse(value, &mask) < 0 || mask.family != AF_INET)
-                return ldirectord_wrong(r, "netmask must be a dotted quad");
+                return ldirectord_wrong(r, "netmask must be a dotted quad, such as 255.255.255.0");
         r->service->mask_bits = ip_mask_bits(&mask);
         return 0;
 }
@@ -176,7 +176,9 @@ static int take_scheduler(struct reading *r, const char *value)
                 return ldirectord_wrong(r, "invalid scheduler: %s", value);
         snprintf(r->service->scheduler, SCHEDULER_SIZE, "%.*s", (int)n, value + from);
         if (isalnum((unsigned char)value[0]) && (from || isalnum((unsigned char)value[n])))
-                ldirectord_warn(r, "scheduler: '%s' is read as %s", value, r->service->scheduler);
+                ldirectord_warn(
+                        r, "scheduler: '%s' is read as %s; the other characters of the value are ignored",
+                        value, r->service->scheduler);
         return 0;
 }
 

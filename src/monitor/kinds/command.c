@@ -285,7 +285,7 @@ static void on_status(uv_poll_t *poll, int poll_status, int events)
                 break;
         case COMMAND_STILL_THERE:
                 e.reason = REASON_UNFINISHED;
-                ending_say(&e, "the previous run cannot be killed");
+                ending_say(&e, "the previous run of the check command is still running and cannot be killed");
                 break;
         case COMMAND_NOT_RUN:
                 e.reason = REASON_LOCAL;

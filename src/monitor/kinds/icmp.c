@@ -168,10 +168,11 @@ static void judge(const struct probe *p, struct ending *e)
         e->reason = REASON_WORKS;
         if (lost * 100 > want->loss_max * want->packets) {
                 e->reason = REASON_LIMIT;
-                ending_say(e, "%d of %d packets lost, limit %d%%", lost, want->packets, want->loss_max);
+                ending_say(e, "%d of %d packets lost, but the limit is %d%%", lost, want->packets,
+                           want->loss_max);
         } else if (want->rtt_max.us > 0 && mean.us > want->rtt_max.us) {
                 e->reason = REASON_LIMIT;
-                ending_say(e, "mean round trip %s, limit %s", duration_readable(mean, is),
+                ending_say(e, "mean round trip time is %s, but the limit is %s", duration_readable(mean, is),
                            duration_readable(want->rtt_max, most));
         } else if (want->packets > 1) {
                 ending_say(e, "mean round trip %s, %d of %d packets lost", duration_readable(mean, is), lost,

@@ -36,9 +36,10 @@ static void judge_copy(const struct check_mirror *c, const struct lag *l, struct
         duration_readable(span_s(lag.us / 1000000), late); /* or each look would say something new */
         duration_readable(c->behind, most);
         if (lacks)
-                ending_say(e, "%" PRIu64 " files have been missing for %s, limit %s", l->missing, late, most);
+                ending_say(e, "%" PRIu64 " files have been missing for %s, but the limit is %s", l->missing,
+                           late, most);
         else
-                ending_say(e, "no contact with the active node for %s, limit %s", late, most);
+                ending_say(e, "no contact with the active node for %s, but the limit is %s", late, most);
 }
 
 static void judge(const struct check_mirror *c, const char *line, struct ending *e)

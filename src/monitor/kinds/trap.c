@@ -233,7 +233,8 @@ static void judge(const struct told *t, instant now, struct ending *e)
                 ending_say(e, "no trap received yet");
         } else if (t->status == 0 || (c->lasts.us > 0 && age.us > c->lasts.us)) {
                 e->reason = REASON_WORKS;
-                ending_say(e, "%s", t->status == 0 ? t->summary : "the last reported failure has expired");
+                ending_say(e, "%s",
+                           t->status == 0 ? t->summary : "the last failure reported by a trap has expired");
         } else {
                 e->reason = REASON_FAILED;
                 ending_say(e, "%s", t->summary);

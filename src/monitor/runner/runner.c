@@ -84,7 +84,7 @@ static void on_beat(uv_timer_t *timer)
 
 static void abort_without_memory(uint32_t id)
 {
-        log_error("checker: out of memory for check %u", id);
+        log_error("checker: out of memory; cannot run check number %u", id);
         abort(); /* to be started again with what is wanted, rather than go on without it */
 }
 

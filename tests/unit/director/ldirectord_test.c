@@ -227,7 +227,7 @@ static void test_what_the_original_refuses_is_refused(void **state)
                 {V "    real=192.0.2.11:80\n", 2, "forward method"},
                 {V "    real=192.0.2.11:80 nat\n", 2, "gate, masq or ipip"},
                 {V "    real=192.0.2.11:80 gate 1 what\n", 2, "around what"},
-                {V "    real6=[::1]:80 gate\n", 2, "cannot be used in virtual"},
+                {V "    real6=[::1]:80 gate\n", 2, "cannot be used in a virtual section"},
                 {"timeout=5\n", 1, "deprecated"},
                 {"quiescent=yes # c\n", 1, "'yes' or 'no', and not 'yes # c'"},
                 {V R "    quiescent=yes, \n", 3, "'yes' or 'no'"},
@@ -328,10 +328,14 @@ static void test_numbers_that_are_read_otherwise_than_meant_are_told(void **stat
         static const struct {
                 const char *text, *said; /* NULL: nothing */
         } rows[] = {
-                {"checkinterval=500ms\n", "checkinterval: '500ms' is read as 500"},
-                {"checktimeout=1,5\n", "checktimeout: '1,5' is read as 1"},
-                {V R "    persistent = 10m\n", "persistent: '10m' is read as 10"},
-                {V R "    scheduler=Wlc\n", "scheduler: 'Wlc' is read as lc"},
+                {"checkinterval=500ms\n",
+                 "checkinterval: '500ms' is read as 500; the other characters of the value are ignored"},
+                {"checktimeout=1,5\n",
+                 "checktimeout: '1,5' is read as 1; the other characters of the value are ignored"},
+                {V R "    persistent = 10m\n",
+                 "persistent: '10m' is read as 10; the other characters of the value are ignored"},
+                {V R "    scheduler=Wlc\n",
+                 "scheduler: 'Wlc' is read as lc; the other characters of the value are ignored"},
                 {"checkinterval=5s\nchecktimeout=\"3\"\nnegotiatetimeout=4 # c\n", NULL},
         };
         struct ldirectord_mistake mistake;

@@ -125,7 +125,8 @@ static void test_what_is_wrong_is_said_with_its_file_and_line(void **state)
                                  &p, why),
                          -EINVAL);
         assert_non_null(strstr(
-                why, ":3: receive is not a valid Perl regular expression: missing closing parenthesis"));
+                why,
+                ":3: the value of 'receive' is not a valid Perl regular expression: missing closing parenthesis"));
         plan_free(&p);
         assert_int_equal(plan_of(NATIVE, "virtual=10.0.0.1:80\n", &p, why), -EEXIST);
         snprintf(wanted, sizeof(wanted),

@@ -233,7 +233,7 @@ static int pid_in(const char *name)
 
 static bool is_said_to_stay(const struct stage *s, int id)
 {
-        return strstr(s->text[id], "the previous run cannot be killed") != NULL;
+        return strstr(s->text[id], "the check command is still running and cannot be killed") != NULL;
 }
 
 static bool is_another(const struct stage *s, int pid)

@@ -491,7 +491,7 @@ static void send_trap(uint16_t port, const char *text)
 static bool is_over(const struct stage *s, int id)
 {
         return s->last[id].reason == REASON_WORKS &&
-               strstr(s->text[id], "the last reported failure has expired") != NULL;
+               strstr(s->text[id], "the last failure reported by a trap has expired") != NULL;
 }
 
 static void test_a_trap_says_how_it_is_until_the_next_one(void **state)
@@ -611,7 +611,7 @@ static void test_icmp_hears_who_answers_and_whose_packets_get_lost(void **state)
         stage_until_state(&stage, 2, VERDICT_UP);
         assert_non_null(strstr(stage.text[2], "0 of 5 packets lost"));
         stage_until_reason(&stage, 3, REASON_LIMIT);
-        assert_non_null(strstr(stage.text[3], "limit 1 us"));
+        assert_non_null(strstr(stage.text[3], "limit is 1 us"));
         if (access("/proc/net/if_inet6", R_OK) == 0)
                 stage_until_state(&stage, 4, VERDICT_UP);
         stage_until_state(&stage, 5, VERDICT_DOWN);
