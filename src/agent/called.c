@@ -58,5 +58,5 @@ bool directory_make(const char *path)
         if (mkdir(part, 0755) == 0)
                 return true;
         fail(AGENT_ARGUMENTS, "cannot create directory %s: %s", path,
-             errno == EEXIST ? "a file with this name exists" : strerror(errno));
+             errno == EEXIST ? "a file with this name exists and is not a directory" : strerror(errno));
 }

@@ -155,7 +155,7 @@ static void start(struct work *w)
         volume_prepare(w);
         attach(w);
         while (!is_served(w)) {
-                progress("waiting for a quorum of bricks");
+                progress("waiting for a quorum of bricks to come online");
                 usleep(PAUSE);
         }
 }
@@ -203,7 +203,7 @@ static void monitor(struct work *w)
         volume_look(w);
         pool_complete(w);
         if (!heal_ask(w, &h))
-                fail(AGENT_DEGRADED, "glusterd does not report the heal status");
+                fail(AGENT_DEGRADED, "glusterd does not report the heal status of the volume");
         heal_hurry(w, &h);
         if (heal_describe(w, &h, text, sizeof(text)))
                 fail(AGENT_DEGRADED, "%s%s", text, h.away[w->self] && copy_lost(w) ? LOST : "");

@@ -156,8 +156,7 @@ static void take(const struct work *w, const struct place *p)
 
         if (!end_daemon())
                 fail(AGENT_FAILED,
-                     "this node was reinstalled, and glusterd is started outside haven; run 'systemctl "
-                     "disable --now glusterd'");
+                     "this node was reinstalled, and glusterd is started outside haven, so haven cannot restore the node's pool membership; run 'systemctl disable --now glusterd'");
         (void)mkdir(OWN "/peers", 0755);
         put(ANEW, "");
         text_format(text, sizeof(text), "UUID=%s\noperating-version=%d\n", p->self, version());
@@ -186,8 +185,7 @@ static void take_once(const struct work *w, const struct place *p)
 static void fail_for_files(const struct work *w)
 {
         fail(AGENT_FAILED,
-             "this node was reinstalled, but %s contains files; move them away so that the other "
-             "nodes can refill the brick",
+             "this node was reinstalled, but %s contains files; move the files away so that the other nodes can copy the volume's data to this brick",
              w->brick);
 }
 
@@ -222,15 +220,14 @@ bool place_take(const struct work *w)
                 progress("checking which pool glusterd belongs to");
         else if (known)
                 fail(AGENT_FAILED,
-                     "the other nodes have volume %s, but the local glusterd has a different pool or its "
-                     "own volumes; see 'gluster pool list' and 'gluster volume list'",
+                     "the other nodes have volume %s, but the local glusterd belongs to a different pool or has its own volumes; see 'gluster pool list' and 'gluster volume list'",
                      w->volume);
         else if (p.strange == p.having)
                 progress("waiting for the other nodes to add this new node to the pool");
         else if (p.agreeing * 2 < w->count && p.silent)
-                progress("this node was reinstalled; waiting for glusterd on %s to confirm its previous "
-                         "identity",
-                         p.silent);
+                progress(
+                        "this node was reinstalled; waiting for glusterd on %s to confirm this node's previous identity (UUID)",
+                        p.silent);
         else if (p.agreeing < p.having || p.agreeing * 2 < w->count)
                 fail(AGENT_FAILED,
                      "this node was reinstalled, and most other nodes have no brick at %s:%s; check 'gluster volume info %s' on those nodes",
@@ -251,7 +248,7 @@ static void declare_new(const struct work *w)
 
         text_format(copy, sizeof(copy), "%s:%s", w->address[w->self], w->brick);
         do {
-                progress("the brick is new and is being filled from the other nodes");
+                progress("the brick is new and is being filled with the data from the other nodes");
                 (void)end_daemon();
                 daemon_start_locked();
                 while (pool_connected() * 2 <= w->count)

@@ -40,7 +40,7 @@ int daemon_lock(void)
         if (fd == -1)
                 fail(AGENT_FAILED, "cannot open " OWN "/haven-lock: %s", strerror(errno));
         while (flock(fd, LOCK_EX | LOCK_NB) == -1 && errno == EWOULDBLOCK) {
-                progress("waiting for another volume to start glusterd");
+                progress("waiting for another gluster resource on this node to start glusterd");
                 usleep(PAUSE);
         }
         return fd;

@@ -600,13 +600,17 @@ static void tell_error(const struct follow *f, int error)
         case -EAGAIN:
         case -EHOSTDOWN:
         case -ECANCELED: return;
-        case -EACCES: mirror_say(m, "authentication with the primary failed: the keys differ"); return;
+        case -EACCES:
+                mirror_say(
+                        m,
+                        "authentication with the primary failed: the keys differ; install the same key on both servers");
+                return;
         case -ENOSPC: manifest_spare(m->manifest_path, false); __attribute__((fallthrough));
         case -EDQUOT:
         case -EIO:
         case -ENOMEM:
         case -EROFS:
-                mirror_say(m, "cannot write the files or the manifest %s: %s", m->manifest_path,
+                mirror_say(m, "cannot write the files or the manifest (file index) %s: %s", m->manifest_path,
                            strerror(-error));
                 return;
         default:

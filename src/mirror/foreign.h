@@ -16,4 +16,4 @@ bool foreign_is_run(int fd);
 bool foreign_is_image(int fd, const char *name);
 /* By something else: nobody can know whether a machine does it. */
 #define FOREIGN_WRITTEN                                                                                      \
-        "is a disk image that is written to; its replicas are inconsistent while a virtual machine uses it; see haven-mirror(5), VIRTUAL MACHINES"
+        "is a disk image that is written to; its replicas are inconsistent while a virtual machine uses the image; see haven-mirror(5), VIRTUAL MACHINES"

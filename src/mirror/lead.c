@@ -46,12 +46,12 @@ static void tell_unpublished(struct lead *l, bool idle)
         char why[TREE_WHY];
 
         if (oldest && oldest->since_ms == since)
-                text_format(why, sizeof(why), "the primary has not read the latest changes to %s",
+                text_format(why, sizeof(why), "the primary has not read the latest changes to %s yet",
                             oldest->path);
         else if (l->unread[0])
                 text_format(why, sizeof(why), "on the primary: %s", l->unread);
         else
-                text_copy(why, sizeof(why), "the primary has not scanned for the latest changes");
+                text_copy(why, sizeof(why), "the primary has not scanned for the latest changes yet");
         serve_unpublished(l->m->serve, since, why);
 }
 
@@ -443,7 +443,8 @@ static bool go_on(struct lead *l)
         int error = l->begun ? 0 : lead_open(l);
 
         if (error && error != -ECANCELED) {
-                mirror_say(m, "cannot write the manifest %s: %s", m->manifest_path, strerror(-error));
+                mirror_say(m, "cannot write the manifest (file index) %s: %s", m->manifest_path,
+                           strerror(-error));
                 mirror_wait(m, REST);
         }
         if (error)

@@ -93,7 +93,8 @@ static bool judge_mark(void)
         if (error == -EPERM && (!privilege_has(CAP_SYS_ADMIN) || privilege_in_user_namespace())) {
                 char cause[PRIVILEGE_TEXT];
 
-                text_format(self.why, sizeof(self.why), "cannot set a trusted attribute on the directory: %s",
+                text_format(self.why, sizeof(self.why),
+                            "cannot set a trusted extended attribute (trusted.*) on the directory: %s",
                             privilege_explain(CAP_SYS_ADMIN, error, cause));
                 if (!self.mark_denied)
                         log_error("%s: %s", m->tree.path, self.why);
@@ -143,11 +144,13 @@ static bool open_tree_again(void)
                 char cause[PRIVILEGE_TEXT];
                 int capability = privilege_has(CAP_DAC_READ_SEARCH) ? CAP_SYS_ADMIN : CAP_DAC_READ_SEARCH;
 
-                log_warning("%s: change notification is unavailable, so changes are found by scanning: %s",
-                            m->tree.path, privilege_explain(capability, -EPERM, cause));
+                log_warning(
+                        "%s: change notification is unavailable, so changes are found by scanning the directory periodically: %s",
+                        m->tree.path, privilege_explain(capability, -EPERM, cause));
         } else if (!m->watch)
-                log_info("%s: change notification is unavailable, so changes are found by scanning: %s",
-                         m->tree.path, strerror(errno));
+                log_info(
+                        "%s: change notification is unavailable, so changes are found by scanning the directory periodically: %s",
+                        m->tree.path, strerror(errno));
         (void)content_learn(m->tree.part[TREE_NEW]);
         account_seed(m, NULL);
         self.reboot = account_verify(m);
@@ -519,8 +522,8 @@ static void set_up(void)
         m->manifest_path = self.settings.manifest;
         int error = manifest_open(m->manifest_path, true, &m->manifest);
         if (error)
-                give_up("%s: cannot open the manifest %s: %s", self.settings.path, m->manifest_path,
-                        strerror(-error));
+                give_up("%s: cannot open the manifest (file index) %s: %s", self.settings.path,
+                        m->manifest_path, strerror(-error));
 }
 
 int main(int argc, char **argv)

@@ -303,8 +303,9 @@ int manifest_open(const char *path, bool write, struct manifest **ret_manifest)
                 manifest_close(m);
                 if (error != -EUCLEAN || !write || try > 0)
                         return error;
-                log_warning("manifest: %s is damaged or has an unknown format; rebuilding it from the files",
-                            path);
+                log_warning(
+                        "manifest: %s is damaged or has an unknown format; rebuilding this file index from the mirrored files",
+                        path);
                 remove_file(path);
         }
 }

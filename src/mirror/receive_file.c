@@ -57,7 +57,9 @@ static void take_setting(struct tree *t, const struct entry *e, struct receive_t
                 text_copy(to->name, sizeof(to->name), text);
         } else if (strcmp(e->word, "key") == 0) {
                 if (strlen(text) != 64 || text[strspn(text, "0123456789abcdef")])
-                        tree_mistake(t, e->place, "key: expected 64 hexadecimal digits"); /* not quoted */
+                        tree_mistake(
+                                t, e->place,
+                                "key: expected 64 hexadecimal digits; copy the key from the output of 'haven files --receiver NAME'"); /* not quoted */
                 else
                         text_copy(to->secret, sizeof(to->secret), text);
         } else if (strcmp(e->word, "port") == 0) {
@@ -98,7 +100,7 @@ static void take_tree(struct tree *t, const struct entry *e, struct receive_file
         if (!to->name[0] || !to->owners[0] || !to->secret[0])
                 tree_mistake(
                         t, e->place,
-                        "mirror %s requires name, owners and key; generate them with 'haven files --receiver NAME' on a node",
+                        "mirror %s requires the settings 'name', 'owners' and 'key'; generate them with 'haven files --receiver NAME' on a node",
                         path);
         f->count++;
 }

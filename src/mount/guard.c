@@ -70,7 +70,7 @@ static void free_from_dead(const struct work *w, int device, const struct ext *e
         if (!is_shut_out(w) && !names_host(w->gone, e->owner)) {
                 /* the kernel asks for itself, and takes its time */
                 fprintf(stderr,
-                        "%s was not unmounted cleanly by %s; the kernel is checking whether it is still in use\n",
+                        "%s was not unmounted cleanly by %s; the kernel is checking whether the file system is still in use\n",
                         w->device, e->owner);
                 return;
         }
@@ -78,7 +78,8 @@ static void free_from_dead(const struct work *w, int device, const struct ext *e
                 fail(AGENT_FAILED,
                      "%s: cannot clear the multiple mount protection left by the failed node %s: %s",
                      w->device, e->owner, said);
-        tell("%s was still mounted by %s when that node failed; taking it over", w->device, e->owner);
+        tell("%s was still mounted by %s when that node failed; taking it over on this node", w->device,
+             e->owner);
 }
 
 void guard_pass(const struct work *w, int device, char text[static GUARD_TEXT])
@@ -99,7 +100,7 @@ void guard_pass(const struct work *w, int device, char text[static GUARD_TEXT])
         else
                 text_format(
                         text, GUARD_TEXT, "protected by the cluster only%s",
-                        is_ext ? "; to add multiple mount protection, run 'tune2fs -O mmp' while it is unmounted"
+                        is_ext ? "; to add multiple mount protection, run 'tune2fs -O mmp' while the file system is unmounted"
                                : "");
 }
 

@@ -82,7 +82,7 @@ void keeper_start(const struct work *w)
                 keep(w);
         if (pid == -1)
                 fail(AGENT_FAILED,
-                     "cannot start the process that maintains the reservation or disk heartbeat of %s: %s",
+                     "cannot start the process that maintains the SCSI reservation or disk heartbeat of %s: %s",
                      w->device, strerror(errno));
 }
 

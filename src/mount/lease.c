@@ -104,8 +104,7 @@ static struct sign look(const struct work *w, int fd)
                 fail(AGENT_FAILED, "cannot read the lease partition %s: %s", w->lease, strerror(errno));
         if (found == FOUND_OTHER && !lease_is_blank(fd))
                 fail(AGENT_ARGUMENTS,
-                     "the lease partition %s is not empty; "
-                     "it must be a dedicated partition of at least 1 MB. To erase it, run 'blkdiscard -z %s'",
+                     "the lease partition %s is not empty; it must be a dedicated partition of at least 1 MB. To erase the partition, run 'blkdiscard -z %s'",
                      w->lease, w->lease);
         return sign;
 }
@@ -119,13 +118,13 @@ void lease_take(const struct work *w)
         struct sign before = look(w, fd), now = before;
         if (before.claim && before.claim != w->claim && claim_judge(w->claim, before.claim) == CLAIM_NEWER)
                 refuse(w, &before,
-                       "which was assigned the group more recently; "
-                       "if the cluster has been reinitialized since, erase the lease partition with 'blkdiscard -z'");
+                       "which was assigned the group more recently than this node; if the cluster has been reinitialized since then, erase the lease partition with 'blkdiscard -z'");
         for (int i = 0; before.claim && before.claim != w->claim && i < SILENT; i += OTHERS_COME) {
                 usleep(OTHERS_COME);
                 now = look(w, fd);
                 if (now.claim && (now.claim != before.claim || now.count != before.count))
-                        refuse(w, &now, "which is still writing its disk heartbeat");
+                        refuse(w, &now,
+                               "which is still writing its disk heartbeat; unmount the file system on that machine first");
         }
         int error = write_sign(fd, (struct sign){w->claim, now.count + 1});
         if (error)
@@ -133,7 +132,7 @@ void lease_take(const struct work *w)
         usleep(OTHERS_COME);
         now = look(w, fd);
         if (now.claim != w->claim)
-                refuse(w, &now, "which took the lease partition at the same time");
+                refuse(w, &now, "which claimed the lease partition at the same time as this node");
         close(fd);
 }
 

@@ -193,8 +193,9 @@ static void __attribute__((noreturn)) be_gone(const struct work *w)
         /* without a record, the disk may be busy for a harmless reason: it is a path of a multipath device, for example */
         if (w->number && !disk_is_free(w) &&
             (recorded || holders_left(w->number, list) > 0 || holders_apart(w->number, list) > 0))
-                fail(AGENT_FAILED, "%s is no longer mounted on %s, but is still in use", w->device,
-                     w->directory);
+                fail(AGENT_FAILED,
+                     "%s is no longer mounted on %s, but is still in use, for example by a process or in another mount namespace",
+                     w->device, w->directory);
         exit(AGENT_NOT_RUNNING);
 }
 

@@ -78,21 +78,22 @@ static int take_disk(struct search *s, const char *directory, const char *name)
         if (count_partitions(directory) > 1)
                 return refuse(
                         s, -EMLINK,
-                        "%s has several partitions, but a reservation covers the whole disk; use a dedicated disk",
+                        "%s has several partitions, but a SCSI reservation covers the whole disk; use a dedicated disk",
                         name);
         text_format(path, sizeof(path), "%s/device/wwid", directory);
         (void)file_read(path, wwid, sizeof(wwid) - 1);
         if (p->count > 0 && strcmp(wwid, s->wwid) != 0)
                 return refuse(
                         s, -EMLINK,
-                        "the device spans several disks (including %s), but a reservation covers only one",
+                        "the device spans several disks (including %s), but a SCSI reservation covers only one disk",
                         name);
         if (p->count > 0 && !wwid[0] && !s->multipath)
                 return refuse(s, -EMLINK,
                               "%s and %s report no WWID, so haven cannot verify that they are the same disk",
                               p->name[0], name);
         if (p->count == PATHS_MAX)
-                return refuse(s, -E2BIG, "the device has too many paths; %s exceeds the limit", name);
+                return refuse(s, -E2BIG, "the device has too many paths; %s exceeds the limit of 32 paths",
+                              name);
         text_copy(s->wwid, sizeof(s->wwid), wwid);
         text_format(path, sizeof(path), "/dev/%s", name);
         int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
@@ -123,7 +124,7 @@ static int descend(struct search *s, const char *directory, int depth)
         int error = 0;
 
         if (depth == DEPTH || !realpath(directory, real))
-                return refuse(s, -ENODEV, "cannot find the disks below %s", directory);
+                return refuse(s, -ENODEV, "cannot find the physical disks that underlie %s", directory);
         text_format(path, sizeof(path), "%s/partition", real);
         if (access(path, F_OK) == 0)
                 *strrchr(real, '/') = '\0';
@@ -148,7 +149,7 @@ int paths_open(dev_t device, struct paths *ret_paths, char why[static PATHS_WHY]
         snprintf(path, sizeof(path), "/sys/dev/block/%u:%u", major(device), minor(device));
         int error = descend(&s, path, 0);
         if (!error && ret_paths->count == 0)
-                error = refuse(&s, -ENODEV, "%s", "none of its paths can be opened");
+                error = refuse(&s, -ENODEV, "%s", "none of the paths to the disk can be opened");
         if (error)
                 paths_close(ret_paths);
         return error;

@@ -90,8 +90,7 @@ static void respect(const struct work *w, const struct paths *p, const struct sc
                 claim_name(keys->key[i], w->nodes, who, sizeof(who));
                 if (kind == CLAIM_NEWER)
                         fail(AGENT_FAILED,
-                             "%s is reserved by %s, which was assigned the group more recently; "
-                             "if the cluster has been reinitialized since, remove the key 0x%" PRIx64
+                             "%s is reserved by %s, which was assigned the group more recently than this node; if the cluster has been reinitialized since then, remove the reservation key 0x%" PRIx64
                              " with sg_persist(8)",
                              w->device, who, keys->key[i]);
                 fail(AGENT_ARGUMENTS,
@@ -145,7 +144,7 @@ static bool say_who_was_there(const struct work *w, const struct scsi_keys *keys
         for (size_t i = 0; i < keys->count; i++)
                 if (claim_judge(w->claim, keys->key[i]) == CLAIM_OLDER) {
                         claim_name(keys->key[i], w->nodes, who, sizeof(who));
-                        tell("%s was reserved by %s; preempting that reservation, so that the other node can no longer write",
+                        tell("%s was reserved by %s; preempting that reservation, so that the other node can no longer write to the disk",
                              w->device, who);
                         return true;
                 }
@@ -159,8 +158,9 @@ void reservation_take(const struct work *w)
         char why[PATHS_WHY];
 
         if (paths_open(w->number, &p, why) != 0)
-                fail(AGENT_ARGUMENTS, "cannot reserve %s: %s; alternatively, set guard = cluster", w->device,
-                     why);
+                fail(AGENT_ARGUMENTS,
+                     "cannot reserve %s: %s; to mount it without a SCSI reservation, set guard = cluster",
+                     w->device, why);
         int error = read_keys(&p, &keys);
         if (error)
                 cannot(w, error);
@@ -213,7 +213,7 @@ static void name_owner(const struct work *w, const struct paths *p, char who[sta
         struct scsi_holder holder;
 
         if (read_holder(p, &holder) != 0 || holder.key == 0)
-                text_copy(who, RESERVATION_WHO, "another machine, which has released it since");
+                text_copy(who, RESERVATION_WHO, "another machine, which has since released its reservation");
         else if (claim_judge(w->claim, holder.key) == CLAIM_FOREIGN)
                 text_copy(who, RESERVATION_WHO, "a machine outside this cluster");
         else
@@ -253,8 +253,8 @@ void reservation_give(const struct work *w)
                 return;
         /* CLEAR: of us alone, that is: a next owner who is just coming registers anew */
         if (w->owing[0] && read_keys(&p, &keys) == 0 && has(&keys, w->claim))
-                tell("%s stays reserved, because it is not confirmed that %s has unmounted it", w->device,
-                     w->owing);
+                tell("%s stays reserved by this node, because it is not confirmed that %s has unmounted the file system",
+                     w->device, w->owing);
         else if (!w->owing[0] && change(&p, SCSI_CLEAR, w->claim, 0) != 0)
                 forget_all(&p, w->claim);
         paths_close(&p);

@@ -232,12 +232,13 @@ static void go_on(struct work *w)
         (void)record_device(&had);
         if (wanted && !had)
                 fail(AGENT_FAILED,
-                     "%s was mounted on %s outside of haven, without the configured guard; run 'umount %s'",
+                     "%s was mounted on %s outside of haven, without the configured protection against a second mount (setting 'guard'); run 'umount %s'",
                      w->device, w->directory, w->directory);
         w->claim = had && wanted ? had : wanted;
         if (w->claim && claim_hold(w, &held, who) == RESERVATION_LOST)
-                fail(AGENT_FAILED, "%s is mounted on this node, but its disk now belongs to %s", w->directory,
-                     who);
+                fail(AGENT_FAILED,
+                     "%s is mounted on this node, but its disk now belongs to %s; this node must no longer write to the disk",
+                     w->directory, who);
         record_mounted(w);
         if (w->claim && !keeper_runs(w))
                 keeper_start(w);

@@ -106,7 +106,7 @@ static void __attribute__((noreturn)) complain(const struct work *w, const char 
                  !holders_in_kernel(busy, text, sizeof(text)))
                 text_copy(
                         text, sizeof(text),
-                        "no process uses it; check whether a container, a RAID array or swap does, and look for mounts below it with 'findmnt -R'");
+                        "no process uses it; check whether a container, a RAID array or swap uses the device, and look for mounts below the mount point with 'findmnt -R'");
         fail(AGENT_FAILED, "%s is busy: %s", busy, text);
 }
 
@@ -148,7 +148,7 @@ static void unmount_apart(const struct work *w)
 
         for (size_t i = 0; i < count; i++)
                 if (holder_unmount(&list[i], w->number) == 0)
-                        tell("%s: also unmounted in the mount namespace of %s (pid %d)", w->directory,
+                        tell("%s: also unmounted in the mount namespace of process %s (pid %d)", w->directory,
                              list[i].name, list[i].pid);
 }
 

@@ -86,8 +86,8 @@ dev_t volume_disk(const struct volume *v)
                 count = count_disks(all, disk);
         if (count != 1 || stat(disk, &st) == -1)
                 fail(AGENT_ARGUMENTS,
-                     "%s spans %d disks, but a reservation covers exactly one; set guard = cluster", v->name,
-                     count);
+                     "%s spans %d disks, but a SCSI reservation covers exactly one disk; set guard = cluster",
+                     v->name, count);
         return st.st_rdev;
 }
 
@@ -112,8 +112,7 @@ static void take_over(const struct work *w, const struct volume *v)
                      group, v->owner);
         if (!names_host(w->nodes, v->owner))
                 fail(AGENT_ARGUMENTS,
-                     "volume group %s has the system ID %s, which is not a node of this cluster; "
-                     "change it with 'vgchange --systemid'",
+                     "volume group %s has the system ID %s, which is not a node of this cluster; change the system ID with 'vgchange --systemid'",
                      group, v->owner);
         text_format(before, sizeof(before), "local/extra_system_ids=[\"%s\"]", v->owner);
         if (run(take, said) != 0)

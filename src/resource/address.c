@@ -103,8 +103,9 @@ static void look(struct resource *r)
                 return;
         }
         if (r->on_standby) { /* it must not be adopted, only removed */
-                resource_say(r, RESOURCE_EV_NOTE,
-                             "is assigned on this node, which does not run the group; removing it");
+                resource_say(
+                        r, RESOURCE_EV_NOTE,
+                        "is assigned on this node, which does not run the group; removing it from the interface");
                 resource_say(r, RESOURCE_EV_UNCLEAR, "%s", "");
                 return;
         }

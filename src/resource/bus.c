@@ -498,7 +498,8 @@ static int on_looked(sd_bus_message *m, void *user, sd_bus_error *ret_error)
                 return 0;
         }
         if (r == 0) {
-                u->events->on_look_failed(u->user, BUS_NEVER, "systemd does not accept this as a unit name");
+                u->events->on_look_failed(u->user, BUS_NEVER,
+                                          "systemd does not accept the configured name as a unit name");
                 return 0;
         }
         r = take_names(u, id, path);

@@ -285,8 +285,9 @@ static void on_time(void *user)
                 return;
         }
         if (p->pidfd != -1)
-                log_warning("%s %s: the server did not stop within stop-timeout; killing it", p->engine,
-                            p->settings.resource);
+                log_warning(
+                        "%s %s: the server did not stop within the time set by stop-timeout; killing the server",
+                        p->engine, p->settings.resource);
         kill_all(p);
         p->leaves = true;
         if (p->pidfd == -1)

@@ -192,9 +192,10 @@ static void on_looked(void *user, struct looked *l)
                 changed = true;
                 counts |= d->why[0] || file->autoreload;
                 if (!d->why[0] && !file->autoreload)
-                        resource_say(r, RESOURCE_EV_NOTE,
-                                     "%s has changed; the change takes effect at the next reload",
-                                     file->path);
+                        resource_say(
+                                r, RESOURCE_EV_NOTE,
+                                "%s has changed; the change takes effect at the next reload ('haven reload')",
+                                file->path);
         }
         if (!counts || !l->read)
                 return;

@@ -364,7 +364,7 @@ struct engine_resource_view engine_resource(const struct engine *e, int group, s
                         .name = config->name,
                         .kind = resource_kind_name(config->kind),
                         .state = "unknown",
-                        .text = "added by a reload that has not taken effect yet"};
+                        .text = "this resource was added by a reload that has not taken effect yet"};
         const char *shown = r->kind->shown ? r->kind->shown(r) : NULL;
         return (struct engine_resource_view){
                 .name = r->config.name,
@@ -374,7 +374,7 @@ struct engine_resource_view engine_resource(const struct engine *e, int group, s
                                   : resource_state_name(r->state),
                 .stray = group_run_is_stray(g, r),
                 .text = config && !resource_is(r, config)
-                                ? "changed by a reload that has not taken effect yet"
+                                ? "this resource was changed by a reload that has not taken effect yet"
                                 : story(r),
         };
 }

@@ -196,7 +196,7 @@ static bool step_looking(struct group_run *g)
         if (!all && g->world->maintenance && !reloads) {
                 become_up(g);
                 group_report(g, ENGINE_BROKEN,
-                             "some resources are not running; not starting them during maintenance");
+                             "some resources are not running; haven does not start them during maintenance");
                 return true;
         }
         if (!reloads)

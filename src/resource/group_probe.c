@@ -121,9 +121,10 @@ void group_on_stray(struct group_run *g, struct resource *r)
         instant now = instant_now();
 
         if (g->state == GROUP_PROBING && r->state == RESOURCE_STARTED) {
-                text_format(text, sizeof(text),
-                            "%s %s was found running on this node, which does not run the group; stopping it",
-                            r->kind->name, r->config.name);
+                text_format(
+                        text, sizeof(text),
+                        "%s %s was found running on this node, which does not run the group; stopping it on this node",
+                        r->kind->name, r->config.name);
                 group_report_note(g, r->config.kind, text);
         }
         if (g->state != GROUP_IDLE)
@@ -135,11 +136,13 @@ void group_on_stray(struct group_run *g, struct resource *r)
         if (mounted)
                 action = "; unmount it on this node, because writes from two nodes destroy the file system";
         else if (stops)
-                action = "; stopping it, because the group has exclusive = data";
+                action =
+                        "; stopping it, because the group has the setting exclusive = data and must run on one node only";
         else if (g->data)
-                action = g->world->maintenance
-                                 ? "; not stopping it during maintenance"
-                                 : "; not stopping it again, because something keeps restarting it";
+                action =
+                        g->world->maintenance
+                                ? "; not stopping it during maintenance"
+                                : "; not stopping it again, because something keeps restarting it; find and disable whatever starts it outside haven";
         text_format(text, sizeof(text), "%s %s: %s, but the group does not run on this node%s", r->kind->name,
                     r->config.name, r->text, action);
         group_report_note(g, r->config.kind, text);
@@ -332,8 +335,7 @@ bool group_run_refuses_change(const struct group_run *g, char *text, size_t size
                         continue;
                 text_format(
                         text, size,
-                        "cannot change the resources of group %s while %s may be running on %s, because they "
-                        "could not be started again; stop it there (see 'haven events'), and reload again",
+                        "cannot change the resources of group %s while %s might still be running on %s, because the group's resources could not be started again; stop that resource on that node (see 'haven events'), and reload again",
                         g->name, named + 1, c->node[node].name);
                 return true;
         }

@@ -32,8 +32,9 @@ static void take_limits(struct resource *r, const struct config_resource *config
         if (r->kind->renew) {
                 int error = r->kind->renew(r, config);
                 if (error)
-                        log_error("%s %s: cannot apply the changed settings and keeps the previous ones: %s",
-                                  r->kind->name, r->config.name, strerror(-error));
+                        log_error(
+                                "%s %s: cannot apply the changed settings, so the previous settings stay in effect: %s",
+                                r->kind->name, r->config.name, strerror(-error));
         }
 }
 
@@ -239,10 +240,10 @@ static void postpone(struct group_run *g, const struct group_run *stuck)
         char text[sizeof(g->why)];
 
         g->postponed = true;
-        text_format(text, sizeof(text),
-                    "the reload is postponed until group %s, which starts after this group, has stopped; "
-                    "the previous resources keep running",
-                    stuck->name);
+        text_format(
+                text, sizeof(text),
+                "the reload is postponed until group %s, which starts after this group, has stopped; until then, the resources of the previous configuration keep running",
+                stuck->name);
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->state != RESOURCE_STARTED)
                         text_copy(g->resource[i]->text, sizeof(g->resource[i]->text), text);
@@ -272,7 +273,7 @@ bool group_waits_for_dependents(struct group_run *g)
                 g->abandoned = true;
                 text_format(
                         g->why, sizeof(g->why),
-                        "cannot restart the group, because group %s, which starts after it, cannot be stopped",
+                        "cannot restart the group, because group %s, which starts after it, cannot be stopped; see 'haven events' for the reason",
                         stuck->name);
         }
         return waits;

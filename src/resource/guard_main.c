@@ -64,7 +64,7 @@ static void write_file(const char *path, const char *text)
         if (fd == -1)
                 return;
         if (write(fd, text, strlen(text)) == -1 && errno != ESRCH)
-                say("cannot write %s: %s; ignoring the error", path, strerror(errno));
+                say("cannot write %s: %s; continuing despite this error", path, strerror(errno));
         close(fd);
 }
 
@@ -197,7 +197,7 @@ static void __attribute__((noreturn)) stand_over(const struct guard *g, int sign
                         if (info.ssi_signo == SIGCHLD)
                                 reap(g);
                         else if (kill(g->child, (int)info.ssi_signo) == -1 && errno == EPERM)
-                                say("cannot signal %s: another user's process requires CAP_KILL (--cap-add KILL)",
+                                say("cannot signal %s: sending a signal to another user's process requires CAP_KILL (--cap-add KILL)",
                                     g->command[0]);
                 }
         }
@@ -237,7 +237,8 @@ int main(int argc, char **argv)
         sigprocmask(SIG_SETMASK, &all, NULL);
         int signals = signalfd(-1, &all, SFD_NONBLOCK | SFD_CLOEXEC);
         if (signals == -1 || fcntl(g.life_fd, F_SETFD, FD_CLOEXEC) == -1) {
-                say("cannot watch descriptor %d: %s", g.life_fd, strerror(errno));
+                say("cannot monitor file descriptor %d, which shows whether haven is still running: %s",
+                    g.life_fd, strerror(errno));
                 return CANNOT_RUN;
         }
         if (g.is_init)

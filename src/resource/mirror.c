@@ -134,7 +134,7 @@ static size_t put_lag(char *text, size_t size, uint64_t unfinished, int64_t behi
         else if (behind_ms < 0)
                 n = text_format(text, size, "is synchronizing");
         if (behind_ms >= 0)
-                n += text_format(text + n, size - n, "had everything %s ago",
+                n += text_format(text + n, size - n, "was last up to date %s ago",
                                  duration_readable(span_ms(behind_ms), age));
         return n;
 }
@@ -174,9 +174,10 @@ static void admit(struct mirrored *m)
         m->admitted = true;
         pass_on(m);
         if (m->said.mark == MIRROR_COPY && m->said.unfinished > 0)
-                resource_say(&m->r, RESOURCE_EV_NOTE,
-                             "becomes the primary without the latest changes to %llu file%s",
-                             (unsigned long long)m->said.unfinished, m->said.unfinished > 1 ? "s" : "");
+                resource_say(
+                        &m->r, RESOURCE_EV_NOTE,
+                        "becomes the primary without the latest changes to %llu file%s, which did not arrive from the previous primary",
+                        (unsigned long long)m->said.unfinished, m->said.unfinished > 1 ? "s" : "");
 }
 
 static void note_level(struct mirrored *m)

@@ -69,7 +69,7 @@ bool mirror_may_begin(const struct mirrored *m, char *why, size_t size)
                 text_format(
                         why, size,
                         has ? "waiting for the initial synchronization from %s"
-                            : "waiting for %s to report whether it has files; all nodes must be online for the first start",
+                            : "waiting for %s to report whether it has files; all nodes must be online for the first start of a mirror",
                         setup->config->node[node].name);
                 return false;
         }
@@ -229,9 +229,10 @@ static bool former_primary_is_current(struct mirrored *m, const struct reports *
         }
         int missing = all->offline >= 0 ? all->offline : all->unreported;
         if (s->reboot.damaged && missing >= 0) {
-                text_format(why, size,
-                            "files were lost in a crash, and %s may have them: start it, " OR_ACCEPT,
-                            node_name(m, missing), m->r.config.name);
+                text_format(
+                        why, size,
+                        "files were lost in a crash, and %s might still have them: start that node, " OR_ACCEPT,
+                        node_name(m, missing), m->r.config.name);
                 return false;
         }
         if (m->has_led || all->unreported < 0)
@@ -268,9 +269,9 @@ static void explain_lag(const struct mirrored *m, bool known, char *why, size_t 
 
         /* what comes first may be all that is shown where the group is said to wait */
         if (!known)
-                n = text_format(why, size, "files may be outdated");
+                n = text_format(why, size, "the files on this node might be outdated");
         else
-                n = text_format(why, size, "replication lag of %s exceeds loss = %s",
+                n = text_format(why, size, "replication lag of %s exceeds the limit (setting loss = %s)",
                                 duration_readable(loss_of(m), loss), span_format(m->r.config.loss, most));
         if (!mirror_has_primary(m))
                 n += text_format(why + n, size - n, ": start the other nodes, " OR_ACCEPT, m->r.config.name);
@@ -287,9 +288,10 @@ bool mirror_is_current(struct mirrored *m, char *why, size_t size)
                 return true;
         int ahead = mirror_stopped_ahead(m, m->said.line, m->said.version);
         if (ahead >= 0 && ahead != self && !(ahead == m->owner && mirror_has_primary(m))) {
-                text_format(why, size,
-                            "%s stopped before its last changes arrived: run the group there, " OR_ACCEPT,
-                            node_name(m, ahead), m->r.config.name);
+                text_format(
+                        why, size,
+                        "%s stopped before its last changes arrived on this node: run the group on that node, " OR_ACCEPT,
+                        node_name(m, ahead), m->r.config.name);
                 return false;
         }
         read_reports(m, &all);
@@ -330,7 +332,7 @@ static bool is_fit(struct mirrored *m, char *why, size_t size)
         if (!m->heard && m->owner == m->r.world->setup.self)
                 return true; /* it is about to be adopted, or the start waits for haven-mirror */
         if (!m->heard) {
-                text_copy(why, size, "the directory has not been examined yet");
+                text_copy(why, size, "haven has not scanned the mirrored directory yet");
                 return false;
         }
         if (m->said.chosen && m->said.mark != MIRROR_LOST && m->said.mark != MIRROR_UNKNOWN)

@@ -171,7 +171,9 @@ static void on_found_to_start(void *user, int error)
                              ours[r->config.kind].program);
         else if (error)
                 resource_say(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s%s", o->path, strerror(-error),
-                             error == -ENOENT ? "; is the package resource-agents installed here?" : "");
+                             error == -ENOENT
+                                     ? "; check that the package resource-agents is installed on this node"
+                                     : "");
         else if (!o->broken || program_run(&o->p, PROGRAM_PREPARING, PROGRAM_STOP) != 0)
                 program_run_start(&o->p); /* after a stop of what is left of it */
 }
@@ -296,7 +298,7 @@ static void on_found_to_stop(void *user, int error)
         if (error) {
                 text_format(
                         text, sizeof(text),
-                        "cannot run its agent %s: %s; install it again, because only the agent can stop the resource",
+                        "cannot run its agent %s: %s; reinstall the agent, because only the agent can stop the resource",
                         o->path, strerror(-error));
                 program_stop_failed(p, text);
         } else if (seen || is_filesystem(p)) { /* one is busy also where nothing is mounted that we see */

@@ -260,9 +260,11 @@ static int spawn_contained(struct process *p, int go)
 
         if (error != -EPERM && error != -EINVAL && error != -ENOSPC && error != -ENOSYS)
                 return error;
-        resource_say(&p->r, RESOURCE_EV_NOTE, "cannot create a PID namespace (%s); %s", strerror(-error),
-                     p->cgroup[0] ? "its processes are tracked by their cgroup only"
-                                  : "daemons that the process starts might keep running after it is stopped");
+        resource_say(
+                &p->r, RESOURCE_EV_NOTE, "cannot create a PID namespace (%s); %s", strerror(-error),
+                p->cgroup[0]
+                        ? "haven tracks the processes of this resource by their cgroup only"
+                        : "daemons that the process starts might keep running after the process is stopped");
         return spawn_guard(p, go, false);
 }
 
@@ -308,8 +310,9 @@ static void kill_all(struct process *p)
         int error = resource_cgroup_kill(p->cgroup);
 
         if (error)
-                log_warning("process %s: cannot kill its cgroup: %s; killing haven-guard instead",
-                            p->r.config.name, strerror(-error));
+                log_warning(
+                        "process %s: cannot kill its cgroup: %s; killing haven-guard (the parent of the process) instead",
+                        p->r.config.name, strerror(-error));
         if (p->pidfd != -1)
                 syscall(SYS_pidfd_send_signal, p->pidfd, SIGKILL, NULL, 0);
 }
@@ -371,7 +374,8 @@ static void start_found(struct process *p)
         p->phase = CLEARING;
         p->emptied = resource_cgroup_await_new(r->world->setup.loop, p->cgroup, on_cleared, p);
         if (!p->emptied)
-                resource_say(r, RESOURCE_EV_START_FAILED, "cannot watch its cgroup %s", p->cgroup);
+                resource_say(r, RESOURCE_EV_START_FAILED, "cannot monitor the cgroup %s of the process",
+                             p->cgroup);
 }
 
 static void seek_to_start(struct process *p);
@@ -462,7 +466,8 @@ static void sweep(struct process *p)
         kill_all(p);
         p->emptied = resource_cgroup_await_new(p->r.world->setup.loop, p->cgroup, on_swept, p);
         if (!p->emptied)
-                resource_say(&p->r, RESOURCE_EV_STOP_FAILED, "cannot watch its cgroup %s", p->cgroup);
+                resource_say(&p->r, RESOURCE_EV_STOP_FAILED, "cannot monitor the cgroup %s of the process",
+                             p->cgroup);
         else if (!p->killed)
                 resource_timer(&p->r, KILL_GRACE);
         p->killed = true;

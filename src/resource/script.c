@@ -186,7 +186,7 @@ static void on_found_to_stop(void *user, int error)
         if (error == -ENOENT && resource_was_seen(&p->r))
                 program_stop_failed(
                         p,
-                        "the script no longer exists; install it again, because only the script can stop the resource");
+                        "the script no longer exists; reinstall the script, because only the script can stop the resource");
         else if (error == -ENOENT && !cgroup_populated(p->cgroup))
                 program_stopped(p, "the script is not installed");
         else

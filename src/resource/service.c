@@ -197,7 +197,7 @@ static void judge_stop(struct service *s, const struct bus_unit_state *state)
         else if (s->order == BUS_STOP && s->taken && !state->job[0] && is_up(state))
                 resource_say(r, RESOURCE_EV_STOP_FAILED, "%s is still %s after it was stopped: %s",
                              r->config.unit, state->active,
-                             s->refusal[0] ? s->refusal : "something outside of haven starts it again");
+                             s->refusal[0] ? s->refusal : "something outside of haven starts the unit again");
 }
 
 /* How long it must be up to be up again: a unit that dies at once, again and again, is active for moments. */
@@ -408,8 +408,10 @@ static bool spell_is_over(struct service *s)
                 span_format(span_between(s->fell, instant_now()), time);
                 s->fell = INSTANT_LONG_AGO;
                 r->text[0] = '\0';
-                resource_say(r, RESOURCE_EV_NOTE, "%s was restarted %s ago outside of haven", r->config.unit,
-                             time);
+                resource_say(
+                        r, RESOURCE_EV_NOTE,
+                        "%s was restarted %s ago outside of haven, for example by systemd or an administrator",
+                        r->config.unit, time);
                 return true;
         }
         text_copy(why, sizeof(why), r->text);

@@ -114,7 +114,8 @@ def test_the_disk_stays_reserved_while_somebody_may_write_old_things(machines):
     alpha.write("old")
     beta.call("start", 6)
     beta.write("new")
-    assert "stays reserved, because it is not confirmed that alpha has unmounted it" in beta.call("stop", 6, owing="alpha").stdout
+    words = "stays reserved by this node, because it is not confirmed that alpha has unmounted the file system"
+    assert words in beta.call("stop", 6, owing="alpha").stdout
     assert alpha.write("late", check=False).returncode != 0
     beta.call("start", 7)
     assert beta.guest.run("cat %s/file" % beta.point).stdout == "new\n"

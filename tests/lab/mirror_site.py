@@ -63,7 +63,7 @@ class Site:
 
     def lag(self, primary):
         """The greatest lag of a replica in seconds, as the primary reports it; None if one is unknown."""
-        lags = re.findall(r"had everything ((?:[\d.]+ \w+ )+?)ago", self.text(primary))
+        lags = re.findall(r"was last up to date ((?:[\d.]+ \w+ )+?)ago", self.text(primary))
         if len(lags) < len(self.names) - 1:
             return None
         return max(sum(float(number) * UNITS[unit] for number, unit in re.findall(r"(\S+) (\w+)", lag)) for lag in lags)

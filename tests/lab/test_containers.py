@@ -292,7 +292,7 @@ def start_mirror(lab, cluster, capabilities, wait):
 
 def test_a_mirror_names_cap_sys_admin(lab, cluster):
     c, _ = start_mirror(lab, cluster, HAVEN, wait=False)
-    wait_log(c["alpha"], "error", "trusted attribute", "--cap-add SYS_ADMIN")
+    wait_log(c["alpha"], "error", "trusted extended attribute", "--cap-add SYS_ADMIN")
 
 
 def test_a_mirror_without_cap_dac_read_search_scans_for_changes(lab, cluster):

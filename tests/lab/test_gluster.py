@@ -104,7 +104,7 @@ def test_who_is_installed_anew_is_filled_by_the_others(servers):
     reinstall(c, "beta")
     beta.sh("mkdir -p {0}; echo mine >{0}/letter".format(BRICK))
     beta.start()
-    wait_for(lambda: told(beta, "group-failed", "contains files; move them away"), PATIENCE, "beta says what a person does", 1)
+    wait_for(lambda: told(beta, "group-failed", "contains files; move the files away"), PATIENCE, "beta says what a person does", 1)
     assert beta.sh("cat %s/letter" % BRICK).stdout == "mine\n"
     beta.sh("mv %s/letter /usr/local/" % BRICK)
     beta.haven("clear", "shared")
@@ -144,7 +144,7 @@ def test_who_is_installed_anew_is_let_in_only_where_that_is_certain(servers):
     beta.sh("glusterd; gluster --mode=script volume create mine 10.77.0.2:/var/lib/mine force")
     beta.haven("reload")
     beta.haven("clear", "shared")
-    wait_failed("the local glusterd has a different pool or its own volumes")
+    wait_failed("the local glusterd belongs to a different pool or has its own volumes")
     assert "mine" in beta.sh("gluster volume list").stdout
 
     # he takes it away again

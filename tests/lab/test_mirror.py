@@ -57,7 +57,7 @@ def wait_filled(owner, *others):
     """To have the files is not enough for a first copy: it can take over when it knows that these were all."""
     for other in others:
         wait_alike(owner, other)
-    wait_for(lambda: all(other.name + " had everything" in copies(owner) for other in others), PATIENCE, lambda: copies(owner), 0.2)
+    wait_for(lambda: all(other.name + " was last up to date" in copies(owner) for other in others), PATIENCE, lambda: copies(owner), 0.2)
 
 
 def wait_kept(server, *names):
@@ -220,7 +220,7 @@ def test_a_server_that_is_no_node_has_the_files(servers, lab):
     wait_alike(alpha, web3)
     alpha.sh("echo other >'%s/a page'" % other)
     wait_for(lambda: web3.sh("cat '%s/a page'" % other, check=False).stdout == "other\n", PATIENCE, "web3 has the other directory, too")
-    wait_for(lambda: "web3 had everything" in copies(alpha), PATIENCE, "alpha says how far web3 is")
+    wait_for(lambda: "web3 was last up to date" in copies(alpha), PATIENCE, "alpha says how far web3 is")
     wait_for(lambda: "Read-only" in web3.sh("touch %s/mine" % SITE, check=False).stderr, PATIENCE, "its files are only read")
     c.move_when_fit("site", "beta")
     c.wait_group("site", "beta", timeout=PATIENCE)
@@ -324,7 +324,7 @@ def test_a_slow_link_has_room_for_heartbeats(servers, lab):
     with slowed(lab, beta.machine, "-d 40+10 -b 300K"):
         start = time.monotonic()
         alpha.sh("cd %s; for i in $(seq 20); do head -c 50000 /dev/urandom >file$i; done" % SITE)
-        wait_for(lambda: re.search(r"is missing \d+ files?, and had everything .* ago", copies(beta)), PATIENCE,
+        wait_for(lambda: re.search(r"is missing \d+ files?, and was last up to date .* ago", copies(beta)), PATIENCE,
                  lambda: "beta says how far behind it is: " + copies(beta))
         wait_alike(alpha, beta)
         assert time.monotonic() - start > 5, "a megabyte takes ten seconds"

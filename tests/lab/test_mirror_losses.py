@@ -60,7 +60,7 @@ def test_a_file_that_cannot_be_published_counts_as_lag(cluster):
     s.sh("alpha", "head -c 32M /dev/zero | tr '\\0' x >shop.db")
     settle(s)
     s.c.machine("alpha").start("busy", "/usr/bin/python3", "-c", BUSY, WWW + "/shop.db")
-    s.wait_text("beta", "exceeds loss = 1s; the primary has not read the latest changes to shop.db")
+    s.wait_text("beta", "exceeds the limit (setting loss = 1s); the primary has not read the latest changes to shop.db")
     assert s.lag("alpha") > 1
     s.c.power_cut("alpha")
     s.wait_text("beta", "--accept-loss")
@@ -176,7 +176,8 @@ def test_after_a_power_cut_of_all_nodes_the_complete_files_are_served(cluster, f
             before = s.files(primary)
         s.c.power_cut_all()
         s.c.power_on(first)
-        s.wait_text(first, "files were lost in a crash, and beta may have them" if first == primary else "files may be outdated")
+        s.wait_text(first, "files were lost in a crash, and beta might still have them" if first == primary
+                    else "files on this node might be outdated")
         s.c.power_on("beta")
         s.c.wait_group("site", replica, timeout=PATIENCE)
         assert s.wait_alike(replica) == before

@@ -193,7 +193,7 @@ def test_data_that_somebody_starts_on_the_standby_is_stopped(servers):
     c = servers(units={"app": SLEEP}, groups=group(["app"], "    exclusive = data\n    accept-split = yes\n"))
     c.start()
     c["beta"].sh("systemctl start app")
-    wait_told(c["beta"], "app.service is active", "the group has exclusive = data")
+    wait_told(c["beta"], "app.service is active", "the group has the setting exclusive = data")
     wait_for(lambda: active(c["beta"], "app") == "inactive", 10, "it is stopped")
     assert active(c["alpha"], "app") == "active"
 

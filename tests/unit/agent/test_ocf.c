@@ -229,7 +229,7 @@ static void without_its_agent_nothing_is_said_to_have_stopped(void **state)
         stage_await(&s, ENGINE_STARTED);
         stage_unflag(&s, "resource.d/test/thing");
         engine_stop(s.engine, 0);
-        has(stage_await(&s, ENGINE_STOP_FAILED), "install it again");
+        has(stage_await(&s, ENGINE_STOP_FAILED), "reinstall the agent");
         stage_done(&s);
 
         /* where it never was, there is nothing to stop */
@@ -283,7 +283,7 @@ static void the_next_core_knows_that_the_resource_was_started(void **state)
         stage_unflag(&s, "resource.d/test/thing");
         stage_open(&s);
         engine_stop(s.engine, 0);
-        has(stage_await(&s, ENGINE_STOP_FAILED), "install it again");
+        has(stage_await(&s, ENGINE_STOP_FAILED), "reinstall the agent");
         stage_done(&s);
 }
 

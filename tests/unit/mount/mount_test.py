@@ -269,7 +269,8 @@ def test_a_lease_beside_it_keeps_others_away(machines, tmp_path):
         assert alpha.call("stop", **one).returncode == 0
         run("mount", alpha.device, alpha.point)  # as /etc/fstab does
         done = alpha.call("start", **one)
-        assert done.returncode == 1 and "without the configured guard; run 'umount " + alpha.point in done.stderr
+        assert done.returncode == 1
+        assert "without the configured protection against a second mount (setting 'guard'); run 'umount " + alpha.point in done.stderr
         run("umount", alpha.point)
         run("mkfs.ext4", "-q", "-F", lease)
         done = alpha.call("start", **one)

@@ -219,7 +219,7 @@ static void a_reload_is_refused_if_it_could_not_be_completed(void **state)
         assert_false(engine_refuses_reload(s.engine, &changed, why, sizeof(why)));
         strcpy(note[1], "1 probe script a");
         assert_true(engine_refuses_reload(s.engine, &changed, why, sizeof(why)));
-        assert_non_null(strstr(why, "script a may be running on beta"));
+        assert_non_null(strstr(why, "script a might still be running on beta"));
         engine_maintenance(s.engine, true);
         assert_true(engine_refuses_reload(s.engine, &changed, why, sizeof(why)));
         assert_non_null(strstr(why, "group g during maintenance"));
