@@ -198,7 +198,7 @@ static void expect_readmitted(struct stage *s)
         world_isolate(s->w, 0, false);
         stage_run(s, span_s(5));
         expect_settles(s, span_s(5));
-        expect_told(s, world_story(s->w), "the arbiter was readmitted");
+        expect_told(s, world_story(s->w), "the arbiter can vote again");
         world_reset_figures(s->w);
         world_power_off(s->w, 0);
         stage_run(s, span_s(2));

@@ -115,8 +115,9 @@ static void waits_for_all(struct stage *s)
         world_configure(s->w, 1, FILE_SLOW, true);
         stage_run(s, span_s(3));
         expect_timing(s, 0);
-        expect_told(s, world_story(s->w),
-                    "gamma: cannot change heartbeat and dead yet, because the node is offline");
+        expect_told(
+                s, world_story(s->w),
+                "gamma: cannot change the heartbeat timing (settings 'heartbeat' and 'dead') yet, because the node is offline");
         world_power_on(s->w, 2); /* with the old file */
         stage_run(s, span_s(5));
         expect_timing(s, 0);
@@ -137,9 +138,10 @@ static void lost_state_waits_as_long_as_all(struct stage *s)
         (void)world_story(s->w);
         world_power_on(s->w, 2);
         stage_run(s, span_ms(1900));
-        expect(s, !strstr(world_story(s->w), "readmitted"), "readmitted while its promises may last");
+        expect(s, !strstr(world_story(s->w), "right to vote was restored"),
+               "readmitted while its promises may last");
         stage_run(s, span_s(2));
-        expect_told(s, world_story(s->w), "readmitted in term");
+        expect_told(s, world_story(s->w), "right to vote was restored in election term");
 }
 
 static void rolling(struct stage *s, uint8_t nodes)
@@ -308,7 +310,7 @@ static void nobody_is_taken_out_while_another_is_dead(struct stage *s)
         stage_run(s, span_s(5));
         expect_voters(s, 31);
         expect_told(s, world_story(s->w),
-                    "delta: cannot change the voting members yet, because the node is offline");
+                    "delta: cannot change the list of voting members yet, because the node is offline");
         world_name_nodes(s->w, 3, 15);
         world_power_on(s->w, 3);
         stage_run(s, span_s(6));
@@ -340,7 +342,7 @@ static void replaced_by_another_of_its_name(struct stage *s)
         world_lose_state(s->w, 2);
         world_power_on(s->w, 2);
         stage_run(s, span_s(5));
-        expect_told(s, world_story(s->w), "readmitted in term");
+        expect_told(s, world_story(s->w), "right to vote was restored in election term");
         expect_voters(s, 7);
         expect_settles(s, span_s(5));
 }

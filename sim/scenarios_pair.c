@@ -42,7 +42,7 @@ static void split_heals(struct stage *s)
         }
         const char *story = world_story(s->w);
         expect_told(s, story, "a network partition has ended with the group running on two nodes; ");
-        expect_told(s, story, " had it first and keeps it, ");
+        expect_told(s, story, " started the group first and keeps running it, ");
 }
 
 static void split_heals_twice(struct stage *s)
@@ -206,7 +206,8 @@ static void one_link_of_two(struct stage *s)
                 expect_unheld_at_most(s, g, SPAN_ZERO);
                 expect(s, world_moves(s->w, g) == 0, "group%u moved for one lost link", g);
         }
-        expect_told(s, world_story(s->w), "alpha link beta: link 0 is late: no heartbeat for ");
+        expect_told(s, world_story(s->w),
+                    "alpha link beta: heartbeat link 1 of 2 is late: no heartbeat for ");
 }
 
 static void core_killed(struct stage *s)
@@ -262,7 +263,7 @@ static void without_state(struct stage *s)
         const char *story = world_story(s->w);
         expect_told(s, story,
                     "beta member beta: no valid state on disk; this node cannot vote or run groups");
-        expect_told(s, story, "by leader alpha; this node can vote again");
+        expect_told(s, story, "by the cluster leader alpha");
         expect_unheld_at_most(s, 0, SPAN_ZERO);
         stage_move(s, 1, 1);
         stage_run(s, span_s(1));

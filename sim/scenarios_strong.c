@@ -218,9 +218,10 @@ static void frozen_owner_of_data(struct stage *s)
         world_pause_machine(s->w, 0, span_s(4));
         stage_run(s, span_ms(3900));
         expect_holder(s, 0, 0); /* what it was writing it may still write */
-        expect_told(s, world_story(s->w),
-                    "group-blocked group0: cannot start: the previous owner has not confirmed that it "
-                    "stopped the group (alpha)");
+        expect_told(
+                s, world_story(s->w),
+                "group-blocked group0: cannot start: the previously active node has not confirmed that it "
+                "stopped the group (alpha)");
         stage_run(s, span_s(4));
         expect_settles(s, span_s(2));
 }
@@ -256,7 +257,7 @@ static void voter_lost_state(struct stage *s)
                 expect_holder(s, g, NODE_NONE);
         world_isolate(s->w, 0, false);
         expect_settles(s, span_s(5));
-        expect_told(s, world_story(s->w), "readmitted");
+        expect_told(s, world_story(s->w), "right to vote was restored");
         stage_run(s, span_s(3));
         world_power_off(s->w, 0); /* now its vote counts again */
         stage_run(s, span_s(1));

@@ -125,8 +125,11 @@ static struct api_reply *owe(struct client *c)
 static void answer_events(struct api *api, struct client *c, const struct request *r)
 {
         if (r->all && (r->follow || r->after)) {
-                client_send(c, api_refusal(API_ERROR_INVALID_REQUEST,
-                                           "'all' cannot be combined with 'follow' or 'after'"));
+                client_send(
+                        c,
+                        api_refusal(
+                                API_ERROR_INVALID_REQUEST,
+                                "in an 'events' request, 'all' cannot be combined with 'follow' or 'after'"));
                 return;
         }
         if (r->all && api->hooks.gather) {
@@ -173,14 +176,15 @@ static json_t *forbidden(const struct api *api, const struct client *c, const st
                                    "permission denied: the dashboard may only move groups and change standby "
                                    "and maintenance mode");
         if (c->right == API_MAY_MOVE)
-                return r->who[0] ? NULL
-                                 : api_refusal(API_ERROR_INVALID_REQUEST,
-                                               "the JSON member 'who' is required and must name the user");
+                return r->who[0]
+                               ? NULL
+                               : api_refusal(
+                                         API_ERROR_INVALID_REQUEST,
+                                         "the JSON member 'who' is required and must name the dashboard user who gives the command");
         if (c->right != API_MAY_ORDER)
                 return api_refusal(
                         API_ERROR_PERMISSION_DENIED,
-                        "permission denied: only root and the 'operators' in haven.conf may change "
-                        "the cluster");
+                        "permission denied: only root and the users listed under 'operators' in haven.conf may change the cluster");
         if (api->hooks.looks_only)
                 return api_refusal(
                         API_ERROR_READ_ONLY,
@@ -377,9 +381,9 @@ static void judge(struct api *api, struct client *c)
                    : known           ? api->hooks.right(api->user, &c->peer)
                                      : API_MAY_NOTHING;
         if (c->right == API_MAY_NOTHING)
-                client_refuse(c, API_ERROR_PERMISSION_DENIED,
-                              "permission denied: only root and the 'operators' and 'viewers' in "
-                              "haven.conf may query the cluster");
+                client_refuse(
+                        c, API_ERROR_PERMISSION_DENIED,
+                        "permission denied: only root and the users listed under 'operators' or 'viewers' in haven.conf may query the cluster");
         else if (c->right == API_MAY_LOOK && !has_place(api))
                 client_refuse(c, API_ERROR_BUSY, "too many read-only clients are connected; try again");
 }

@@ -221,8 +221,9 @@ enum api_error request_parse(const char *line, size_t n, struct request *ret_req
                 snprintf(error, REQUEST_ERROR_SIZE, "the request is not valid JSON: %s at column %d",
                          why.text, why.column);
         } else if (!name) {
-                snprintf(error, REQUEST_ERROR_SIZE,
-                         "a request is an object with a member 'command', such as {\"command\": \"status\"}");
+                snprintf(
+                        error, REQUEST_ERROR_SIZE,
+                        "a request must be an object with a member 'command', such as {\"command\": \"status\"}");
         } else if (kind == -1) {
                 /* Older clients look for "unknown command" and " takes no member " in the message. */
                 result = API_ERROR_UNKNOWN_COMMAND;

@@ -180,7 +180,7 @@ struct view {
         char arbiter_text[256]; /* what it answered last */
         int64_t arbiter_age_us; /* since then; -1: it has said nothing yet */
         int votes, votes_needed;
-        char survives[320];  /* "one more node may fail" ... */
+        char survives[320];  /* "can tolerate 1 more node failure" ... */
         char stops[160];     /* though a majority is left: "if alpha fails, web stops" ...; "" nothing */
         char promise[160];   /* whether split brain is possible */
         char gate[16];       /* in-force incomplete impossible off: of this node */

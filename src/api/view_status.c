@@ -1,6 +1,7 @@
 /* The cluster at a glance. */
 #include "api/print.h"
 
+#include "base/duration.h"
 #include "base/instant.h"
 #include "base/text.h"
 
@@ -47,28 +48,29 @@ static void print_speed(const struct page *p, const struct view_speed *s)
         char heartbeat[SPAN_TEXT], dead[SPAN_TEXT], other[SPAN_TEXT];
 
         print_label(p, "timing");
-        fprintf(p->to, "heartbeat %s, dead %s", span_format(span_us(s->heartbeat_us), heartbeat),
-                span_format(span_us(s->dead_us), dead));
+        fprintf(p->to, "heartbeat interval %s, failure timeout %s",
+                duration_exact(span_us(s->heartbeat_us), heartbeat),
+                duration_exact(span_us(s->dead_us), dead));
         if (!s->chosen) {
                 fputs(" (as configured)\n", p->to);
                 return;
         }
         if (s->dead_us <= s->least_us) {
-                fputs(" (auto-tuned, at the minimum)\n", p->to);
+                fputs(" (auto-tuned; the timeout is at its minimum)\n", p->to);
                 return;
         }
         if (s->could_us < s->dead_us) {
-                fputs(" (auto-tuned, may be lowered further)\n", p->to);
+                fputs(" (auto-tuned; the timeout might still decrease)\n", p->to);
                 return;
         }
         if (s->cause[0]) {
-                fputs("; ", p->to);
+                fputs(" (auto-tuned); the timeout is not shorter because ", p->to);
                 text_print(p->to, s->cause);
                 print_time(p, s->wall_us);
         }
         if (s->cause[0] && s->without_us < s->dead_us)
-                fprintf(p->to, "; without that delay, dead would be %s",
-                        span_format(span_us(s->without_us), other));
+                fprintf(p->to, "; without that delay, the timeout would be %s",
+                        duration_exact(span_us(s->without_us), other));
         fputc('\n', p->to);
 }
 
@@ -79,14 +81,17 @@ static void print_gate(const struct page *p, const struct view *v)
         bool in_force = strcmp(v->gate, "in-force") == 0;
 
         print_label(p, "gate");
-        print_tinted(p, in_force ? TINT_GOOD : TINT_WARN, in_force ? "eBPF lease filter active" : v->gate);
+        if (!in_force)
+                fputs("eBPF lease filter ", p->to);
+        print_tinted(p, in_force ? TINT_GOOD : TINT_WARN,
+                     in_force                             ? "eBPF lease filter active"
+                     : strcmp(v->gate, "impossible") == 0 ? "unavailable"
+                                                          : v->gate);
         if (v->gate_text[0])
                 fputs(in_force ? " on " : ": ", p->to);
         text_print(p->to, v->gate_text);
         if (!in_force)
-                fputs("; without the eBPF lease filter, this node may keep its addresses up to 2 s "
-                      "too long if haven hangs",
-                      p->to);
+                fputs("; if haven hangs, this node might keep its virtual IPs up to 2 s too long", p->to);
         fputc('\n', p->to);
 }
 
@@ -95,12 +100,13 @@ static void print_unavailable(const struct page *p, const struct view *v)
 {
         if (v->unavailable_count == 0)
                 return;
-        print_label(p, "unavailable");
+        print_label(p, "privileges");
+        fputs("havend is running, but lacks the privileges for ", p->to);
         for (int i = 0; i < v->unavailable_count; i++) {
                 fputs(i > 0 ? ", " : "", p->to);
                 print_tinted(p, TINT_WARN, v->unavailable[i].name);
         }
-        fputs("; 'haven status --json' shows causes and remedies\n", p->to);
+        fputs("; 'haven status --json' shows the effects and remedies\n", p->to);
 }
 
 static void print_arbiter(const struct page *p, const struct view *v, bool weak)

@@ -48,3 +48,12 @@ const char *duration_readable(span s, char text[static DURATION_TEXT])
                 format_two_units(text, us / DAY, us < 2 * DAY ? "day" : "days", us % DAY / HOUR, "h");
         return text;
 }
+
+const char *duration_exact(span s, char text[static DURATION_TEXT])
+{
+        bool seconds = s.us >= SECOND;
+
+        text_format(text, DURATION_TEXT, "%g %s", (double)s.us / (double)(seconds ? SECOND : MILLISECOND),
+                    seconds ? "s" : "ms");
+        return text;
+}

@@ -107,7 +107,8 @@ void arbiter_answered(struct cluster *c, const struct cluster_event *event)
         }
         if (event->yes == c->arbiter_refused)
                 note(c, NOTE_QUORUM, event->yes ? CODE_ARBITER_VOTE_GRANTED : CODE_ARBITER_VOTE_DENIED, "",
-                     "the arbiter %s%s%s", event->yes ? "provides the deciding vote" : "refuses its vote",
+                     "the arbiter %s%s%s",
+                     event->yes ? "provides the deciding vote to this node" : "refuses its vote to this node",
                      event->text ? ": " : "", event->text ? event->text : "");
         c->arbiter_refused = !event->yes;
 }

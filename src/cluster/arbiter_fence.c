@@ -29,7 +29,7 @@ static bool wanted(struct arbiter_fence *f, const struct cluster_sight *other, i
                 "has not been seen since havend started on this node; if that node is powered off, run 'haven confirm-off' for it";
         if (!other->met)
                 return false;
-        *ret_why = "has not yet been unreachable for longer than the failure timeout";
+        *ret_why = "is not considered failed yet, because the failure timeout has not elapsed";
         if (span_between(other->silent_from, now).us < f->dead.us) {
                 f->due = INSTANT_LONG_AGO;
                 return false;
@@ -53,7 +53,7 @@ bool arbiter_fence_ask(struct arbiter_fence *f, const struct arbiter_question *q
         *ret_text = off ? "is off" : "has left the cluster or cannot vote";
         if (q->ask == ARBITER_WATCH) {
                 f->led = false;
-                *ret_text = "casts its own vote";
+                *ret_text = "is reachable and casts its own vote";
         } else {
                 f->led |= q->ask == ARBITER_RENEW;
                 begin = !off && !other->voteless && wanted(f, other, now, ret_text);

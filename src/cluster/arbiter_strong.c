@@ -105,15 +105,15 @@ static void tell_answer(struct cluster *c, const struct arbiter_answer *a, const
                 note(c, NOTE_QUORUM, CODE_ARBITER_REACHABLE, "", "the arbiter responds again");
         if (a->lost && !c->arbiter.lost)
                 note(c, NOTE_QUORUM, a->older ? CODE_ARBITER_STATE_OUTDATED : CODE_ARBITER_STATE_LOST, "",
-                     "%s; the arbiter cannot vote until the cluster leader readmits it",
+                     "%s; the arbiter cannot vote until the cluster leader restores its right to vote, which happens automatically when the nodes have a quorum without the arbiter",
                      a->older ? "the arbiter's state is outdated, possibly restored from a backup"
                               : "the arbiter has lost its state");
         else if (!a->lost && c->arbiter.lost)
                 note(c, NOTE_QUORUM, CODE_ARBITER_READMITTED, "",
-                     "the arbiter was readmitted and can vote again");
+                     "the arbiter can vote again: the cluster leader has restored its right to vote");
         if (asked_much && (!c->arbiter.vote_told || a->yes == c->arbiter_refused))
                 note(c, NOTE_QUORUM, a->yes ? CODE_ARBITER_VOTE_GRANTED : CODE_ARBITER_VOTE_DENIED, "",
-                     "the arbiter %s in term %u%s%s",
+                     "the arbiter %s in election term %u%s%s",
                      a->yes ? "provides the deciding vote" : "refuses its vote", a->term, text ? ": " : "",
                      text ? text : "");
         if (asked_much)
@@ -180,7 +180,7 @@ void arbiter_strong_answered(struct cluster *c, const struct cluster_event *even
             version_compare(a->document->version, c->state.document.version) > 0)
                 document_adopt(c, a->document, NODE_NONE);
         if (a->defeated && a->ask == ARBITER_RENEW && a->term == c->state.term)
-                stand_again(c, "the arbiter voted for another node in this term");
+                stand_again(c, "the arbiter voted for another node in this leader election");
         if (!a->yes || a->lost)
                 return;
         take_vote(c, a, event->asked);

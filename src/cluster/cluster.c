@@ -316,8 +316,7 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
         tenure_adopt(c);
         if (!c->valid)
                 note(c, NOTE_MEMBER, CODE_STATE_INVALID, node_name(c, settings->self),
-                     "no valid state on disk; this node cannot vote or run groups until the leader "
-                     "readmits it (in a new cluster, run 'haven init')");
+                     "no valid state on disk; this node cannot vote or run groups until the cluster leader restores its right to vote, which happens automatically (in a new cluster, run 'haven init')");
         c->changed = true;
         settle(c);
 }
@@ -338,7 +337,7 @@ static void notice_pause(struct cluster *c)
         if (gap.us <= c->timing.dead.us)
                 return;
         note(c, NOTE_PAUSED, CODE_NODE_PAUSED, node_name(c, c->settings->self),
-             "haven did not run on this node for %s, which exceeds the failure timeout; the node's lease has expired, so the node stops its groups",
+             "haven did not run on this node for %s (the machine was probably paused or overloaded), which exceeds the failure timeout; the node's lease (its permission to run groups) has expired, so the node stops its groups",
              duration_readable(gap, text));
 }
 
@@ -375,7 +374,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
                 c->changed |= c->penalty != event->penalty;
                 c->penalty = event->penalty;
                 note(c, NOTE_LINK, CODE_NODE_PENALTY, node_name(c, c->settings->self),
-                     "%s; this node's preference for running groups is now lowered by %u",
+                     "%s; the total penalty for failing node checks is now %u (a penalty makes this node less preferred for running groups)",
                      event->text ? event->text : "", event->penalty);
                 break;
         case CLUSTER_EV_WATCHDOG:

@@ -145,7 +145,7 @@ static void take_request(struct cluster *c, uint8_t g, const struct assignment *
         now->serial = said.serial;
         for (; gone; gone &= gone - 1)
                 note(c, NOTE_COPIES, CODE_REPLICA_OUT_OF_SYNC, c->settings->group[g].name,
-                     "the copy on %s is no longer in sync and cannot be promoted",
+                     "the copy on %s is no longer in sync and cannot be promoted to primary until it has caught up",
                      node_name(c, (uint8_t)__builtin_ctzll(gone)));
         for (; new; new &= new - 1)
                 note(c, NOTE_COPIES, CODE_REPLICA_IN_SYNC, c->settings->group[g].name,

@@ -7,8 +7,8 @@
 static const char *const copy_texts[COPY_STATES] = {
         [COPY_UNKNOWN] = "has not reported the state of its data yet",
         [COPY_NONE] = "has no data",
-        [COPY_FOUND] = "has data that the group has not yet accepted as its own",
-        [COPY_MARKED] = "has a copy",
+        [COPY_FOUND] = "has existing data that has not been chosen as the group's data yet",
+        [COPY_MARKED] = "has a copy of the data",
         [COPY_STALE] = "has data that was restored or replaced",
 };
 
@@ -60,7 +60,7 @@ static void append_loss(const struct cluster *c, uint8_t g, const struct assignm
                        unit[0] ? " " : "", unit);
         else
                 append(text, size,
-                       "it has all writes that this node knows of, but might lack the most recent ones");
+                       "that copy has all writes that this node knows of, but might lack more recent writes");
 }
 
 static void append_order(const struct cluster *c, uint8_t g, uint8_t node, char *text, size_t size)
@@ -116,7 +116,7 @@ static enum code tell_undecided(const struct cluster *c, uint8_t g, char *text, 
                         with |= 1ULL << node;
         }
         if (unheard) {
-                append(text, size, "before the first start, waiting for ");
+                append(text, size, "the group has never been started; waiting for ");
                 append_nodes(c, unheard, text, size);
                 append(text, size, " to report any existing data");
                 return CODE_WAITING_FOR_DATA_REPORT;
@@ -192,7 +192,8 @@ void copies_explain(const struct cluster *c, uint8_t g, const struct assignment 
                        : new                  ? "has a copy that is not in sync yet"
                                               : copy_texts[copy.state]);
                 if (copy.position)
-                        append(text, size, ", at position %llu", (unsigned long long)copy.position);
+                        append(text, size, ", at replication position %llu",
+                               (unsigned long long)copy.position);
                 append(text, size, "\n");
         }
         struct copy owner = {0};

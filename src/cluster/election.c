@@ -63,7 +63,7 @@ void step_down(struct cluster *c, const char *why)
 void term_raise(struct cluster *c, uint32_t term)
 {
         if (c->role != ROLE_FOLLOWER)
-                step_down(c, "another node has started a newer term");
+                step_down(c, "another node has started a newer leader election");
         assert(term > c->state.term); /* rule 4 */
         c->state.term = term;
         c->state.voted_for = NODE_NONE;
@@ -137,8 +137,7 @@ static void judge_vote(struct cluster *c, uint8_t from, const struct message *m)
         if (leader_forbids(c, from) || c->role == ROLE_LEADER)
                 return;
         note(c, NOTE_TRACE, CODE_NONE, node_name(c, from),
-             "term %u: vote granted to this candidate; its state is up to date and no "
-             "leader is active",
+             "election term %u: this node voted for that node as leader, because the candidate's cluster state is up to date and no leader is active",
              m->ballot.term);
         assert(c->state.voted_for == NODE_NONE); /* rule 1: one vote in a term */
         c->state.voted_for = from;
@@ -177,7 +176,7 @@ void election_heard(struct cluster *c, uint8_t from, const struct message *m)
 {
         if (from == c->leader && (m->resigned || m->left)) {
                 note(c, NOTE_LEADER, CODE_LEADER_RESIGNED, node_name(c, from),
-                     "resigned as leader of term %u; electing a new leader", m->term);
+                     "resigned as leader of term %u; the remaining nodes elect a new leader", m->term);
                 c->leader = NODE_NONE;
                 c->campaign_due = instant_add(c->now, span_times(c->timing.stagger, c->settings->self));
         }
@@ -242,7 +241,8 @@ static void campaign_for_real(struct cluster *c)
         c->changed = true;
         save(c);
         note(c, NOTE_TRACE, CODE_NONE, node_name(c, c->settings->self),
-             "term %u: the pre-vote succeeded; requesting votes", c->state.term);
+             "election term %u: a majority would accept this node as leader (pre-vote); requesting the votes",
+             c->state.term);
 }
 
 static bool quorum(struct cluster *c, bool own, bool real)

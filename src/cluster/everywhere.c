@@ -92,10 +92,11 @@ void everywhere_end(struct cluster *c, uint8_t g)
         if (assigned(c, g)->spread == GROUP_EVERYWHERE) {
                 spread(c, g, GROUP_ENDING);
                 note(c, NOTE_GROUP_BLOCKED, CODE_LEAVING_EVERYWHERE, name,
-                     "no longer configured to run everywhere; the group will start on a single node after all nodes have confirmed that they stopped it");
+                     "no longer configured to run on all its nodes (setting 'everywhere'); the group will start on a single node after all nodes have confirmed that they stopped it");
         } else if (!c->edited && everywhere_runner(c, g) == NODE_NONE) {
                 spread(c, g, GROUP_ON_ONE);
-                note(c, NOTE_TRACE, CODE_NONE, name, "stopped on all nodes; it now runs on a single node");
+                note(c, NOTE_TRACE, CODE_NONE, name,
+                     "stopped on all nodes; from now on, the group runs on a single node");
         }
 }
 
@@ -138,11 +139,12 @@ void everywhere_settle(struct cluster *c, uint8_t g)
         case HOLD_STARTED:
         case HOLD_FAILED:
                 if (!wanted && may_stop(c, g, a))
-                        tenure_stop(c, g, "it should no longer run on this node");
+                        tenure_stop(c, g, "the group should no longer run on this node");
                 return;
         case HOLD_STUCK: tenure_stop_again(c, g); return;
         case HOLD_WARM: /* it was to be the one, by the file of before */
-                tenure_stop(c, g, "it is now configured to run everywhere");
+                tenure_stop(c, g,
+                            "the group is now configured to run on all its nodes (setting 'everywhere')");
                 return;
         case HOLD_STOPPING: return;
         }

@@ -46,13 +46,15 @@ static void explain_node(const struct cluster *c, const struct placement_query *
         if (own == all)
                 append_place(c, g, node, own, text, size);
         else
-                append(text, size, "%s (this applies to another group that this group must run with)",
+                append(text, size,
+                       "%s (this applies to another group, which must run on the same node as this group)",
                        place_text(all));
         if (q->penalty[node])
                 append(text, size, ", preference lowered by %u because a node health check is failing",
                        q->penalty[node]);
         if (!placement_room(q, unit, others, node, &stranger) && stranger < CLUSTER_GROUPS_MAX)
-                append(text, size, ", but %s is placed there and must not run on the same node as this group",
+                append(text, size,
+                       ", but group %s is placed there and must not run on the same node as this group",
                        c->settings->group[stranger].name);
         else if (capacity && !c->settings->group[g].everywhere)
                 append(text, size, ", %u of %u capacity units used by other groups, %u needed",

@@ -75,7 +75,7 @@ void debt_advice(const struct cluster *c, uint8_t group, const struct debt *d, c
         if (peer_present(c, d->node) && !is_self(c, d->node) && !c->facts[group][d->node].knows)
                 snprintf(text, size, "%s", UNNAMED_ADVICE);
         else if (c->state.document.member[d->node].fencing)
-                snprintf(text, size, "%s is being fenced", name);
+                snprintf(text, size, "%s is being fenced (powered off or reset)", name);
         else if (watchdog_counts(c, d->node, d->boot))
                 snprintf(
                         text, size,
@@ -290,8 +290,9 @@ static void begin(struct cluster *c, uint8_t node)
         struct fencing *f = &c->peer[node].fencing;
 
         note(c, NOTE_FENCE, CODE_FENCE_STARTED, node_name(c, node), "fencing the node: %s",
-             f->ordered ? "requested by an operator"
-                        : "it is unreachable and might still be using data that another node must take over");
+             f->ordered
+                     ? "requested by an operator"
+                     : "the node is unreachable and might still be using data that another node must take over");
         f->running = true;
         f->tries += !f->ordered && f->failures != 1; /* the second try is one with the first */
         f->ordered = false;
@@ -310,7 +311,7 @@ static void notice_alive(struct cluster *c, uint8_t node)
                 return;
         document_edit(c)->member[node].fenced = 0;
         note(c, NOTE_SPLIT, CODE_FENCED_NODE_ALIVE, node_name(c, node),
-             "sends heartbeats although it was fenced or reported to be off; check its fence device, and whether 'haven confirm-off' was run by mistake");
+             "the node sends heartbeats although it was fenced or reported to be off; check its fence device, and whether 'haven confirm-off' was run by mistake");
 }
 
 static void settle_result(struct cluster *c, uint8_t node)
@@ -391,8 +392,7 @@ enum order_error fencing_order(struct cluster *c, const struct order *o)
                 f->off_at = c->now;
                 document_edit(c)->member[o->node].fenced = boot_to_end(c, o->node);
                 note(c, NOTE_FENCE, CODE_CONFIRMED_OFF, node_name(c, o->node),
-                     "an operator confirmed that the node is off; its groups may start on other "
-                     "nodes");
+                     "an operator confirmed that the node is off; its groups can now start on other nodes");
                 return ORDER_DONE;
         }
         if (is_self(c, o->node))

@@ -165,8 +165,9 @@ static void follow_timing(struct cluster *c)
                 return;
         if (g->told.us && c->role != ROLE_LEADER) /* who leads has said why */
                 note(c, NOTE_TIMING, CODE_TIMING_TUNED, "",
-                     "now using heartbeat interval %s and failure timeout %s (the failure timeout was %s)",
-                     span_format(t->heartbeat, h), span_format(t->dead, d), span_format(g->told, before));
+                     "auto-tuning has changed the timing: now using heartbeat interval %s and failure timeout %s (the failure timeout was %s)",
+                     duration_exact(t->heartbeat, h), duration_exact(t->dead, d),
+                     duration_exact(g->told, before));
         g->told = t->dead;
 }
 
@@ -265,8 +266,8 @@ static void source_text(const struct cluster *c, const struct cluster_pace *p, c
         else if (w->source == PACE_ARBITER)
                 snprintf(text, NOTE_TEXT, "the arbiter took %s to respond to %s", by, node_name(c, p->at));
         else
-                snprintf(text, NOTE_TEXT, "link %u between %s and %s had a delay of %s", w->source,
-                         node_name(c, p->at), node_name(c, w->node), by);
+                snprintf(text, NOTE_TEXT, "heartbeat link %d between %s and %s had a delay of %s",
+                         w->source + 1, node_name(c, p->at), node_name(c, w->node), by);
 }
 
 void pacing_begin(struct cluster *c)
@@ -302,8 +303,10 @@ void pacing_govern(struct cluster *c)
         g->changed = c->now;
         source_text(c, &p, why);
         note(c, NOTE_TIMING, CODE_TIMING_TUNED, "",
-             "failure timeout (setting 'dead') changed from %s to %s: %s%s", span_format(before, from),
-             span_format(dead, to), dead.us < before.us ? "recent delays have been short; the longest: " : "",
+             "failure timeout (setting 'dead') changed from %s to %s: %s%s", duration_exact(before, from),
+             duration_exact(dead, to),
+             dead.us < before.us && p.worst.late.us ? "recent delays have been short; the longest was when "
+                                                    : "",
              p.worst.late.us ? why : "no delay was observed");
 }
 

@@ -175,8 +175,9 @@ static void pay_debts(struct cluster *c, uint8_t g, const struct assignment *a)
                         continue;
                 struct assignment *edit = edit_group(c, g);
                 edit->debt[i] = edit->debt[--edit->debt_count];
-                note(c, NOTE_TRACE, CODE_NONE, c->settings->group[g].name, "%s %s; epoch %u.%u is released",
-                     node_name(c, d.node), how, d.epoch.term, d.epoch.n);
+                note(c, NOTE_TRACE, CODE_NONE, c->settings->group[g].name,
+                     "%s %s; its assignment of the group (epoch %u.%u) has ended", node_name(c, d.node), how,
+                     d.epoch.term, d.epoch.n);
                 i--;
         }
 }
@@ -192,10 +193,9 @@ static bool heal(struct cluster *c, uint8_t g, const struct assignment *a)
                         continue; /* it has it, but it cannot serve it: the newer owner keeps it */
                 struct assignment *edit = edit_group(c, g);
                 note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, c->settings->group[g].name,
-                     "a network partition has ended with the group running on two nodes; %s had it "
-                     "first and keeps it, and %s stops it",
+                     "a network partition has ended with the group running on two nodes; %s started the group first and keeps running it, and %s stops the group",
                      node_name(c, d.node),
-                     edit->owner == NODE_NONE ? "the other owner" : node_name(c, edit->owner));
+                     edit->owner == NODE_NONE ? "the other node" : node_name(c, edit->owner));
                 edit->debt[i] = edit->debt[--edit->debt_count];
                 edit->from = edit->owner == d.node ? NODE_NONE : edit->owner;
                 edit->from_epoch = edit->epoch;
@@ -266,8 +266,7 @@ static void refuse_for_a_while(struct cluster *c, uint8_t g, uint8_t node)
         care->refused_node = node;
         care->refused_until = instant_add(c->now, span_s(care->refusals));
         note(c, NOTE_SPLIT, CODE_ADDRESS_CONFLICT, c->settings->group[g].name,
-             "duplicate IP address: another host uses the group's address, so %s does not "
-             "start it; remove the address from that host; retrying in %u s",
+             "duplicate IP address: another host uses the group's address, so %s does not start the group; remove the address from that host; retrying in %u s",
              node_name(c, node), care->refusals);
 }
 
@@ -551,7 +550,7 @@ const struct assignment *govern_known(struct cluster *c, uint8_t g)
         if (make_room(c))
                 return edit_group(c, g);
         note(c, NOTE_GROUP_BLOCKED, CODE_STATE_FULL, c->settings->group[g].name,
-             "cannot be placed: the cluster state has no free entry, because it still tracks removed groups that offline nodes might be running; start those nodes, or run 'haven confirm-off NODE'");
+             "cannot be placed on a node: the cluster's table of groups is full, because it still lists removed groups that offline nodes might be running; start those nodes, or run 'haven confirm-off NODE' for each node that is off");
         return NULL;
 }
 

@@ -33,7 +33,8 @@ static void govern_feature_level(struct cluster *c)
                 return;
         document_edit(c)->feature_level = level;
         note(c, NOTE_MEMBER, CODE_FEATURE_LEVEL_RAISED, "",
-             "all nodes support feature level %u, which is now in effect", level);
+             "all nodes support feature level %u, which is now in effect (the feature level is the version of the cluster protocol)",
+             level);
 }
 
 /* What is left of a span that counts down stands in the document, so that the next leader goes on from there:

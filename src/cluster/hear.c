@@ -40,7 +40,7 @@ static void meet_incarnation(struct cluster *c, uint8_t from, struct incarnation
 
         if (p->incarnation.boot != 0 || p->incarnation.core != 0)
                 note(c, NOTE_TRACE, CODE_NONE, node_name(c, from),
-                     "new incarnation %llu.%u (was %llu.%u): %s was restarted",
+                     "the node's start counter is now %llu.%u (was %llu.%u), because %s was restarted there",
                      (unsigned long long)incarnation.boot, incarnation.core,
                      (unsigned long long)p->incarnation.boot, p->incarnation.core,
                      rebooted ? "havend" : "haven-core");
@@ -228,7 +228,7 @@ static void notice_down(struct cluster *c, uint8_t node)
                      "offline: havend was restarted on that node and has not yet received a heartbeat from this node");
         else if (span_between(p->heard_at_all, c->now).us < c->timing.dead.us)
                 note(c, NOTE_NODE_DOWN, CODE_NODE_ONE_WAY, node_name(c, node),
-                     "offline: its heartbeats arrive, but it does not receive this node's heartbeats on any link; check the firewalls");
+                     "offline: that node's heartbeats arrive here, but it does not receive this node's heartbeats on any link; check the firewalls");
         else
                 note(c, NOTE_NODE_DOWN, CODE_NODE_UNREACHABLE, node_name(c, node),
                      "offline: no heartbeat on any link for %s; check its power, its network and "
@@ -270,12 +270,14 @@ static void watch_link(struct cluster *c, uint8_t node, uint8_t link)
                 return;
         if (!l->late && silent.us >= c->settings->warn.us) {
                 l->late = true;
-                note(c, NOTE_LINK, CODE_LINK_LATE, node_name(c, node), "link %u is late: no heartbeat for %s",
-                     link, duration_readable(silent, text));
+                note(c, NOTE_LINK, CODE_LINK_LATE, node_name(c, node),
+                     "heartbeat link %d of %d is late: no heartbeat for %s; 'haven status --links' shows the state of each link",
+                     link + 1, c->settings->link_count, duration_readable(silent, text));
         } else if (l->late && silent.us < c->settings->warn.us) {
                 l->late = false;
-                note(c, NOTE_LINK, CODE_LINK_UP, node_name(c, node), "link %u is up: heartbeats arrive again",
-                     link);
+                note(c, NOTE_LINK, CODE_LINK_UP, node_name(c, node),
+                     "heartbeat link %d of %d is up: heartbeats arrive again", link + 1,
+                     c->settings->link_count);
         }
 }
 

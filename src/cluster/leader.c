@@ -35,7 +35,8 @@ static void readmit(struct cluster *c, uint8_t from, const struct message *m)
         c->state.term = m->term;
         c->state.voted_for = from; /* whatever it voted in this term before, it votes no other way now */
         note(c, NOTE_MEMBER, CODE_NODE_READMITTED, node_name(c, c->settings->self),
-             "readmitted in term %u by leader %s; this node can vote again", m->term, node_name(c, from));
+             "this node can vote again: its right to vote was restored in election term %u by the cluster leader %s",
+             m->term, node_name(c, from));
         save(c);
 }
 
@@ -117,8 +118,7 @@ static bool understood(struct cluster *c, const struct document *d, uint8_t from
                 return true;
         if (c->level_missed != d->feature_level)
                 note(c, NOTE_MEMBER, CODE_UPGRADE_REQUIRED, node_name(c, from),
-                     "the cluster uses feature level %u, but this node supports only level %u and "
-                     "cannot take part; upgrade haven on this node",
+                     "the cluster uses feature level %u, but this node supports only level %u and cannot take part; upgrade haven on this node",
                      d->feature_level, feature_level(c));
         c->level_missed = d->feature_level;
         return false;
@@ -139,7 +139,7 @@ void document_adopt(struct cluster *c, const struct document *d, uint8_t from)
         if (self_arranged(c, d) && d->member[c->settings->self].boot > c->self.boot && c->valid) {
                 c->valid = false;
                 note(c, NOTE_MEMBER, CODE_STATE_OUTDATED, node_name(c, c->settings->self),
-                     "this node's state is outdated, possibly restored from a backup (the cluster has seen havend start number %llu, but this start is number %llu), so it cannot vote; stop havend, run 'haven init --force', and start havend",
+                     "this node's state is outdated, possibly restored from a backup (the cluster has recorded %llu starts of havend here, the state only %llu), so this node cannot vote; stop havend, run 'haven init --force', and start havend",
                      (unsigned long long)d->member[c->settings->self].boot, (unsigned long long)c->self.boot);
         }
         if (c->alone.n != 0)
@@ -280,15 +280,16 @@ static void renew_lease(struct cluster *c)
         }
         if (c->quorum_told && c->lead_lease_end.us != 0) {
                 note(c, NOTE_QUORUM_LOST, CODE_QUORUM_LOST, node_name(c, c->settings->self),
-                     "quorum lost in term %u: a majority of the votes was not reachable before the lease expired, so groups cannot run here; 'haven status' shows what is unreachable",
+                     "quorum lost in term %u: this node could not reach a majority of the voting members in time, so groups cannot run here; 'haven status' shows which members are unreachable",
                      c->state.term);
                 c->quorum_told = false;
         }
         /* an arbiter that answers, if slowly, is waited for */
         span patience = c->arbiter.silent_told ? c->timing.dead : arbiter_dead(c);
         if (span_between(c->lease_missed_since, c->now).us > patience.us)
-                step_down(c,
-                          "a majority of the voters did not respond within the failure timeout"); /* rule 3 */
+                step_down(
+                        c,
+                        "a majority of the voting members did not respond within the failure timeout"); /* rule 3 */
 }
 
 static void count_commit(struct cluster *c)

@@ -300,7 +300,7 @@ bool cluster_lock_refused(const struct cluster *c, const char *name, char *text,
         if (same >= 0 && strcmp(c->settings->group[same].name, name) != 0)
                 text_format(
                         text, size,
-                        "the lock name has the same hash value as the existing name '%s'; choose another name",
+                        "haven cannot distinguish the lock name from the existing name '%s', because both have the same hash value; choose another name",
                         c->settings->group[same].name);
         else if (same < 0 && !has_room(c))
                 text_format(

@@ -8,6 +8,8 @@
  * shorter, then, when the last long one is over, all wait less. */
 #include "cluster/brain.h"
 
+#include "base/duration.h"
+
 #include <stdio.h>
 
 #define TELL_AFTER span_s(2)
@@ -71,7 +73,7 @@ static const char *objection(const struct cluster *c, uint64_t nodes, uint8_t *r
                 if (!peer_heard_within(c, i, c->timing.dead))
                         return "is offline";
                 if (!peer_counts(c, i))
-                        return "has no valid state";
+                        return "has no valid state on disk";
                 if (c->peer[i].is.config != c->settings->config)
                         return "has a different configuration file or has not reloaded it";
         }
@@ -85,7 +87,8 @@ static void tell(struct cluster *c, const struct document_timing *from, const st
 
         note(c, NOTE_CONFIG, CODE_TIMING_CHANGED, "",
              "%s: heartbeat interval %s, failure timeout %s (the failure timeout was %s)", what,
-             span_format(to->heartbeat, h), span_format(to->dead, d), span_format(from->dead, before));
+             duration_exact(to->heartbeat, h), duration_exact(to->dead, d),
+             duration_exact(from->dead, before));
 }
 
 /* The next step towards the file's timing, or the cluster's choice; false: none is to be made now. */
@@ -153,7 +156,7 @@ static void govern_timing(struct cluster *c)
         }
         const char *why = objection(c, voters_all(c), &node);
         if (why && !only_more_often(c, file)) {
-                tell_objection(c, why, node, "heartbeat and dead");
+                tell_objection(c, why, node, "the heartbeat timing (settings 'heartbeat' and 'dead')");
                 return;
         }
         if (!next_step(c, &now, file, &next))
@@ -163,7 +166,9 @@ static void govern_timing(struct cluster *c)
         begin_step(c);
         bool last = next.dead.us == file->dead.us && next.lease_dead.us == file->dead.us;
         if (!pacing_chooses(c)) /* else it was said why */
-                tell(c, &now, &next, last ? "the new heartbeat timing is in effect" : "timing is changing");
+                tell(c, &now, &next,
+                     last ? "the new heartbeat timing is in effect"
+                          : "the heartbeat timing is changing in steps; the current step is");
 }
 
 /* --- who is there --- */
@@ -211,7 +216,7 @@ void membership_join(struct cluster *c, const struct document *d, uint8_t from)
         if (!names_us(c, d))
                 return;
         note(c, NOTE_MEMBER, CODE_CLUSTER_JOINED, node_name(c, from),
-             "belongs to a cluster whose configuration includes this node; this node is joining that cluster");
+             "that node belongs to an existing cluster whose configuration includes this node; this node is joining that cluster");
         document_adopt(c, d, from);
 }
 
@@ -297,7 +302,7 @@ static bool govern_voters(struct cluster *c)
                 node = c->settings->self;
         }
         if (why) {
-                tell_objection(c, why, node, "the voting members");
+                tell_objection(c, why, node, "the list of voting members");
                 return true;
         }
         if (after == voters || !relieved(c, gone))

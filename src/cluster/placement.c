@@ -10,11 +10,11 @@ static const char *const place_texts[] = {
         [PLACE_NO_VOTE] = "has no valid persistent state or is not a voting member",
         [PLACE_UNKNOWN] = "the group is not in that node's configuration",
         [PLACE_FAILED] = "the group failed there",
-        [PLACE_COMPANY] = "a group that this group must run with has failed on that node",
+        [PLACE_COMPANY] = "another group, which must run on the same node as this group, has failed there",
         [PLACE_ELSEWHERE] = "not in the group's list of nodes",
         [PLACE_REFUSED] = "another host uses the group's IP address",
         [PLACE_UNFIT] =
-                "degraded: a health check is failing, the database disk is full, or the node is the primary; see 'haven explain' on that node",
+                "degraded: a health check is failing, the database disk is full, or the group needs a replica and the node is the primary; see 'haven explain' on that node",
         [PLACE_UNABLE] =
                 "not ready: the node lacks a network carrier, an interface, its own IP address or up-to-date data",
         [PLACE_COPY] = "its copy of the data is not in sync",
@@ -25,17 +25,17 @@ static const char *const place_texts[] = {
 
 static const char *const reason_texts[] = {
         [PLACEMENT_DISABLED] = "stopped by an operator",
-        [PLACEMENT_HALTED] = "a group that it depends on was stopped by an operator",
-        [PLACEMENT_EVERYWHERE] = "it runs on all of its configured nodes",
+        [PLACEMENT_HALTED] = "a group that this group depends on was stopped by an operator",
+        [PLACEMENT_EVERYWHERE] = "the group runs on all of its configured nodes",
         [PLACEMENT_WANTED] = "moved there by an operator",
         [PLACEMENT_FAILBACK] = "failback to the preferred node",
-        [PLACEMENT_STAYS] = "it is already assigned to that node, and the node is eligible",
+        [PLACEMENT_STAYS] = "the group is already assigned to that node, and the node is eligible",
         [PLACEMENT_PREFERRED] = "the first eligible node in order of preference",
         [PLACEMENT_DISPLACES] = "the first eligible node, where the group displaces groups of lower priority",
-        [PLACEMENT_LEAST_BAD] = "no node is fully eligible, but the chosen node is online",
+        [PLACEMENT_LEAST_BAD] = "no node is fully eligible, so a degraded node that is online was chosen",
         [PLACEMENT_WAITS] = "no node is ready yet; the group starts on the first node that becomes ready",
         [PLACEMENT_NO_ROOM] = "no eligible node has capacity for it",
-        [PLACEMENT_NOWHERE] = "no node can run it",
+        [PLACEMENT_NOWHERE] = "no node can run the group",
         [PLACEMENT_ASKED] = "a program on that node requested the lock",
 };
 

@@ -98,18 +98,24 @@ static const char *arbiter_problem(const struct survival *s)
 static size_t tolerance_text(const struct survival *s, char *text, size_t size)
 {
         switch (survival_code(s)) {
-        case CODE_QUORUM_READ_ONLY: return text_format(text, size, "no failover or switchover is possible");
+        case CODE_QUORUM_READ_ONLY:
+                return text_format(
+                        text, size,
+                        "no failover or switchover is possible, because too few voting members can save their state");
         case CODE_NO_QUORUM:
                 return text_format(text, size, "no quorum: %u vote%s available, %u required%s%s%s", s->votes,
                                    s->votes == 1 ? "" : "s", s->needed,
                                    s->absent[0] ? "; start havend on the offline nodes (" : "", s->absent,
                                    s->absent[0] ? ") or repair the network" : "");
-        case CODE_QUORUM_MINIMAL: return text_format(text, size, "the next failure stops the service");
+        case CODE_QUORUM_MINIMAL:
+                return text_format(
+                        text, size,
+                        "no spare vote: the next failure causes the loss of quorum and stops the service");
         default: break;
         }
         if (s->votes == s->needed + 1)
-                return text_format(text, size, "one more %s may fail",
-                                   s->arbiter_present ? "node, or the arbiter," : "node");
+                return text_format(text, size, "can tolerate 1 more %s",
+                                   s->arbiter_present ? "failure (a node or the arbiter)" : "node failure");
         return text_format(text, size, "can tolerate %d more node failures", s->votes - s->needed);
 }
 

@@ -74,8 +74,8 @@ void tenure_stop(struct cluster *c, uint8_t g, const char *why)
         seal(t, t->epoch);
         /* a warm part alone is not exclusive: nothing to be waited for by others */
         t->released = t->hold == HOLD_WARM;
-        note(c, NOTE_TRACE, CODE_NONE, name_of(c, g), "stopping epoch %u.%u: %s", t->epoch.term, t->epoch.n,
-             why);
+        note(c, NOTE_TRACE, CODE_NONE, name_of(c, g), "stopping the group (epoch %u.%u): %s", t->epoch.term,
+             t->epoch.n, why);
         t->stop_why = why;
         set_hold(c, g, HOLD_STOPPING);
         act(c, ACTION_STOP, g, t->epoch, false);
@@ -95,7 +95,7 @@ void lease_expire(struct cluster *c)
                         continue;
                 if (!told)
                         note(c, NOTE_LEASE_LOST, CODE_LEASE_EXPIRED, node_name(c, c->settings->self),
-                             "no leader renewed this node's lease in time, so the node stops its groups; check the quorum with 'haven status'");
+                             "no leader renewed this node's lease (its permission to run groups) in time, so the node stops its groups; check the quorum with 'haven status'");
                 told = true;
                 tenure_stop(c, g, "the lease has expired");
         }
@@ -161,7 +161,7 @@ static const char *start_obstacle(struct cluster *c, uint8_t g, const struct ass
 
         if (waits_for_release(c, g, a) ||
             waits_for_release(c, g, document_group_const(&c->committed, group->id)))
-                return "the previous owner has not stopped the group yet";
+                return "the previously active node has not stopped the group yet";
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (!is_self(c, i) && peer_heard_within(c, i, c->timing.dead) &&
                     hold_of(c, i, g)->state >= HOLD_STARTING)
@@ -172,7 +172,7 @@ static const char *start_obstacle(struct cluster *c, uint8_t g, const struct ass
         /* under a weak arbiter the user may accept that the silent peer's release is presumed */
         bool presumed = arbiter_kind(c) == CLUSTER_ARBITER_WEAK && group->accept_split;
         if (a->debt_count != 0 && group->data && !presumed)
-                return "the previous owner has not confirmed that it stopped the group";
+                return "the previously active node has not confirmed that it stopped the group";
         if (fencing_in_doubt(c, g))
                 return "another node might start the group at the same time";
         return NULL;
@@ -205,7 +205,7 @@ static bool lifetime_runs(struct cluster *c, uint8_t g, const struct assignment 
                 care->owed_epoch = a->epoch;
                 care->owed_since = c->now;
                 note(c, NOTE_TRACE, CODE_NONE, name_of(c, g),
-                     "epoch %u.%u: waiting, because %s might still answer on the virtual IP after its lease has expired",
+                     "delaying the start (epoch %u.%u), because %s might still answer on the virtual IP for a short time although its lease has expired",
                      a->epoch.term, a->epoch.n, node_name(c, a->debt[0].node));
         }
         return !instant_reached(c->now, instant_add(care->owed_since, c->settings->ungated_wait));
@@ -282,12 +282,12 @@ static void settle_held(struct cluster *c, uint8_t g, const struct assignment *a
         if (c->leaving && c->state.document.maintenance)
                 tenure_stop(c, g, "havend is stopping during maintenance mode");
         else if (!may_hold(c, g))
-                tenure_stop(c, g, "it is no longer assigned to this node");
+                tenure_stop(c, g, "the group is no longer assigned to this node");
         else if (claim.from && version_equal(c->committed.version, c->state.document.version) &&
                  (t->hold == HOLD_FAILED || (taker_is_ready(c, a, g) && !dependents_go_too(c, g))))
                 tenure_stop(c, g,
                             a->owner == NODE_NONE ? "the leader requested the stop"
-                                                  : "the node that takes over is ready");
+                                                  : "the target node is ready to take over");
 }
 
 void tenure_seal_unheld(struct cluster *c, uint8_t g, const struct assignment *a)

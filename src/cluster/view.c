@@ -16,11 +16,13 @@ static const char *const order_errors[] = {
         [ORDER_DONE] = "done",
         [ORDER_NO_LEADER] = "no leader responded within 5 s; check the quorum with 'haven status', then "
                             "try again",
-        [ORDER_UNKNOWN] = "the group or node is not in the leader's configuration; see 'haven status'",
-        [ORDER_NOT_POSSIBLE] = "the node cannot take the group now; see 'haven explain GROUP'",
+        [ORDER_UNKNOWN] =
+                "the group or node is not in the cluster leader's configuration; check in 'haven status' that all nodes use the same configuration",
+        [ORDER_NOT_POSSIBLE] = "the node cannot run the group now; see 'haven explain GROUP'",
         [ORDER_BUSY] = "too many commands are in progress; try again",
         [ORDER_ALIVE] = "the node is still sending heartbeats, so it is not off",
-        [ORDER_NO_DEVICE] = "no fence section in the configuration lists that node",
+        [ORDER_NO_DEVICE] =
+                "no fence device is configured for that node; add the node to a 'fence' section of haven.conf",
         [ORDER_SELF] =
                 "the node is the cluster leader and cannot fence itself; stop havend on that node first",
         [ORDER_SERVED] =
@@ -114,7 +116,7 @@ static void explain_present(const struct cluster *c, uint8_t node, instant now, 
         if (self ? !c->valid : p->is.invalid_voter)
                 set_reason(
                         r, CODE_STATE_INVALID,
-                        "no valid state, so the node cannot vote until the leader readmits it; in a new cluster, run 'haven init' and restart havend");
+                        "no valid state on disk, so the node cannot vote until the cluster leader automatically restores its right to vote; in a new cluster, run 'haven init' and restart havend");
         else if (!self && p->is.members != members(c))
                 set_reason(
                         r, CODE_MEMBERS_DIFFER,
@@ -124,13 +126,13 @@ static void explain_present(const struct cluster *c, uint8_t node, instant now, 
                            "removed from the cluster; stop havend here, or add this node to the "
                            "configuration of all nodes and reload");
         else if (self && nobody_speaks_to_us(c, now))
-                set_reason(r, CODE_NODE_ISOLATED,
-                           "no contact with any other node since havend started; check the other nodes, "
-                           "the network, the cluster key, and that their configuration lists this node");
+                set_reason(
+                        r, CODE_NODE_ISOLATED,
+                        "no contact with any other node since havend started; check the network and the cluster key, and that the other nodes are running and list this node in their configuration");
         else if (!is_voter(c, node))
                 set_reason(
                         r, CODE_VOTE_PENDING,
-                        "has no vote yet; the node becomes a voting member when every voting node lists it in its configuration");
+                        "has no vote yet; the node becomes a voting member after it has been added to the configuration of every voting node");
         else if (cannot_write(c, node)) {
                 uint8_t error = self ? c->memory.error : p->is.disk_error;
                 set_reason(r, CODE_STATE_UNWRITABLE, "cannot write its state: %s; it cannot vote until %s",
@@ -413,9 +415,10 @@ static enum group_state owned(const struct cluster *c, uint8_t g, const struct a
         struct hold h = hold_on(c, a->owner, g);
 
         if (!present(c, a->owner, now)) {
-                set_reason(r, CODE_OWNER_UNREACHABLE,
-                           "%s is unreachable; the group fails over when that node's lease has expired",
-                           node_name(c, a->owner));
+                set_reason(
+                        r, CODE_OWNER_UNREACHABLE,
+                        "%s is unreachable; the group fails over when that node's lease has expired (within about the failure timeout)",
+                        node_name(c, a->owner));
                 return GROUP_STARTING;
         }
         if (h.state == HOLD_STUCK || (a->from != NODE_NONE && hold_on(c, a->from, g).state == HOLD_STUCK)) {
@@ -461,7 +464,7 @@ static enum group_state group_state(const struct cluster *c, uint8_t group, inst
         if (!a && !copies_in_force(c) && copies_blocked(c, group, a, r))
                 return GROUP_BLOCKED; /* the leader may be one that does not know it */
         if (!a) {
-                set_reason(r, CODE_NOT_PLACED, "no leader has assigned it to a node yet");
+                set_reason(r, CODE_NOT_PLACED, "no cluster leader has assigned the group to a node yet");
                 return GROUP_STOPPED;
         }
         if (c->settings->group[group].everywhere)

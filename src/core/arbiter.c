@@ -19,9 +19,9 @@ void core_arbiter_said(struct core *core, const char *format, ...)
 const char *core_arbiter_result(enum arbiter_ask ask, bool yes, bool lost, bool older)
 {
         if (older)
-                return "has an outdated state and is waiting for the leader to readmit it";
+                return "has an outdated state and cannot vote until the cluster leader restores its right to vote";
         if (lost)
-                return "has lost its state and is waiting for the leader to readmit it";
+                return "has lost its state and cannot vote until the cluster leader restores its right to vote";
         if (ask == ARBITER_WATCH)
                 return "is reachable";
         return yes ? "granted its vote" : "refused its vote";
@@ -101,9 +101,9 @@ void core_ask_arbiter(struct core *core)
                 core_arbiter_etcd_ask(core, &core->todo.question);
         else if (cut_off(core))
                 answer(core, false, instant_now(),
-                       "no interface of this node has a carrier, so this node considers itself isolated");
+                       "no interface of this node has a carrier (link signal), so this node considers itself isolated");
         else if (core->config->arbiter.kind == ARBITER_PING)
                 ask_ping(core);
         else
-                answer(core, true, instant_now(), "no other node is reachable on any link");
+                answer(core, true, instant_now(), "no other node is reachable on any heartbeat link");
 }

@@ -62,7 +62,8 @@ static void on_exit_of(void *user, int status)
         struct etcd_way *w = user;
         char how[CHILD_STATUS_TEXT];
 
-        log_warning("arbiter etcd: haven-etcd exited: %s", child_status_format(status, how));
+        log_warning("arbiter etcd: the helper process haven-etcd exited: %s",
+                    child_status_format(status, how));
         w->child = NULL;
         forget(w);
 }
@@ -170,7 +171,7 @@ void core_arbiter_etcd_ask(struct core *core, const struct arbiter_question *q)
                                       (struct incarnation){.boot = l->boot, .core = l->core}, next->document);
         w->waits = true;
         if (w->busy && span_between(w->sent, next->asked).us > 2 * q->dead.us)
-                say_trouble(w, "haven-etcd does not respond");
+                say_trouble(w, "the helper process haven-etcd does not respond");
         if (!w->busy)
                 begin(w);
 }
@@ -248,8 +249,9 @@ static void take_reply(struct etcd_way *w)
         } else if (register_observed(&w->judge, instant_now(), r->revision, r->quiet, r->bytes, r->n)) {
                 judge(w);
         } else {
-                say_trouble(w,
-                            "the etcd key was not written by haven; delete it or choose another key-prefix");
+                say_trouble(
+                        w,
+                        "the cluster's etcd key was not written by haven; delete it or change the setting 'key-prefix'");
         }
 }
 

@@ -45,7 +45,7 @@ void core_arbiter_fence_ask(struct core *core, const struct arbiter_question *q)
         if (begin) {
                 core_tell(
                         core, "fence", CODE_FENCE_STARTED, name, 0,
-                        "fencing the node: it is unreachable, and this node cannot have a quorum until the unreachable node is powered off");
+                        "fencing the node: it is unreachable, and the local node gets a quorum only after the unreachable node has been powered off");
                 core_fence(core, other(core));
         }
 }

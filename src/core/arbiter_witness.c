@@ -151,7 +151,7 @@ static void take(struct witness_way *w, const struct witness_answer *a, const st
         core_arbiter_said(w->core, "%s %s (round trip %s)%s", ip_format(&ip, text),
                           core_arbiter_result(a->ask, a->yes, a->lost, a->older),
                           duration_readable(span_between(asked->at, now), took),
-                          a->again ? "; it has just been restarted" : "");
+                          a->again ? "; the witness has just been restarted" : "");
         core_event(w->core,
                    &(struct cluster_event){
                            .kind = CLUSTER_EV_ARBITER, .asked = asked->at, .arbiter = &told, .text = text});

@@ -114,9 +114,7 @@ void core_before_tell(struct core *core)
         core->file_refused = false;
         snprintf(
                 text, sizeof(text),
-                "%s lacks a group that runs on this node, changes its 'everywhere' setting, or changes "
-                "resources during maintenance, so the previous configuration stays in effect; 'haven reload' "
-                "names the group and says what to do",
+                "the previous configuration stays in effect, because %s removes a running group from this node, changes such a group's 'everywhere' setting, or changes resources during maintenance mode; run 'haven reload' to see the group and the remedy",
                 core->config->path);
         core_tell(core, "config", CODE_CONFIG_REJECTED, "", ALERT_BLOCKED, text);
 }

@@ -137,7 +137,10 @@ void core_command(void *user, const struct request *c, struct api_reply *reply)
         case REQUEST_RESTART: core_restart(core, reply); break;
         case REQUEST_CONFIRM:
                 error = core_confirm(core);
-                api_reply_send(reply, error, error ? "no reload is waiting for confirmation" : "confirmed");
+                api_reply_send(
+                        reply, error,
+                        error ? "no reload is waiting for confirmation; 'haven confirm' is needed only after 'haven reload --confirm'"
+                              : "confirmed");
                 break;
         case REQUEST_FENCE:
         case REQUEST_CONFIRM_OFF:
@@ -230,8 +233,8 @@ static const char *order_text(const struct core *core, const struct request *c, 
                 return order_error_text(error);
         int group = config_find_group(core->config, c->group);
         bool everywhere = group >= 0 && core->config->group[group].everywhere;
-        snprintf(text, size, "done: %s may run on all its nodes again%s", c->group,
-                 everywhere ? "" : " and moves to its preferred node");
+        snprintf(text, size, "done: the failure records are cleared, so %s can run on all its nodes again%s",
+                 c->group, everywhere ? "" : " and moves to its preferred node");
         return text;
 }
 

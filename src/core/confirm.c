@@ -28,9 +28,9 @@ static void keep(const struct core *core)
         if (!error)
                 error = n < 0 ? -ENOMEM : file_replace(path, text, (size_t)n, 0600);
         if (error)
-                log_warning("cannot write %s in %s: %s; if haven-core restarts, the reload counts as "
-                            "confirmed",
-                            PATH_UNCONFIRMED, core->options.run_dir, strerror(-error));
+                log_warning(
+                        "cannot write %s in %s: %s; if haven-core restarts before you confirm, the reload will not be reverted",
+                        PATH_UNCONFIRMED, core->options.run_dir, strerror(-error));
         if (n >= 0)
                 free(text);
 }
@@ -68,7 +68,7 @@ static void go_back(uv_timer_t *timer)
                         core, "config", CODE_REVERT_FAILED, "", ALERT_BLOCKED,
                         fits ? "the reload was not confirmed, but cannot be reverted: groups that exist "
                                "only in the new configuration are running"
-                             : "the reload was not confirmed, but cannot be reverted: the groups of the previous configuration plus the locks in use would exceed the maximum number of groups");
+                             : "the reload was not confirmed, but cannot be reverted: groups and locks share one limit, and the groups of the previous configuration plus the locks now in use would exceed that limit");
                 config_free(before);
                 return;
         }

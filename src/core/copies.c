@@ -94,7 +94,7 @@ void core_copies_recall(struct core *core)
                 if (!name[0])
                         continue;
                 log_warning(
-                        "group %s: %s %s was renamed to %s in %s, but its existing data is registered under the old name; continuing as %s; restore the old name in the file",
+                        "group %s: %s %s was renamed to %s in %s, but its existing data is registered under the old name; haven keeps using the old name %s; restore that name in the file",
                         g->name, resource_kind_name(r->kind), name, r->name, core->options.config, name);
                 text_copy(r->name, sizeof(r->name), name);
         }

@@ -29,9 +29,9 @@ static int read_config(struct core *core)
         if (!core->config)
                 return HAVEND_EXIT_CONFIG;
         if (!good)
-                log_warning("%s: starting despite the errors above, because an earlier release accepted "
-                            "this file; fix them, or 'haven reload' will reject the file",
-                            core->options.config);
+                log_warning(
+                        "%s: starting despite the errors above, because an earlier release accepted this file; fix the errors, or 'haven reload' will reject the file",
+                        core->options.config);
         core->self = config_find_host(core->config, core->options.node);
         if (core->self < 0) {
                 fprintf(stderr,
@@ -105,7 +105,7 @@ static void on_refused(void *user, int node, int link, enum packet_refusal why, 
         struct core *core = user;
         char text[IP_TEXT];
 
-        log_warning("link %d: rejecting packets from %s (%s): %s", link,
+        log_warning("heartbeat link %d: rejecting packets from %s (%s): %s", link + 1,
                     from ? ip_format(from, text) : "the peer",
                     node < 0 ? "not a cluster node" : core->config->node[node].name,
                     packet_refusal_name(why));
@@ -122,13 +122,14 @@ static void on_link(void *user, int node, int link, int error)
         if (error == -EACCES && node < 0 && core->config->port < IPPORT_RESERVED &&
             !privilege_has(CAP_NET_BIND_SERVICE))
                 log_error(
-                        "link %d (%s): cannot bind UDP port %u for heartbeats: %s; alternatively, set a port above 1023",
-                        link, name, core->config->port,
+                        "heartbeat link %d (%s): cannot bind UDP port %u for heartbeats: %s; alternatively, set a port above 1023",
+                        link + 1, name, core->config->port,
                         privilege_explain(CAP_NET_BIND_SERVICE, error, cause));
         else if (error)
-                log_warning("link %d (%s), %s: cannot send: %s", link, name, to, strerror(-error));
+                log_warning("heartbeat link %d (%s), %s: cannot send: %s", link + 1, name, to,
+                            strerror(-error));
         else
-                log_info("link %d (%s), %s: sending works again", link, name, to);
+                log_info("heartbeat link %d (%s), %s: sending works again", link + 1, name, to);
 }
 
 static void on_term(uv_signal_t *signal, int number)
@@ -144,7 +145,7 @@ static void on_usr2(uv_signal_t *signal, int number)
 {
         struct core *core = signal->data;
 
-        log_info("core: exiting for a restart");
+        log_info("core: haven-core is exiting for a restart; running groups are not affected");
         core->exiting = core->succeeded = true;
         uv_stop(core->loop);
 }
@@ -160,7 +161,7 @@ static void on_life(uv_poll_t *poll, int status, int events)
         struct core *core = poll->data;
 
         uv_poll_stop(poll);
-        log_error("core: the supervisor process has exited; leaving the cluster");
+        log_error("core: the supervisor process (havend) has exited; this node is leaving the cluster");
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_LEAVE});
 }
 
@@ -198,7 +199,7 @@ static int open_transport(struct core *core)
         core_copies_keys(core, &keys);
         key_wipe(&keys);
         if (error)
-                log_error("heartbeat: cannot open the links: %s", strerror(-error));
+                log_error("heartbeat: cannot open the sockets for the heartbeat links: %s", strerror(-error));
         return error ? HAVEND_EXIT_FAILURE : 0;
 }
 
@@ -336,7 +337,7 @@ static int serve(struct core *core)
                 error = open_rooms(core);
         }
         if (error) {
-                log_error("core: cannot start: %s", strerror(-error));
+                log_error("core: cannot start haven-core: %s", strerror(-error));
                 return HAVEND_EXIT_FAILURE;
         }
         watch(core);

@@ -46,10 +46,12 @@ void core_fence(struct core *core, int node)
         int error = fencer_off(core->fencer, core->config, node);
 
         if (error)
-                on_fenced(core, node, false, instant_now(),
-                          error == -EALREADY ? "the previous fencing attempt is still running"
-                          : error == -ENODEV ? "no fence section in the configuration lists the node"
-                                             : strerror(-error));
+                on_fenced(
+                        core, node, false, instant_now(),
+                        error == -EALREADY ? "the previous fencing attempt is still running"
+                        : error == -ENODEV
+                                ? "no fence device is configured for the node; add the node to a 'fence' section of haven.conf"
+                                : strerror(-error));
 }
 
 /* --- our own --- */

@@ -87,7 +87,8 @@ bool core_files_difference(const struct core *core, const struct fresh *fresh, F
                 char who[256];
                 snprintf(who, sizeof(who), "group %s, director %s", g->name, name);
                 if (made->error) {
-                        fprintf(to, "%s: keeping the current table: %s\n", who, made->why);
+                        fprintf(to, "%s: keeping the current table of virtual services: %s\n", who,
+                                made->why);
                         *ret_wrong = true;
                 } else if (d && differs(director_plan(d), &made->plan, who, to)) {
                         print_changes(director_plan(d), &made->plan, who, to);

@@ -57,7 +57,7 @@ void core_gate_open(struct core *core)
                         core->gate_text);
         else if (wish == GATE_WISH_TRY)
                 log_warning(
-                        "the eBPF lease filter is unavailable: %s; instead, the kernel removes each virtual IP when its address lifetime expires",
+                        "the eBPF lease filter is unavailable: %s; if haven hangs, this node keeps each virtual IP until the kernel removes it at the end of its address lifetime",
                         core->gate_text);
 }
 

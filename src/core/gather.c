@@ -279,7 +279,7 @@ void core_gather(void *user, int count, struct api_reply *reply)
                 api_reply_send(
                         reply, -EBUSY,
                         count > EVENTS_MAX
-                                ? "at most 200 events can be requested from all nodes"
+                                ? "at most 200 events can be requested from all nodes at once; request fewer events"
                                 : "another client is collecting the events of all nodes; try again in a moment");
                 return;
         }

@@ -73,9 +73,9 @@ void core_addresses_reload(struct core *core)
         }
         for (size_t g = 0; g < core->config->group_count; g++)
                 if (ledger_state(&entry(core, (int)g)->state) == LEDGER_HELD && !hold_addresses(core, (int)g))
-                        log_error("group %s: cannot record an address in shared memory, so the supervisor "
-                                  "cannot remove it if haven-core fails",
-                                  core->config->group[g].name);
+                        log_error(
+                                "group %s: cannot record an address in shared memory, so havend cannot remove that address from this node if haven-core crashes",
+                                core->config->group[g].name);
 }
 
 static void each_address(struct core *core, int group, bool (*change)(struct ledger_address *))
@@ -131,10 +131,11 @@ static void start(struct core *core, const struct cluster_action *a)
                 if (held)
                         free_group(core, a->group);
                 core_event(core,
-                           &(struct cluster_event){.kind = CLUSTER_EV_START_FAILED,
-                                                   .group = a->group,
-                                                   .epoch = a->epoch,
-                                                   .text = "the supervisor is still stopping the group"});
+                           &(struct cluster_event){
+                                   .kind = CLUSTER_EV_START_FAILED,
+                                   .group = a->group,
+                                   .epoch = a->epoch,
+                                   .text = "the supervisor process (havend) is still stopping the group"});
                 return;
         }
         engine_start(core->engine, a->group, to_engine(a->epoch), ENGINE_ALL, a->probe);
@@ -368,7 +369,7 @@ static void tell_restarted(struct core *core, const struct engine_report *r)
         char text[NOTE_TEXT];
 
         core_tell(core, "group-restarted", CODE_GROUP_RESTARTED, name, 0, r->text);
-        snprintf(text, sizeof(text), "restarted on the same node after: %s", r->text);
+        snprintf(text, sizeof(text), "restarted on the same node after this failure: %s", r->text);
         if (*missed)
                 core_watch_raise(core, ALERT_UP, "group-restarted", name, text);
         *missed = false;
@@ -447,7 +448,7 @@ void core_clear_leftovers(struct core *core)
                         int error = removal_do(&removal, &r->ip, r->prefix, 0);
                         if (error)
                                 log_warning(
-                                        "cannot remove address %s, which an earlier havend left behind: %s",
+                                        "cannot remove address %s, which an earlier run of havend left on this node: %s",
                                         r->name, strerror(-error));
                 }
         removal_end(&removal);

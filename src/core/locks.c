@@ -110,7 +110,7 @@ static void say(struct client *c, json_t *json)
         text[n] = '\n'; /* in place of the end: sent by length */
         uv_buf_t buffer = uv_buf_init(text, (unsigned)n + 1);
         if (uv_try_write((uv_stream_t *)&c->pipe, &buffer, 1) != (int)n + 1)
-                log_debug("lock %s: %s is not reading the responses of havend", c->name, c->who);
+                log_debug("lock %s: the client (%s) is not reading the responses of havend", c->name, c->who);
         free(text);
 }
 
@@ -338,7 +338,8 @@ static void take_request(struct client *c, const char *line, size_t n)
                 name_program(c);
                 c->grace = span_ms(grace);
                 if (*token && !claims(c, token))
-                        refuse(c, API_ERROR_LOCK_LOST, "the lock is no longer held with this token");
+                        refuse(c, API_ERROR_LOCK_LOST,
+                               "the lock is no longer held with this token; request the lock again without a token");
                 else if (!*token && cluster_lock_refused(c->locks->core->brain, c->name, why, sizeof(why)))
                         refuse(c, API_ERROR_LOCK_REFUSED, why);
                 else
@@ -404,8 +405,7 @@ static void on_connection(uv_stream_t *server, int status)
         if (uv_fileno((uv_handle_t *)&c->pipe, &fd) != 0 || peer_of(fd, &who) != 0 ||
             !core_may_lock(l->core, &who)) {
                 refuse(c, API_ERROR_PERMISSION_DENIED,
-                       "permission denied: only root and the 'operators' and 'lockers' in haven.conf "
-                       "may take locks");
+                       "permission denied: only root and the users listed under 'operators' or 'lockers' in haven.conf may take locks");
                 return;
         }
         c->pid = who.pid;

@@ -47,7 +47,7 @@ static bool fits_beside(const struct core *core, const struct config *fresh, siz
                 return true;
         if (to) {
                 snprintf(text, sizeof(text),
-                         "too many groups (by %zu): the limit is %d, and locks count as groups",
+                         "too many groups (by %zu): the limit is %d for groups and locks in use combined",
                          all - GROUPS_MAX, GROUPS_MAX);
                 tell_group(fresh, last_in_file(fresh), text, to);
                 tell_locks(core, to);

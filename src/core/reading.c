@@ -23,7 +23,8 @@ static void look(struct core *core, int group)
         char text[NAME_SIZE + 64];
 
         if (read < 0) {
-                core_health_read(core, group, READS_WELL, "the group no longer reads from a database");
+                core_health_read(core, group, READS_WELL,
+                                 "the group is no longer configured to read from a database replica");
         } else if (!v || !v->heard) {
                 /* a core that was started anew keeps what runs until its database has been asked */
                 if (!cluster_holds(core->brain, g->id))

@@ -136,7 +136,7 @@ struct config *core_put_in_place(struct core *core, struct config *fresh, const 
         if (confirm)
                 core_confirm_note(core, old, *confirm);
         if (core_checks_open(core) < 0)
-                log_error("reload: cannot start haven-checker");
+                log_error("reload: cannot start haven-checker, the process that runs the health checks");
         int error = engine_reload(core->engine, fresh);
         if (error) {
                 /* half of it follows the new file: the next core reads that from the start and adopts what
@@ -197,8 +197,8 @@ static bool arbiter_has_room(struct core *core, const struct config *fresh, FILE
         if (fresh->arbiter.kind != ARBITER_DISK || (core->disk && disk_slots(core->disk) >= needed))
                 return true;
         if (!core->disk || disk_slots(core->disk) == 0)
-                fprintf(to, "the arbiter disk has not been opened yet, so it is unknown whether it has "
-                            "slots for the new nodes\n");
+                fprintf(to,
+                        "the arbiter disk has not been opened yet, so it is unknown whether it has slots for the new nodes; check the disk with 'haven status', then reload again\n");
         else
                 fprintf(to,
                         "the arbiter disk has %u node slots, but %zu are needed (removed nodes still occupy their slots); stop havend on all nodes, run 'haven disk init --nodes %zu --force', and start havend again\n",
@@ -241,7 +241,7 @@ static const char *change_nodes(struct core *core, const struct config *fresh, s
                 return NULL;
         core_tell(core, "config", CODE_CONFIG_RELOADED, "", 0, "reloaded: nodes were added or removed");
         core_again(core, "the list of nodes has changed");
-        return "reloaded; the membership changes when all voting nodes have reloaded this file";
+        return "reloaded; the new list of nodes takes effect when all voting nodes have reloaded this file";
 }
 
 /* Whether that node and this one go on hearing each other while only one of them has the file. */
@@ -267,7 +267,8 @@ static const char *change_links(struct core *core, const struct config *fresh, s
         bool may = true;
 
         if (confirm.us || core->before) {
-                fprintf(to, "link changes cannot be reverted automatically; reload without --confirm\n");
+                fprintf(to,
+                        "heartbeat link changes cannot be reverted automatically; reload without --confirm\n");
                 may = false;
         }
         for (int i = 0; i < (int)core->config->node_count; i++) {
@@ -359,7 +360,7 @@ static const char *replace(struct core *core, struct fresh *fresh, span confirm,
                 if (same_links)
                         return change_nodes(core, fresh->config, confirm, r->to);
                 fprintf(r->to,
-                        "nodes and links cannot change in the same reload; make one change at a time\n");
+                        "the list of nodes and the heartbeat links cannot change in the same reload; make one change at a time\n");
                 return NULL;
         }
         if (core_number_alike(core, fresh->config) < 0)
@@ -449,7 +450,8 @@ static void on_read(void *user, struct fresh *fresh)
         if (fresh->config)
                 end = replace(reload->core, fresh, w->confirm, &r);
         else
-                fputs("until this is fixed, havend might fail to start when this machine boots\n", r.to);
+                fputs("until these errors are fixed, havend might fail to start when this machine boots\n",
+                      r.to);
         fclose(r.to);
         cut(text);
         if (asprintf(&whole, "%s%s", text, end ? end : "nothing was changed") == -1)

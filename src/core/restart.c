@@ -139,8 +139,9 @@ void core_restart(struct core *core, struct api_reply *reply)
         struct rehearsal *r = core->inherited.program[0] ? calloc(1, sizeof(*r)) : NULL;
 
         if (!r) {
-                api_reply_send(reply, -ENOENT,
-                               "havend cannot find its own executable; stop havend and start it again");
+                api_reply_send(
+                        reply, -ENOENT,
+                        "havend cannot find its own executable to restart itself; stop havend and start it again");
                 return;
         }
         *r = (struct rehearsal){.core = core, .reply = reply, .open = 3};
@@ -241,8 +242,7 @@ static bool has_a_vote(struct core *core)
             core_arbiter_etcd_votes(core, why))
                 return true;
         fprintf(stderr,
-                "the other nodes are offline, so the restarted havend would need etcd's vote, "
-                "which is unavailable: %s\n",
+                "cannot restart now: the other nodes are offline, so the restarted havend would need etcd's vote, which is unavailable: %s\n",
                 why);
         return false;
 }

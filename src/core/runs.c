@@ -144,8 +144,8 @@ void core_runs_stop(struct core *core, int group)
                 return;
         }
         r->stopping[r->count++] = g->id;
-        core_tell(core, "group-waits", CODE_WAITING_FOR_PROGRAMS, g->name, 0,
-                  "waiting for the programs of 'haven run' to exit before stopping; they have "
-                  "been notified");
+        core_tell(
+                core, "group-waits", CODE_WAITING_FOR_PROGRAMS, g->name, 0,
+                "waiting for the programs started by 'haven run' to exit before the group stops; the programs have been notified");
         uv_timer_start(&r->timer, on_look, LOOK_EACH_MS, LOOK_EACH_MS);
 }

@@ -24,7 +24,7 @@ static void keep(const struct core *core)
                         fprintf(file, LINE, core->config->group[g].id, core->started[g].at.us);
         if (!file || fclose(file) != 0)
                 log_warning(
-                        "cannot write %s in %s; a service that is still starting when havend restarts might be restarted too",
+                        "cannot write %s in %s; if havend restarts while a service is still starting, haven might restart that service unnecessarily",
                         PATH_STARTED, core->options.run_dir);
 }
 

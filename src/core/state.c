@@ -16,8 +16,8 @@
 static void tell_failure(struct core *core, int error)
 {
         if (core->save_error != error)
-                log_error("state: cannot write to %s: %s; retrying every second", core->options.state_dir,
-                          strerror(-error));
+                log_error("state: cannot write to the state directory %s: %s; retrying every second",
+                          core->options.state_dir, strerror(-error));
         core->save_error = error;
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_UNSAVED,
                                                  .error = (uint8_t)(-error < UINT8_MAX ? -error : EIO)});
@@ -82,7 +82,7 @@ static void forget_assignments(const struct core *core, struct document *d)
 {
         if (d->version.n)
                 log_warning(
-                        "state: the nodes or the timing have changed since the state was saved; the leader will assign all groups to nodes again");
+                        "state: the list of nodes or the heartbeat timing has changed since this node saved its state; the cluster leader will assign all groups to nodes again");
         d->members = core->config->members_digest;
         d->group_count = d->member_count = 0;
         memset(d->member, 0, sizeof(d->member));
@@ -93,8 +93,7 @@ bool core_understands(const struct state *state)
         if (state->document.feature_level <= release_feature_level())
                 return true;
         fprintf(stderr,
-                "the cluster uses feature level %u, but haven %s supports only level %u; a "
-                "downgrade is not possible, so install the newer release\n",
+                "the cluster uses feature level %u (the version of the cluster protocol), but haven %s supports only level %u; a downgrade is not possible, so install the newer release\n",
                 state->document.feature_level, HAVEN_VERSION, release_feature_level());
         return false;
 }
@@ -114,8 +113,9 @@ void core_load(struct core *core, struct cluster_start *ret_start)
                 return;
         }
         if (!config_is_host(s.node, core->config->node[core->self].name)) {
-                log_warning("state: ignoring %s, because it belongs to node %s", core->options.state_dir,
-                            s.node);
+                log_warning(
+                        "state: ignoring the saved state in %s, because it belongs to node %s and not to this node",
+                        core->options.state_dir, s.node);
                 return;
         }
         if (core->inherited.ledger->boot == 0)

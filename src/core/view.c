@@ -289,11 +289,13 @@ static void view_quorum(struct core *core, instant now, struct view *v)
         if (core->disk)
                 core_arbiter_disk_view(core, v->arbiter_text, sizeof(v->arbiter_text));
         if (odd)
-                text_copy(v->promise, sizeof(v->promise), "no split brain: a majority of the nodes decides");
+                text_copy(v->promise, sizeof(v->promise),
+                          "split brain cannot occur: groups run only on nodes that are part of a majority");
         else if (strong)
-                snprintf(v->promise, sizeof(v->promise),
-                         "no split brain: a majority of the nodes and the %s arbiter decides",
-                         arbiter_kind_name(core->config->arbiter.kind));
+                snprintf(
+                        v->promise, sizeof(v->promise),
+                        "split brain cannot occur: groups run only with a majority of the votes (each node and the %s arbiter have one vote)",
+                        arbiter_kind_name(core->config->arbiter.kind));
         else
                 text_copy(v->promise, sizeof(v->promise), VIEW_SPLIT_WARNING);
 }
@@ -348,15 +350,18 @@ static void view_timing(struct core *core, struct view *v)
         char h[SPAN_TEXT], d[SPAN_TEXT], file_h[SPAN_TEXT], file_d[SPAN_TEXT];
         bool differs =
                 !cluster_pace(core->brain).chosen && (t.heartbeat.us != heartbeat.us || t.dead.us != dead.us);
-        int n = snprintf(v->timing, sizeof(v->timing), "heartbeat %s, dead %s", span_format(t.heartbeat, h),
-                         span_format(t.dead, d));
 
         v->timing_pending = differs;
         if (differs)
-                snprintf(v->timing + n, sizeof(v->timing) - (size_t)n,
-                         "; the configured values (%s, %s) take effect when all nodes are online and "
-                         "have reloaded the file",
-                         span_format(heartbeat, file_h), span_format(dead, file_d));
+                text_format(
+                        v->timing, sizeof(v->timing),
+                        "heartbeat interval %s, failure timeout %s; the configured values (%s and %s) take effect when all nodes are online and "
+                        "have reloaded the file",
+                        duration_exact(t.heartbeat, h), duration_exact(t.dead, d),
+                        duration_exact(heartbeat, file_h), duration_exact(dead, file_d));
+        else /* Appears only in the JSON, where scripts compare it. */
+                text_format(v->timing, sizeof(v->timing), "heartbeat %s, dead %s",
+                            span_format(t.heartbeat, h), span_format(t.dead, d));
 }
 
 static void view_unavailable(const struct core *core, struct view *v)

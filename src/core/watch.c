@@ -144,7 +144,7 @@ static void put_record(struct watching *w, size_t i)
                 board_erase(w->board, w->key[i], wall_s());
         else if (board_put(w->board, w->key[i], BOARD_TARGET, bytes, n, wall_s()) == -ENOSPC)
                 log_warning(
-                        "watch: too many failed checks; some of the failures cannot be sent to the other nodes");
+                        "watch: too many checks have failed to fit in the state that the nodes share; the other nodes will not learn of some failures");
 }
 
 /* What the runner of a watch says of it as a whole: node text, up u16, down u16, unknown u16. */
@@ -301,7 +301,9 @@ void core_watch_heard(void *user, int node, const uint8_t *bytes, size_t n)
                 return;
         uint32_t before = board_seq(w->board);
         if (board_take(w->board, node, bytes, n, on_board, w) < 0)
-                log_debug("watch: received invalid alert state from %s", core->config->node[node].name);
+                log_debug(
+                        "watch: received invalid alert state (check failures and acknowledgments) from node %s",
+                        core->config->node[node].name);
         if (board_seq(w->board) != before)
                 changed(w);
 }
@@ -320,8 +322,10 @@ static void on_notice(void *user, const struct watch_notice *n)
         switch ((enum alert_on)n->on) {
         case ALERT_FAILING: text_format(text, sizeof(text), "for %s: %s", lasted, t->text); break;
         case ALERT_FLAPPING:
-                text_format(text, sizeof(text),
-                            "flapping; further alerts are suppressed until it is stable: %s", t->text);
+                text_format(
+                        text, sizeof(text),
+                        "flapping (changing state repeatedly); further alerts are suppressed until the state is stable: %s",
+                        t->text);
                 break;
         case ALERT_ACKNOWLEDGED:
                 m = watches_marked(w->watches, t, MARK_ACKNOWLEDGED, time.now);

@@ -204,7 +204,7 @@ static void enable(struct watching *w, const char *about, const char *who, struc
         }
         text_format(
                 text, sizeof(text),
-                "'%s' itself is not acknowledged, silenced or disabled; 'haven checks' shows which objects are",
+                "'%s' itself is not acknowledged, silenced or disabled, so nothing was changed; 'haven checks' shows the objects whose alerts are suppressed",
                 about);
         api_reply_send(reply, taken ? 0 : -ENOENT, taken ? "alerts are enabled again" : text);
 }

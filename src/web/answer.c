@@ -122,7 +122,8 @@ static enum MHD_Result answer_replica(struct web *w, struct visit *v, const char
 
 static enum MHD_Result no_such_path(const struct visit *v)
 {
-        return reply_line(v->connection, MHD_HTTP_NOT_FOUND, "there is no such path: see haven-web(5)");
+        return reply_line(v->connection, MHD_HTTP_NOT_FOUND,
+                          "there is no such path: see haven-web(5) for the available URLs");
 }
 
 static enum MHD_Result answer_group(struct web *w, struct visit *v, const char *path)
@@ -314,8 +315,9 @@ enum MHD_Result web_answer(struct web *w, struct visit *v, const char *url, cons
                 return reply_line(v->connection, MHD_HTTP_METHOD_NOT_ALLOWED,
                                   "method not allowed: this path is read-only");
         if (!host_is_ours(w, MHD_lookup_connection_value(v->connection, MHD_HEADER_KIND, "Host")))
-                return reply_line(v->connection, MHD_HTTP_MISDIRECTED_REQUEST,
-                                  "unknown host name; add it to 'hosts' in the web section of haven.conf");
+                return reply_line(
+                        v->connection, MHD_HTTP_MISDIRECTED_REQUEST,
+                        "unknown host name in the request; add that name to 'hosts' in the web section of haven.conf");
         if (post)
                 return control_answer(w, v, url);
         if (strcmp(url, "/me") == 0)

@@ -100,7 +100,7 @@ int main(int argc, char **argv)
                 return 1;
         int error = prepare(&s);
         if (error) {
-                log_error("web: cannot start: %s", strerror(-error));
+                log_error("web: cannot start the dashboard server: %s", strerror(-error));
                 return 1;
         }
         serve(&s, CORE_FD);

@@ -205,7 +205,7 @@ static void print_takeovers(const json_t *view, FILE *to)
         size_t i;
 
         begin(to, "takeover_seconds", "summary",
-              "Downtime of the group when it moved to this node, by failover (label value lost) or switchover (label value planned).");
+              "Downtime of the group when it moved to this node. The label value is 'lost' for a failover and 'planned' for a switchover.");
         json_array_foreach(json_object_get(view, "groups"), i, group)
         {
                 if (json_object_get(group, "everywhere"))
@@ -266,7 +266,8 @@ static void print_rest(const json_t *view, FILE *to)
         const json_t *one;
         size_t i;
 
-        begin(to, "watch_services", "gauge", "Number of services that the watch monitors, by state.");
+        begin(to, "watch_services", "gauge",
+              "Number of services that the 'watch' section monitors, by state.");
         json_array_foreach(json_object_get(view, "watches"), i, one)
         {
                 for (size_t s = 0; s < 3; s++)
@@ -315,7 +316,8 @@ static void print_directors(const json_t *directors, FILE *to)
         static const struct {
                 const char *name, *type, *help;
                 double (*value)(const json_t *service);
-        } rows[] = {{"virtual_up", "gauge", "Whether the virtual service has enough working servers.",
+        } rows[] = {{"virtual_up", "gauge",
+                     "Whether the virtual service has at least the required number of healthy real servers.",
                      virtual_up},
                     {"virtual_servers_working", "gauge",
                      "Number of healthy real servers of the virtual service.", virtual_working},

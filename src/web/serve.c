@@ -156,13 +156,13 @@ static void take_secret(struct server *s, const struct secret_news *news)
         s->met |= news->which == SECRET_USERS;
         if (news->which == SECRET_USERS && news->error == ENOENT) {
                 people_take(""); /* who deletes it wants nobody to have a login */
-                log_warning("web: %s is missing; all logins are disabled", path);
+                log_warning("web: the password file %s is missing; all logins are disabled", path);
         } else if (news->error) {
                 log_warning("web: cannot read %s: %s; its previous contents stay in effect", path,
                             strerror(news->error));
         } else if (news->which == SECRET_USERS) {
                 int count = people_take(news->text);
-                log_info("web: %s: users loaded: %d", path, count);
+                log_info("web: read the password file %s; users loaded: %d", path, count);
         } else {
                 free(*kept);
                 *kept = strdup(news->text);

@@ -36,9 +36,9 @@ static void give_up(int error)
                     "restarts",
                     path, strerror(error));
         if (file != -1 && (ftruncate(file, 0) == -1 || close(file) == -1))
-                log_error("web: cannot clear %s: %s; delete the file, because it may contain sessions "
-                          "that were logged out",
-                          path, strerror(errno));
+                log_error(
+                        "web: cannot clear %s: %s; delete the file, because it might still contain the sessions of users who have logged out",
+                        path, strerror(errno));
         file = -1;
 }
 

@@ -126,7 +126,7 @@ def test_an_address_that_a_stranger_has_is_refused_with_his_mac(cluster):
 
     wait_for(lambda: said(mac), 20, "an event with the stranger's MAC")
     # the nodes ask in turn, and none takes it for having it from the other, who had it not either
-    wait_for(lambda: said("alpha does not start it") > 1, 60, "alpha is refused again")
+    wait_for(lambda: said("alpha does not start the group") > 1, 60, "alpha is refused again")
     c.wait_status(lambda s: s["groups"][0]["code"] == "address-conflict", "the status to name the cause", names=["alpha"])
     assert not c.watcher.tenures("alpha", c.address) and not c.watcher.tenures("beta", c.address)
     stranger.run("ip", "addr", "del", c.address + "/24", "dev", "front")

@@ -99,7 +99,7 @@ def test_who_may_look_looks_and_who_may_order_is_on_record(cluster):
 
     assert "lab, as seen by alpha" in as_user(4321, 4321, "status").stdout
     refused = as_user(4321, 4321, "move", "web", "beta")
-    assert refused.returncode == 1 and "only root and the 'operators'" in refused.stderr, refused
+    assert refused.returncode == 1 and "only root and the users listed under 'operators'" in refused.stderr, refused
     refused = as_user(999, 999, "status")
     assert refused.returncode == 1 and "'viewers'" in refused.stderr, refused
     assert as_user(5555, 1234, "move", "web", "beta").returncode == 0

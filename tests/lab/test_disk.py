@@ -209,7 +209,7 @@ def test_a_node_is_replaced_beside_the_disk_while_the_other_runs_on(cluster, pro
     late.start()
     c["beta"].haven("reload")
     c.wait_status(lambda s: sorted(n["name"] for n in s["nodes"] if n["state"] == "online") == ["alpha", "beta"]
-                  and s["quorum"]["survives"].startswith("one more"), "alpha in gamma's place")
+                  and s["quorum"]["survives"].startswith("can tolerate 1 more"), "alpha in gamma's place")
     assert client.noticed(before, c.wait_quiet(client, 0.3)) == []
     c.lab.cut_pair(c.machine("alpha"), c.machine("beta"))
     past(now(), UNDECIDED)

@@ -37,7 +37,7 @@ def etcd(lab):
 def start(cluster, etcd):
     c = cluster(arbiter=etcd.arbiter(), timing={"heartbeat": "100ms", "dead": "%ds" % DEAD})
     c.start()
-    c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "all votes are there")
+    c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "all votes are there")
     return c
 
 
@@ -73,7 +73,7 @@ def test_a_dead_node_is_replaced_and_a_lost_etcd_is_missed_by_nobody(cluster, et
     c.wait_status(lambda s: "next failure" in s["quorum"]["survives"], "etcd is missed in the status", timeout=10)
     assert c.watcher.none_held(c.address, begin, now()) == 0
     etcd.start()
-    c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "etcd is back")
+    c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "etcd is back")
     cut = c.power_cut("alpha")
     c.watcher.wait_holder(c.address, "beta", 6)
     assert c.watcher.taken(c.address, "beta", cut) < DEAD + TAKEN_WITHIN
@@ -91,7 +91,7 @@ def test_a_key_that_was_deleted_is_no_vote_until_a_leader_writes_it_anew(cluster
     wait_for(lambda: c.watcher.holders(c.address) == [], 6, "beta alone lets go")
     wait_for(lambda: "lost its state" in c["beta"].status()["quorum"]["survives"], 6, "the status says so")
     c.power_on("alpha")
-    c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "the key is there again")
+    c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "the key is there again")
 
 
 def says_why(node, core):
@@ -110,7 +110,7 @@ def test_an_older_copy_of_the_key_is_noticed_and_is_no_vote(cluster, etcd):
     wait_for(lambda: c.watcher.holders(c.address) == [], 6, "beta alone lets go")
     wait_for(lambda: says_why(c["beta"], core), 6, "the status says why")
     c.power_on("alpha")
-    c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "a leader has written it anew")
+    c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "a leader has written it anew")
     c.wait_well()
 
 
@@ -133,7 +133,7 @@ def test_a_node_that_is_away_for_long_does_not_fill_the_store(cluster, lab):
     etcd.start("--quota-backend-bytes", "2000000")
     c = cluster(arbiter=etcd.arbiter(), timing={"heartbeat": "20ms", "dead": "5s"})
     c.start()
-    c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "all votes are there")
+    c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "all votes are there")
 
     def quiet():
         return "kvs" not in etcd.ask("range")
@@ -177,7 +177,7 @@ def test_another_core_leads_again_when_a_full_store_has_room(cluster, lab):
     etcd.start("--quota-backend-bytes", "2000000")
     c = cluster(arbiter=etcd.arbiter(), timing={"heartbeat": "20ms", "dead": "%ds" % DEAD})
     c.start()
-    c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "all votes are there")
+    c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "all votes are there")
     c.power_cut("beta")
     wait_for(lambda: "kvs" not in etcd.ask("range"), 120, "alpha to renew without writing")
     fill(etcd)
@@ -202,7 +202,7 @@ def test_another_core_leads_again_when_a_full_store_has_room(cluster, lab):
 def test_after_quiet_renewals_the_key_is_as_ever(cluster, etcd):
     c = cluster(arbiter=etcd.arbiter(), timing={"heartbeat": "20ms", "dead": "%ds" % DEAD})
     c.start()
-    c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "all votes are there")
+    c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "all votes are there")
     c.power_cut("beta")
     wait_for(lambda: "kvs" not in etcd.ask("range"), 120, "alpha to renew without writing")
     # dead in the meantime, and alone again: nobody else has its vote

@@ -103,7 +103,7 @@ def test_the_vote_on_a_disk_outlives_the_key(cluster):
     keys = with_keys(c)
     run(haven_program(), "disk", "init", path, "-c", c.config_path("alpha"))
     c.start()
-    c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "all votes are there")
+    c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "all votes are there")
     # both have written on it
     for dead, other in (("alpha", "beta"), ("beta", "alpha")):
         c.power_cut(dead)
@@ -131,13 +131,13 @@ def test_a_witness_follows_by_a_restart(cluster, lab):
     witness.serve("lab", keys.give("witness", 1))
     witness.start()
     c.start()
-    c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "all votes are there")
+    c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "all votes are there")
 
     def restart(numbers):
         keys.give("witness", *numbers)
         witness.kill()
         witness.start()
-        c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "it answers")
+        c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "it answers")
 
     begin = now()
     for numbers in STEPS:
@@ -146,7 +146,7 @@ def test_a_witness_follows_by_a_restart(cluster, lab):
         for name, node in c.nodes.items():
             keys.give(name, *numbers)
             node.haven("reload")
-        c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "all votes are there")
+        c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "all votes are there")
         if numbers != (1, 2):
             restart(numbers)
     nothing_was_lost(c, begin)

@@ -54,10 +54,11 @@ def test_a_change_waits_for_a_node_that_is_not_there(pair):
     c["beta"].stop()
     c.reconfigure(with_timing(c.text, "100ms", "1s"))
     c["alpha"].haven("reload")
-    wait_for(lambda: any("beta" == e["subject"] and "cannot change heartbeat and dead yet, because the node is offline" in e["text"]
+    wait_for(lambda: any("beta" == e["subject"] and "cannot change the heartbeat timing (settings 'heartbeat' and 'dead') yet, because the node is offline" in e["text"]
                          for e in c["alpha"].events()), 10, "what it waits for")
     status = c["alpha"].haven("status").stdout
-    assert "heartbeat 100ms, dead 500ms; the configured values (100ms, 1s) take effect when all nodes are online" in status
+    assert ("heartbeat interval 100 ms, failure timeout 500 ms; "
+            "the configured values (100 ms and 1 s) take effect when all nodes are online") in status
     c["beta"].start()
     wait_timing(c, "heartbeat 100ms, dead 1s")
 
@@ -171,7 +172,7 @@ def test_a_node_is_added_and_one_is_taken_out_while_everything_runs(cluster, pro
     # back with its old file it has no part in anything, and says what may be
     c.nodes[gone.name] = gone
     gone.start()
-    wait_for(lambda: "their configuration lists this node" in gone.haven("status", check=False).stdout, 20,
+    wait_for(lambda: "list this node in their configuration" in gone.haven("status", check=False).stdout, 20,
              lambda: "what became of it: " + gone.haven("status", check=False).stdout)
     assert not gone.status()["quorum"]["held"]
     gone.stop()
@@ -192,7 +193,7 @@ def test_a_machine_of_the_same_name_with_a_new_disk_takes_the_place_of_the_old_o
     before = now()
     shutil.rmtree(c[old].state_dir)
     c.power_on(old)  # without a state: 'haven init' would make a second voter of the name
-    wait_for(lambda: told(c, old, "readmitted"), 20, "that it is taken in again")
+    wait_for(lambda: told(c, old, "right to vote was restored"), 20, "that it is taken in again")
     c.wait_well()
     assert c.watcher.both_held(c.address, begin, now()) == 0
     assert client.outage(before, now()) < 5  # its groups may come back to it, in order

@@ -39,7 +39,7 @@ def test_a_moved_group_stays_until_clear(pair):
     start = now()
     wait_for(lambda: now() > start + 1.5, 5, "time to pass in which it could fail back")
     c.wait_group("web", "beta")
-    assert c.haven("clear", "web").stdout == "done: web may run on all its nodes again and moves to its preferred node\n"
+    assert c.haven("clear", "web").stdout == "done: the failure records are cleared, so web can run on all its nodes again and moves to its preferred node\n"
     c.wait_group("web", "alpha")
 
 
@@ -54,14 +54,14 @@ def test_what_survives_counts_who_may_go_on(pair):
     c = pair()
 
     def wait_survives(text, stops):
-        c.wait_status(lambda s: s["quorum"]["survives"] == "one more node may fail" and s["quorum"]["stops"] == stops, text)
+        c.wait_status(lambda s: s["quorum"]["survives"] == "can tolerate 1 more node failure" and s["quorum"]["stops"] == stops, text)
         wait_for(lambda: "\n  tolerance    %s\n" % text in c["alpha"].haven("status").stdout, 30, text)
 
-    wait_survives("one more node may fail", "")
+    wait_survives("can tolerate 1 more node failure", "")
     c.haven("standby", "beta")
-    wait_survives("one more node may fail; but if alpha fails, web stops", "if alpha fails, web stops")
+    wait_survives("can tolerate 1 more node failure; but if alpha fails, web stops", "if alpha fails, web stops")
     c.haven("online", "beta")
-    wait_survives("one more node may fail", "")
+    wait_survives("can tolerate 1 more node failure", "")
 
 
 def test_a_move_to_a_node_that_dies_on_the_way_has_failed(cluster):
@@ -456,7 +456,7 @@ def test_a_group_that_vanished_from_the_file_runs_on_until_it_is_stopped(pair):
     c.wait_group("mail", "beta")
     c.configure("beta", short)
     c["beta"].kill("core")
-    wait_for(lambda: "lacks a group that runs on this node" in c.haven("events", node="beta", check=False).stdout, 10, "it is told")
+    wait_for(lambda: "removes a running group" in c.haven("events", node="beta", check=False).stdout, 10, "it is told")
     c.wait_group("mail", "beta")
     c.haven("stop", "mail")
     wait_for(lambda: not c.machine("beta").holds(SECOND), 10, "beta lets go of its address")

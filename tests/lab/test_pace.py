@@ -21,7 +21,7 @@ def late(c, name, seconds):
 def test_what_comes_late_makes_dead_longer(pair):
     c = pair(timing=AUTO)
     said = c["alpha"].haven("status").stdout
-    assert "  timing       heartbeat 100ms, dead " in said, said  # 500ms, but on a computer that held them up already
+    assert "  timing       heartbeat interval 100 ms, failure timeout " in said, said  # 500 ms, unless the machine has delayed them
     assert "the configured values" not in said
 
     def is_longer():
@@ -40,7 +40,7 @@ def test_what_comes_late_makes_dead_longer(pair):
         node.haven("reload")
     wait_for(lambda: {s.get("dead_us") for s in speeds(c).values()} == {500000}, 15, lambda: "500 ms; now: %s" % speeds(c))
     assert not speeds(c)["beta"]["chosen"]
-    assert "heartbeat 100ms, dead 500ms (as configured)" in c["beta"].haven("status").stdout
+    assert "heartbeat interval 100 ms, failure timeout 500 ms (as configured)" in c["beta"].haven("status").stdout
 
 
 def test_a_new_cluster_whose_file_names_no_times_finds_them(pair):
@@ -79,4 +79,4 @@ def test_a_cluster_that_was_founded_with_times_does_not_begin_by_itself(pair):
     for node in c.nodes.values():
         node.haven("reload")
     wait_for(lambda: {s.get("dead_us") for s in speeds(c).values()} == {500000}, 15, lambda: "500 ms; now: %s" % speeds(c))
-    assert "heartbeat 100ms, dead 500ms (as configured)" in c["beta"].haven("status").stdout
+    assert "heartbeat interval 100 ms, failure timeout 500 ms (as configured)" in c["beta"].haven("status").stdout

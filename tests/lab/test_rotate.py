@@ -92,14 +92,14 @@ def test_a_witness_that_has_only_the_old_key_has_its_vote(cluster, lab):
     witness.serve("lab", c.key_path + ".witness")
     witness.start()
     c.start()
-    c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "all votes are there")
+    c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "all votes are there")
     for _ in range(2):
         run(haven_program(), "keygen", "--rotate", path["alpha"])
     shutil.copy2(path["alpha"], path["beta"])
     for name in ("alpha", "beta"):
         assert "now encrypting with key 2;" in c[name].haven("reload").stdout
     pass_time(2)
-    c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "all votes are there")
+    c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "all votes are there")
     owner = c.owner()
     other = next(n for n in c.nodes if n != owner)
     c.power_cut(owner)

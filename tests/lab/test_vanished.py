@@ -26,7 +26,7 @@ def test_a_core_that_dies_goes_on_with_what_its_file_no_longer_names(cluster):
     wait_for(lambda: state().get("local") == "started", 10, "the group that runs everywhere is started")
     c.configure("alpha", re.sub(r"(?ms)^group local {.*?^}\n", "", c.text))
     node.kill("core")
-    wait_for(lambda: "lacks a group that runs on this node" in node.haven("events", check=False).stdout, 10, "it is told")
+    wait_for(lambda: "removes a running group" in node.haven("events", check=False).stdout, 10, "it is told")
     wait_for(lambda: state().get("local") == "started", 10, "the next core has it")
     node.haven("stop", "local")
     wait_for(lambda: state().get("local") == "stopped", 10, "it can be stopped")

@@ -26,7 +26,7 @@ def witnessed(cluster, lab):
         witness.start()
         c.start()
         witness.wait_state("lab", "voter")
-        c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "all votes are there")
+        c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "all votes are there")
         return c
 
     return make
@@ -73,7 +73,7 @@ def test_a_dead_node_is_replaced_and_a_lost_witness_is_missed_by_nobody(witnesse
                   and s["quorum"]["arbiter_code"] == "arbiter-unreachable", "the witness is missed in the status", timeout=10)
     assert c.watcher.none_held(c.address, start, now()) == 0
     c.witness.start()
-    c.wait_status(lambda s: s["quorum"]["survives"].startswith("one more"), "the witness is back")
+    c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "the witness is back")
     cut = c.power_cut("alpha")
     c.watcher.wait_holder(c.address, "beta", 5)
     assert c.watcher.taken(c.address, "beta", cut) < TAKEN_WITHIN

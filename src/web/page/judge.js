@@ -7,8 +7,8 @@ import { list, suppression } from "/page/words.js";
 const FAILURE_CODES = ["start-failed", "run-failed"];
 /* The codes of a group that is stopped on purpose. */
 const INTENDED_CODES = ["stopped-by-operator", "dependency-stopped"];
-const LINKS = { "down": "is down", "late": "is late", "one-way-in": "is one-way: the node does not receive heartbeats",
-                "one-way-out": "is one-way: no heartbeats arrive from the node" };
+const LINKS = { "down": "is down", "late": "has delayed heartbeats", "one-way-in": "is one-way: that node does not receive this node's heartbeats",
+                "one-way-out": "is one-way: no heartbeats arrive from that node" };
 
 function judgeNode(n, found) {
     const at = `#node/${n.name}`;

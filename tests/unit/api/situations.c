@@ -148,7 +148,7 @@ void situation_links(struct view *v)
         SET(v->strength, "strong");
         SET(v->arbiter_text, "");
         SET(v->promise, "no group ever runs on two nodes");
-        SET(v->survives, "one more node may fail");
+        SET(v->survives, "can tolerate 1 more node failure");
         SET(v->stops, "if alpha fails, web stops");
         v->maintenance = true;
         SET(v->maintenance_text, "kernel update, 1h 20m more");

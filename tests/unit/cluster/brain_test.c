@@ -532,7 +532,8 @@ static void an_explanation_parts_the_state_from_its_reason(void **state)
         char text[1024];
 
         cluster_explain(b->c, 0, b->now, text, sizeof(text));
-        assert_non_null(strstr(text, "group web: stopped, no leader has assigned it to a node yet\n"));
+        assert_non_null(
+                strstr(text, "group web: stopped, no cluster leader has assigned the group to a node yet\n"));
         bench_free(b);
 }
 
