@@ -155,7 +155,7 @@ service further, check the line *gate* in *haven status*. For the behavior witho
 
 *havend* runs with any *RLIMIT_MEMLOCK*, with read-only cgroups and _/proc/sys_, and without the optional capabilities below.
 At startup it logs one warning for each protection or feature that is unavailable, with the cause and the remedy.
-*haven status* lists their names in the line *unavailable*, and *haven status --json* includes the full text.
+*haven status* lists their names in the line *privileges*, and *haven status --json* includes the full text.
 
 The container must be on the network of the virtual IPs: use the host's network, or a bridged or macvlan interface. Keep
 _/var/lib/haven_ on a persistent volume. For Docker, add CAP_NET_ADMIN to the default set; for Podman, also add CAP_NET_RAW.

@@ -6,6 +6,7 @@
  *
  * A unit that systemd or a person restarts has not failed at once: it has start-timeout to be up again, and
  * is that when it stays up for a while. */
+#include "base/duration.h"
 #include "base/text.h"
 #include "resource/bus.h"
 #include "resource/kind.h"
@@ -405,7 +406,7 @@ static bool spell_is_over(struct service *s)
         char time[SPAN_TEXT], why[sizeof(r->text)];
 
         if (s->up) {
-                span_format(span_between(s->fell, instant_now()), time);
+                duration_readable(span_between(s->fell, instant_now()), time);
                 s->fell = INSTANT_LONG_AGO;
                 r->text[0] = '\0';
                 resource_say(
@@ -420,7 +421,7 @@ static bool spell_is_over(struct service *s)
         else
                 resource_say(r, RESOURCE_EV_FAILED,
                              "is down: %s and has not stayed active since it went down %s ago", why,
-                             span_format(span_between(s->fell, instant_now()), time));
+                             duration_readable(span_between(s->fell, instant_now()), time));
         return true;
 }
 

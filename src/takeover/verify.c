@@ -3,6 +3,7 @@
  * A neighbour that is asked in the name of the address must note our MAC for it before it answers (RFC 826,
  * RFC 4861 7.2.3), and its answer comes to us because it did. */
 
+#include "base/duration.h"
 #include "base/text.h"
 #include "takeover/address.h"
 
@@ -107,7 +108,7 @@ void verify_proven(struct address *a, const struct ip *by, instant now)
         address_due(a, DUE_ASK, INSTANT_NEVER);
         address_due(a, DUE_ALARM, INSTANT_NEVER);
         address_set_state(a, ADDRESS_VERIFIED, "verified by %s after %s", ip_format(by, ip),
-                          span_format(taken, time));
+                          duration_readable(taken, time));
         if (a->silent || a->due[DUE_ANNOUNCE].us == INSTANT_NEVER.us) {
                 address_due(a, DUE_ANNOUNCE, INSTANT_NEVER);
                 wire_listen(a->wire, WIRE_CLAIMS);
