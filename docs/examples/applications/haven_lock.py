@@ -1,13 +1,13 @@
 #!/usr/bin/python3
-"""A lock that one program has in the whole cluster.
+"""A cluster-wide lock, which only one program can hold at a time.
 
-    with Lock("reports") as lock:               # waits until it is ours
+    with Lock("reports") as lock:               # waits until the lock is acquired
         for piece in pieces:
-            if not lock.token():                # before each piece: it may be over
+            if not lock.token():                # check before each piece: the lock might have been lost
                 break
-            store(piece, lock.token())          # and the store refuses a token lower than one that it has seen
+            store(piece, lock.token())          # the store must reject a token that is lower than an earlier one
 
-Needs libhaven.so.1. As a program it works as long as it has the lock that is named: haven_lock.py reports"""
+Requires libhaven.so.1. When run as a program, this file works while it holds the named lock: haven_lock.py reports"""
 import ctypes
 import errno
 import select
@@ -28,7 +28,7 @@ AWAY, STARTING, ACTIVE, LEAVING = range(4)
 
 
 class Lock:
-    """Asks from the start; fileno() is readable when something has changed, for a loop of your own."""
+    """A named lock. In your own event loop, poll fileno(): it becomes readable when the state has changed."""
 
     def __init__(self, name: str, grace: float = 10) -> None:
         self.name, self.grace, self.role = name.encode(), int(grace * 1000), Role()
@@ -44,7 +44,7 @@ class Lock:
         return int(self.lib.haven_fd(self.haven))
 
     def look(self) -> int:
-        """Its state; never waits."""
+        """Requests the lock and returns its state, without waiting."""
         event = ctypes.create_string_buffer(256)
         while self.lib.haven_next(self.haven, event) > 0:
             pass
@@ -56,11 +56,11 @@ class Lock:
         return int(self.role.state)
 
     def token(self) -> int:
-        """0: it is not ours, or not any more: end the work, and release()."""
+        """Returns the fencing token, or 0 if the lock is not held. After 0, stop working and call release()."""
         return int(self.role.token) if self.look() == ACTIVE else 0
 
     def wait(self, timeout: Optional[float] = None) -> int:
-        """Until it is ours: its token. 0: not within this time."""
+        """Waits for the lock and returns its fencing token, or 0 if the timeout expires first."""
         end = None if timeout is None else time.monotonic() + timeout
         while not self.token():
             if self.role.state in (AWAY, LEAVING):
@@ -73,7 +73,7 @@ class Lock:
         return int(self.role.token)
 
     def release(self) -> None:
-        """Gives it back. The next look(), token() or wait() asks anew."""
+        """Releases the lock. The next look(), token() or wait() requests it again."""
         self.lib.haven_unlock(self.haven, self.name)
 
     def __enter__(self) -> "Lock":

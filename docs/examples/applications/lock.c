@@ -1,4 +1,4 @@
-/* Works while it has a lock that one program has in the whole cluster, and stores its token with each result.
+/* A worker that runs while it holds a cluster-wide lock, and prints the fencing token with each result.
  *
  *     cc lock.c -o lock $(pkg-config --cflags --libs libhaven) && ./lock reports */
 #include <errno.h>
@@ -14,7 +14,7 @@ int main(int argc, char **argv)
 
         if (argc != 2 || haven_open(NULL, &haven) != 0)
                 return 1;
-        struct pollfd wake = {.fd = haven_fd(haven), .events = POLLIN}; /* beside your own descriptors */
+        struct pollfd wake = {.fd = haven_fd(haven), .events = POLLIN}; /* poll it with your own fds */
         for (;;) {
                 while (haven_next(haven, &event) > 0)
                         continue;
@@ -29,7 +29,7 @@ int main(int argc, char **argv)
                         printf("working, token %llu\n", (unsigned long long)role.token);
                 fflush(stdout);
                 if (role.state == HAVEN_LEAVING || role.state == HAVEN_AWAY)
-                        haven_unlock(haven, argv[1]); /* and asks again in the next turn */
+                        haven_unlock(haven, argv[1]); /* the next iteration requests it again */
                 else
                         poll(&wake, 1, role.state == HAVEN_ACTIVE ? 20 : -1);
         }

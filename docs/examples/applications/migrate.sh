@@ -1,5 +1,6 @@
 #!/bin/sh
-# Changes a schema once, whoever of all nodes comes first: the others wait, and find it done. The same on every node.
+# Applies a schema change exactly once. Run this script on every node. The node that gets the lock first applies the
+# change. The other nodes wait for the lock, and then find that the change has been applied.
 #
 #     haven lock --wait 10m schema -- ./migrate.sh
 set -e

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Works as long as the group runs on this node: worker.py shop"""
+"""A worker that runs while its group runs on this node. Usage: worker.py shop"""
 import ctypes
 import select
 import sys

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Works while the group runs on this node. `haven run` starts it there, and ends it before the group leaves:
+# A worker that runs while its group runs on this node. `haven run` starts the worker when the group starts, and stops
+# the worker before the group moves to another node:
 #
 #     haven run --wait shop -- ./worker.sh
 trap 'echo "the group leaves"; exit 0' TERM

@@ -25,7 +25,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: haven, group: web}
             exp_annotations:
-              summary: "Group web runs on more than one node: a network split, and an arbiter that admits it"
+              summary: "Group web runs on more than one node (split brain); check the network between the nodes"
 
   - name: a group that runs nowhere, by the word of those who have a quorum
     interval: 1m
@@ -42,7 +42,7 @@ tests:
         alertname: HavenGroupNotStarted
         exp_alerts:
           - exp_labels: {severity: critical, job: haven, group: web}
-            exp_annotations: {summary: "Group web runs nowhere: haven explain web"}
+            exp_annotations: {summary: "Group web is not running on any node; run 'haven explain web' to see why"}
 
   - name: one link of two is down; the links of a node that is off are no news
     interval: 1m
@@ -57,7 +57,7 @@ tests:
         alertname: HavenLinkDown
         exp_alerts:
           - exp_labels: {severity: warning, job: haven, instance: alpha, peer: beta, link: "2"}
-            exp_annotations: {summary: "alpha does not hear beta on 2; another link still works"}
+            exp_annotations: {summary: "alpha has lost contact with beta on link 2; another link still works"}
 
   - name: five moves within an hour
     interval: 5m
@@ -69,4 +69,4 @@ tests:
         alertname: HavenMovesOften
         exp_alerts:
           - exp_labels: {severity: warning, job: haven, group: web}
-            exp_annotations: {summary: "web has moved 6 times within an hour"}
+            exp_annotations: {summary: "Group web has moved 6 times within an hour"}
