@@ -11,83 +11,93 @@ This page describes how a failure becomes a notification, and then lists the set
 
 # SERVICE STATES
 
-A watched service has a separate state on each host. The service is *down* when any of its health checks is down, and *up* when all of them
-are up. In any other case, the service keeps its previous state. A service that has not been checked is *unknown*.
+A watched service has a separate state on each host. The service is *down* when any of its health checks is down, and *up* when all of its
+checks are up. If no check is down but some check has no result, the service keeps its previous state. A service that has not been checked
+is *unknown*.
 
-When a node takes over a watch, that node shows each service as unknown until its own checks find the service up. A service that was down
-stays down, with its original failure time, until it is found to be up.
+One node runs the checks of a *watch* section. When another node takes over these checks, the new node shows each service as unknown until
+it has found the service to be up. The exception is a service that was already down: it stays down, with its original failure time, until
+the new node finds it to be up.
 
-A service that was up also becomes *unknown* when a check cannot be performed several times in a row. The check's *fall* setting gives the
-number of times. This happens, for example, when a plugin returns UNKNOWN or has been uninstalled, or when a certificate file is unreadable.
-haven sends a notification in this case, because a failure of the service would now go unnoticed.
+A service that was up also becomes *unknown* when one of its checks cannot be performed for as many consecutive probes as the check's *fall*
+setting specifies. A check cannot be performed, for example, when a plugin returns UNKNOWN or has been uninstalled, or when a certificate
+file is unreadable. haven sends a notification when a service becomes unknown, because a failure of the service would now go unnoticed.
 
 # WHEN NOTIFICATIONS ARE SENT
 
 An alert sends one *down* notification for the failure of a watched service, as soon as all of these conditions hold:
 
 - The failure has lasted as long as the alert's *after* and *unacknowledged* settings require.
-- The current time is within a *period* of the service and within a *period* of the alert.
+- The current time is within the reporting hours (the *period* setting) of both the service and the alert.
 - No dependency of the service (see the *depends* setting) is failing.
-- The service is neither silenced nor disabled, and nobody has acknowledged the failure.
-- The service is not *flapping*.
+- Alerts for the service are not suppressed by *haven silence* or *haven disable*, and nobody has acknowledged the failure.
+- The service is not flapping, that is, changing state repeatedly (see the *flapping* setting).
 
-The failure of a dependency may be detected later than the failure of the service. The notification is therefore delayed for as long as the
-slowest check of the dependencies needs to detect a failure. When a dependency recovers, the notification is delayed for as long as the
-checks of the dependent service need to find that service up. If the watch moves to another node during either delay, the delay starts again
-on the new node.
+When a dependency such as a router fails, haven might detect the failure of the dependent service first. To avoid a false alert, haven
+delays the notification for a service that has dependencies. The delay is the time that the slowest check of the dependencies needs to
+detect a failure. There is a second delay after a dependency has recovered: haven gives the checks of the dependent service enough time to
+find that service up again before it reports a failure. If another node takes over the checks during either delay, the delay starts again on
+the new node.
 
-After *down*, the alert sends these notifications:
+After a *down* notification, the alert can send these follow-up notifications:
 
 - *failing*, as a reminder at the interval given by the *every* setting, until the failure is acknowledged.
 - *acknowledged*, when an operator acknowledges the failure.
-- *up*, when the service recovers, provided that the alert reported the failure and its *on* setting includes *up*. Periods, dependencies,
-  silencing, disabling and acknowledgements do not suppress this notification.
+- *up*, when the service recovers, provided that this alert reported the failure and that the alert's *on* setting includes *up*. The *up*
+  notification is sent even outside the reporting hours, while a dependency is failing, and if the service is silenced, disabled or
+  acknowledged.
 
-A service that becomes unknown causes an *unknown* notification under the same rules. An *up* or *down* notification follows when the
-service can be checked again.
+A service that becomes unknown causes an *unknown* notification, under the same conditions as a *down* notification. An *up* or *down*
+notification follows when the service can be checked again.
 
-Events of nodes and groups are reported when they occur: *down*, *up*, *moved*, *split*, *blocked*, *fenced* and *quorum*. An alert that
-sets *unacknowledged* does not report these events.
+The conditions above apply only to watched services. Events that concern the cluster's own nodes and groups are reported as soon as they
+occur. Their notification types are *down*, *up*, *moved*, *split*, *blocked*, *fenced* and *quorum*. An escalation alert (an alert with the
+*unacknowledged* setting) does not report node and group events.
 
 # BATCHING AND RATE LIMITS
 
-One mail or webhook request contains all notifications that arrive within the batching window (the *gather* setting). A failed network
-switch therefore causes one message, even if no *depends* setting describes the dependency. Programs are called once for each notification,
-and the system log receives one entry for each notification.
+One mail or webhook request contains all notifications that arrive within the batching window (the *gather* setting). If a network switch
+fails and many hosts become unreachable, you therefore receive one message, even without a *depends* setting. Other alert types do not
+batch: an alert program is called once for each notification, and the system log receives one entry for each notification.
 
 When an alert has sent as many messages as its rate limit (the *most* setting) allows, further notifications wait and are then combined into
-one message. Informational notifications (*up*, *moved* and *acknowledged*) may use only three quarters of the limit, and failures are sent
-first. As a result, the many notifications at the startup of a large cluster cannot delay the report of a later failure.
+one message. Informational notifications (*up*, *moved* and *acknowledged*) can use at most three quarters of the messages that the limit
+allows. The remaining quarter is reserved for failures, which are also sent first. As a result, the many notifications at the startup of a
+large cluster cannot delay the report of a later failure.
 
 # DELIVERY, RETRIES AND FAILOVER
 
-A pending notification is written to disk and replicated to the other nodes with the next heartbeats. It is not replicated over serial or
-disk links. The cluster leader delivers the notification and then informs the other nodes.
+A pending notification is written to disk and replicated to the other nodes with the next heartbeats. Heartbeats on serial links and disk
+links do not carry notifications. The cluster leader delivers the notification and then tells the other nodes that it was delivered.
 
-If delivery fails, for example because the mail server is down or the program fails, the current leader retries. The delay starts at one
-second and doubles up to 15 minutes. *haven status* shows what is pending and why.
+If delivery fails, for example because the mail server is down or the program fails, the current leader retries. The delay between attempts
+starts at one second and doubles after each attempt, up to 15 minutes. *haven status* shows the undelivered notifications and the reason for
+the delay.
 
-A new leader waits at least one second, so that the previous leader can report what it has delivered. A node that has seen no leader for ten
-seconds delivers those pending notifications that exist only on that node.
+A newly elected leader waits at least one second before it delivers notifications, so that the previous leader can report which ones it has
+already delivered. If a node has had no leader for ten seconds, the node itself delivers the pending notifications that it has not
+replicated to any other node.
 
-A message that is rejected permanently is not sent again in the same form. A permanent rejection is a 5xx reply from a mail server after the
-message body, or a 4xx status from a webhook that concerns the message itself. haven sends the other notifications without the rejected one,
-and then sends the rejected notification separately, without its text.
+If the receiving server permanently rejects a message, haven does not send the same message again. A permanent rejection is either a 5xx
+reply that a mail server gives after receiving the message body, or a 4xx status with which a webhook objects to the content of the message.
+If the message combined several notifications, haven resends them without the notification that caused the rejection. haven then sends that
+notification separately, and omits its descriptive text.
 
 If a mail server temporarily rejects one recipient, for example because the mailbox is full, the other recipients still receive the mail.
-haven retries that recipient separately for five days. Both kinds of rejection appear in the log and as events.
+haven retries that recipient separately for five days. Permanent and temporary rejections both appear in the log and as events.
 
-A duplicate is possible if the leader fails after the mail server has accepted a mail but before the other nodes are informed. This window
-is about one heartbeat interval long. The next leader then sends the mail again with the same Message-ID. Programs can recognize a duplicate
-by *HAVEN_ID*.
+A mail can be delivered twice if the leader fails after the mail server has accepted the mail, but before the leader has informed the other
+nodes. The time between these two steps is about one heartbeat interval. The next leader then sends the mail again with the same Message-ID.
+An alert program can recognize a duplicate because the variable *HAVEN_ID* has the same value in both calls.
 
-After a failover, counters and timers continue where the previous node left off, based on the clocks of both nodes. This applies to the
-count of consecutive failures (the *after* setting), the reminder interval (*every*), the rate limit (*most*), and the count of state
-changes (*flapping*).
+When another node takes over monitoring, its counters and timers continue from the values that they had on the previous node. The timers are
+carried over as clock times, so they are only as accurate as the clocks of the two nodes. The following are carried over: the count of
+consecutive failures (the *after* setting), the reminder interval (*every*), the rate limit (*most*), and the count of state changes
+(*flapping*).
 
-At most 512 notifications can be pending. When the queue is full, each new notification causes a queued notification to be dropped. Retries
-for a single recipient are dropped first, then the oldest informational notifications, then the oldest failures. Each drop is logged, and
-*HAVEN_DROPPED* gives the number of dropped notifications.
+At most 512 notifications can be pending. When the queue is full, each new notification causes a queued notification to be dropped. haven
+first drops retries for a single mail recipient, then the oldest informational notifications, and then the oldest failure notifications.
+Each dropped notification is logged, and alert programs receive the number of dropped notifications in the variable *HAVEN_DROPPED*.
 
 # JSON
 
@@ -100,10 +110,11 @@ A webhook with *style* = haven receives this object:
 
 - _id_ identifies the message and stays the same when delivery is retried.
 - _alert_ is the notification type, one of the values of the alert's *on* setting.
-- _subject_ is a node, a group, or WATCH:SERVICE@HOST. In the last case, _watch_, _service_ and _host_ contain the three parts.
-- _node_ is the node that observed the event, and _time_ is when it did so, in UTC.
+- _subject_ is a node, a group, or WATCH:SERVICE@HOST. For a watched service, the members _watch_, _service_ and _host_ also contain the
+  three parts of the subject separately.
+- _node_ is the node that observed the event, and _time_ is the time of the event, in UTC.
 
-A response status of 200 to 299 counts as successful delivery.
+The delivery is successful if the webhook responds with an HTTP status from 200 to 299.
 
 # SETTINGS
 
@@ -111,47 +122,50 @@ These sections are written in *haven.conf*(5).
 
 ## watch
 
-Defines hosts to monitor. They need not belong to the cluster. One node runs the checks. When another node takes over, it continues with the
-same state: which services have failed and since when, who acknowledged the failures, and which notifications were sent. *haven checks*
-lists all watched services. See also *WHEN NOTIFICATIONS ARE SENT*.
+Defines hosts to monitor. The hosts do not have to be cluster nodes. One cluster node runs the checks. When another node takes over the
+checks, it keeps the monitoring state: which services have failed and since when, who acknowledged the failures, and which notifications
+were sent. *haven checks* lists all watched services. See also *WHEN NOTIFICATIONS ARE SENT*.
 
 *hosts* = _LIST_
-	Hosts to monitor. Each service is checked on each host. A host is given by its IP address. A host name is allowed if the checks accept
-	names, as the *url* setting of an HTTP check does. Required.
+	Hosts to monitor. Each service is checked on each host. A host is given by its IP address. You can use a host name instead if all checks
+	of the watch accept host names, as an HTTP check does in its *url* setting. Required.
 
 *on* = _PLACE_
 	Node that runs the checks: *leader* for the cluster leader, or *"group NAME"* for the node that runs that group. Default: leader.
 
 *depends* = _LIST_
 	Services that must work for these hosts to be reachable, such as a router, each written as _WATCH_:_SERVICE_ or
-	_WATCH_:_SERVICE_@_HOST_. Failures in this watch are not reported while a dependency is failing. A dependency is failing if it is down
-	on all of its hosts (or on the named host), or if one of its own dependencies is failing. Default: none.
+	_WATCH_:_SERVICE_@_HOST_. Failures in this watch are not reported while a dependency is failing. A dependency written with @_HOST_ is
+	failing if the service is down on that host. A dependency without a host is failing if the service is down on all of its hosts. A
+	dependency is also failing if one of its own dependencies is failing. Default: none.
 
 ## watch service
 
 A *service* section in a watch defines one service that each host provides. The service is *down* when any of its checks is down.
 
-The checks are the same as in a group (see *haven-checks*(7)), but are written once for all hosts. Omit the setting that names the host to
-connect to. In any other value, *%h* is replaced by the host, as in url = "http://%h/health". In a URL, an IPv6 address is enclosed in
-brackets automatically.
+The checks are the same as in a group (see *haven-checks*(7)), but each check is written once and runs against every host of the watch. Omit
+the setting that names the host to connect to, such as *address*, because haven fills it in. In all other settings, haven replaces *%h* with
+the host that is being checked, as in url = "http://%h/health". When *%h* in a URL stands for an IPv6 address, haven adds the required
+brackets.
 
 *period* = _LIST_
-	Times at which failures are reported, in the node's local time. Each entry gives days, then times, as in "mon-fri 8:00-18:00", "sat sun"
-	or "22:00-6:00". The last example ends on the next day. A failure outside all periods is reported when the next period begins, if it
-	still persists. Default: always.
+	Times at which failures are reported, in the node's local time. Each entry consists of days of the week, a time range, or both, as in
+	"mon-fri 8:00-18:00", "sat sun" or "22:00-6:00". A range such as "22:00-6:00" ends on the next day. A failure that occurs outside these
+	times is reported when the next period begins, if the service is still down. Default: always.
 
 *depends* = _LIST_
-	Dependencies of this service only. The syntax and effect are those of *depends* in *watch*. Default: none.
+	Dependencies of this service only. The setting works like the *depends* setting of the *watch* section. Default: none.
 
 *flapping* = "_NUMBER_ in _TIME_"
-	Flap detection. A service that changes state _NUMBER_ times within _TIME_ is flapping. Flapping is reported once. Nothing more is
-	reported until the state has been stable for _TIME_. Range of _NUMBER_: 1 to 16. Default: 6 in 10m.
+	Flap detection. A service that changes state _NUMBER_ times within _TIME_ is flapping. haven sends one *flapping* notification, and then
+	sends no further notifications about the service until its state has been stable for _TIME_. Range of _NUMBER_: 1 to 16.
+	Default: 6 in 10m.
 
 ## alert
 
 Defines a destination for notifications. There can be several alerts, of the types *exec*, *mail*, *webhook*, *mon* and *journal*. The
-leader delivers the notifications, so that each is sent once. Every node keeps undelivered notifications, and delivery is retried until it
-succeeds; see *DELIVERY, RETRIES AND FAILOVER*. The following settings apply to all types.
+leader delivers the notifications, so that each notification is sent only once and not by every node. Every node keeps undelivered
+notifications, and delivery is retried until it succeeds; see *DELIVERY, RETRIES AND FAILOVER*. The following settings apply to all types.
 
 *name* = _NAME_
 	Name of the alert in status output and in the log. Default: the alert type, with a number if there are several of that type.
@@ -162,11 +176,11 @@ succeeds; see *DELIVERY, RETRIES AND FAILOVER*. The following settings apply to 
 	- *down*: a node, a service of a group, or a watched service has failed.
 	- *up*: the node or service has recovered.
 	- *moved*: a group has moved to another node.
-	- *split*: a split brain, or a second holder of an address, was detected.
-	- *blocked*: an operator must intervene.
-	- *failing*: a reported failure persists (see *every*).
+	- *split*: haven has detected split brain, or has found that another machine uses one of its virtual IPs.
+	- *blocked*: the cluster cannot proceed until an operator intervenes.
+	- *failing*: a reported failure persists (a reminder; see the *every* setting).
 	- *flapping*: a service keeps failing and recovering.
-	- *fenced*: a node was powered off.
+	- *fenced*: a node was powered off by fencing.
 	- *quorum*: quorum was lost.
 	- *acknowledged*: an operator has acknowledged a failure.
 	- *unknown*: a watched service cannot be checked.
@@ -174,20 +188,22 @@ succeeds; see *DELIVERY, RETRIES AND FAILOVER*. The following settings apply to 
 	Default: all types.
 
 *for* = _LIST_
-	Restricts the alert to these subjects. Each is a watch, a watched service (_WATCH_:_SERVICE_), a group or a node. Default: all subjects.
+	Restricts the alert to notifications about the listed subjects. Each entry names a watch, a watched service (_WATCH_:_SERVICE_), a group
+	or a node. Default: all subjects.
 
 *period* = _LIST_
-	Times at which failures of watched services are reported. The syntax is that of *period* in *watch service*. Default: always.
+	Times at which failures of watched services are reported. The syntax is the same as for the *period* setting under *watch service*
+	above. Default: always.
 
 *after* = _NUMBER_, _TIME_ or *"*_NUMBER_ *in* _TIME_*"*
-	Threshold for reporting the failure of a watched service. It has three forms:
+	Specifies how often or for how long a watched service must fail before this alert reports it. The value has one of three forms:
 
-	- _NUMBER_ (1 to 1000): one of the service's checks has failed this many times in a row. Individual probes are counted. A value below
-	  the check's *fall* setting has the same effect as that setting.
-	- _TIME_: the failure has lasted this long.
-	- "_NUMBER_ in _TIME_" (1 to 16 failures): the failures need not be consecutive. With *"3 in 30m"*, a failing service is reported once
-	  it has failed three times within half an hour, like *alertafter 3 30m* in mon. This count restarts when another node takes over the
-	  watch.
+	- _NUMBER_ (1 to 1000): the alert is sent when this many consecutive probes of one of the service's checks have failed. The check must
+	  also be down, so a number below the check's *fall* setting does not make the alert earlier.
+	- _TIME_: the alert is sent when the failure has lasted this long.
+	- "_NUMBER_ in _TIME_" (1 to 16 failures): the alert is sent when this many failures, not necessarily consecutive, have occurred within
+	  _TIME_. With *"3 in 30m"*, a failing service is reported once it has failed three times within half an hour, like *alertafter 3 30m*
+	  in mon. In this form, the count starts again from zero when another node takes over the checks.
 
 	Default: 1.
 
@@ -208,14 +224,14 @@ succeeds; see *DELIVERY, RETRIES AND FAILOVER*. The following settings apply to 
 
 ## alert exec
 
-Runs a program for each notification. Exit status 0 counts as successful delivery. The program runs as root with full privileges, as do the
-scripts of *alert mon*. To run it as another user, prefix the command with *runuser*(1).
+Runs a program for each notification. The notification is considered delivered if the program exits with status 0. The program runs as root
+with full privileges, as do the scripts of *alert mon*. To run it as another user, prefix the command with *runuser*(1).
 
 The program receives these variables in its environment, and also on standard input as NAME=value lines:
 
-- *HAVEN_ALERT*: the notification type, one of the values of *on*.
-- *HAVEN_EVENT*: the event kind.
-- *HAVEN_SUBJECT*: the node, the group, or WATCH:SERVICE@HOST.
+- *HAVEN_ALERT*: the notification type, such as *down* or *up* (see the *on* setting).
+- *HAVEN_EVENT*: the kind of the event that caused the notification, as *haven events* shows it.
+- *HAVEN_SUBJECT*: the node or group that the notification is about, or WATCH:SERVICE@HOST for a watched service.
 - *HAVEN_TEXT*: the message text.
 - *HAVEN_CLUSTER*: the cluster name.
 - *HAVEN_NODE*: the node that observed the event.
@@ -241,14 +257,16 @@ Sends notifications by SMTP.
 	Mail server, as smtp://HOST[:PORT], or as smtps://HOST[:PORT] for TLS from the first byte. Default: smtp://localhost.
 
 *tls* = _WORD_
-	Whether STARTTLS is used. *try* encrypts the connection if the server supports it, without verifying the certificate. *require* requires
-	encryption and a valid certificate. *off* does not use STARTTLS. Default: try.
+	Whether STARTTLS is used. With *try*, haven encrypts the connection if the server supports STARTTLS, but does not verify the
+	certificate. With *require*, haven sends mail only over an encrypted connection to a server with a valid certificate. With *off*, haven
+	does not use STARTTLS. Default: try.
 
 *user* = _NAME_
 	User name for SMTP authentication. Requires *password-file*. Default: no authentication.
 
 *password-file* = _PATH_
-	File whose first line is the password. With an smtp:// server, this requires *tls* = require. Default: none.
+	File whose first line is the password. If the server URL begins with smtp://, you must also set *tls = require*, so that the password is
+	never sent unencrypted. Default: none.
 
 *ca* = _PATH_
 	File of trusted CA certificates for verifying the server. Default: the system's certificates.
@@ -264,8 +282,9 @@ Sends notifications as JSON in an HTTP POST request; see *JSON*.
 	The http or https URL to post to. Required.
 
 *style* = *haven*|*slack*|*mattermost*|*teams*|*discord*|*google-chat*
-	Payload format. *haven* is the format described under *JSON*. The other values send a text message to the incoming webhook of that chat
-	service; *teams* sends a card to a Workflows webhook. Default: haven.
+	Payload format. *haven* is the format described under *JSON*. Each of the other values names a chat service, and makes haven send a text
+	message in the format of that service's incoming webhooks. With *teams*, haven sends a card to a Microsoft Teams Workflows webhook.
+	Default: haven.
 
 *header* = _LIST_
 	Additional request headers, such as "X-Team: ops". Default: none.
@@ -285,17 +304,17 @@ Sends notifications as JSON in an HTTP POST request; see *JSON*.
 ## alert mon
 
 Runs a *mon*(8) alert script with mon's calling convention. The script receives the options -s, -g, -h and -t, plus -u for a recovery or -a
-for an acknowledgement. Its own arguments follow these options. The MON\_ variables are set in its environment. Its standard input begins
-with the names of the failed hosts.
+for an acknowledgment. The arguments from the *command* setting follow these options. haven also sets mon's environment variables, whose
+names begin with MON\_. The script's standard input begins with the names of the failed hosts.
 
 *command* = _COMMAND_
 	The script and its own arguments. Required.
 
 ## alert journal
 
-Writes each notification to the systemd journal or, if there is no journal, to syslog. The notification counts as delivered when either has
-accepted it. Journal entries have fields with the same names and values as the variables of *alert exec*, except *HAVEN_DROPPED*. For
-example, *journalctl HAVEN_ALERT=down* lists the failures. This alert type has no settings of its own.
+Writes each notification to the systemd journal or, if there is no journal, to syslog. The notification is considered delivered as soon as
+the journal or syslog has accepted it. Journal entries have fields with the same names and values as the variables of *alert exec*, except
+*HAVEN_DROPPED*. For example, *journalctl HAVEN_ALERT=down* lists the failures. This alert type has no settings of its own.
 
 # EXAMPLES
 

@@ -16,14 +16,15 @@ web {
 # DESCRIPTION
 
 If *haven.conf*(5) contains a *web* section, every node answers HTTP requests from browsers, load balancers and monitoring systems. The
-server is *haven-web*, a separate unprivileged process. It does not run without this section.
+server is *haven-web*, a separate unprivileged process. haven-web is started only if the configuration has a *web* section.
 
 The dashboard at _http://NODE:6942/_ shows whether the cluster is healthy, where each group runs and since when, the events of all nodes,
-and where groups would move if a node failed. It updates as the cluster changes and loads nothing from other sites.
+and where groups would move if a node failed. The page updates automatically when the cluster changes. It loads no scripts or other content
+from external sites.
 
-The dashboard is read-only unless *users* is set. A user who has logged in over TLS can move groups, put nodes in standby and start
-maintenance, and the dashboard previews the effect of each command before running it. Each command is recorded in *haven events* with the
-user's name.
+The dashboard is read-only unless the *users* setting names a file of user accounts. A user who has logged in over TLS can move groups, put
+nodes in standby and turn on maintenance mode. The dashboard shows the expected effect of each command before it runs the command. Each
+command is recorded in *haven events* with the user's name.
 
 # SECTIONS
 
@@ -32,64 +33,68 @@ user's name.
 The *web* { } section has no name and may appear once. Changes take effect with *haven reload*.
 
 *address* = _LIST_
-	Addresses to listen on. Because all nodes share one file, list an address of each node. It is not an error if a node does not have one
-	of the addresses. The node starts to listen on that address if it acquires the address later. The default allows only local connections.
-	At most 8 addresses. Default: 127.0.0.1.
+	Addresses to listen on. Because all nodes use the same configuration file, the list must contain an address of each node. Each node
+	listens on those listed addresses that it has, and ignores the others. If a node acquires a listed address later, such as a virtual IP,
+	the node starts to listen on that address too. The default allows only local connections. At most 8 addresses. Default: 127.0.0.1.
 
 *port* = _NUMBER_
 	TCP port for HTTP. Range: 1 to 65535. Default: 6942.
 
 *hosts* = _LIST_
-	Additional host names that clients may use to reach the server. Numeric addresses, *localhost* and the node names are always accepted. Any
-	other name is rejected, because a foreign web page could otherwise read the server's responses under its own host name (DNS rebinding).
-	Default: none.
+	Additional host names that clients may use to reach the server. Numeric addresses, *localhost* and the node names are always accepted.
+	Requests for any other host name are rejected. This prevents DNS rebinding, in which a malicious web site points its own host name at
+	the node in order to read the responses. Default: none.
 
 *trusted* = _LIST_
-	Client addresses that may read the metrics and the status, in addition to the local machine. Other clients can only find out whether a node
-	or a group is healthy. At most 16 addresses. Default: none.
+	Client addresses that may read the metrics and the status, in addition to the local machine. Other clients can use only the health check
+	paths, which report whether a node or a group is healthy. At most 16 addresses. Default: none.
 
 *certificate* = _PATH_
-	PEM file containing the server certificate and its chain. If it is set, the dashboard and all other paths are also available over TLS. The
-	file is read again when it changes. If the new certificate is unusable, the previous certificate stays in effect. Default: none.
+	PEM file containing the server certificate and its chain. If a certificate is configured, the dashboard and all other paths are also
+	available over TLS. The file is read again when it changes. If the new certificate is unusable, the previous certificate stays in
+	effect. Default: none.
 
 *key* = _PATH_
-	File containing the private key of the certificate. It only needs to be readable by root. Default: the *certificate* file.
+	File containing the private key of the certificate. It is sufficient if only root can read the file. Default: the *certificate* file.
 
 *tls-port* = _NUMBER_
-	TCP port for HTTPS. Plain HTTP remains available on *port*. Range: 1 to 65535. Default: 6943.
+	TCP port for HTTPS. Plain HTTP remains available on the port in the *port* setting. Range: 1 to 65535. Default: 6943.
 
 *users* = _PATH_
-	File of users who may log in, and can then read everything and give commands. It contains one _NAME:HASH_ line per user, as printed by
-	*haven password* or *htpasswd -B*. The file is read again when it changes, and a user whose line has changed must log in again. A
-	session ends one hour after its last dashboard page was closed, and at the latest after twelve hours. Sessions survive *haven reload*
-	and a restart of havend. This setting requires *certificate*. Without a users file, no commands are accepted over HTTP. Default: none.
+	File of the user accounts for the dashboard. A user who has logged in can read all information and give commands. The file contains one
+	_NAME:HASH_ line per user, as printed by *haven password* or *htpasswd -B*. The file is read again when it changes, and a user whose
+	line has changed must log in again. A login session ends one hour after the user has closed the last dashboard page, and in any case
+	twelve hours after the login. Sessions survive *haven reload* and a restart of havend. This setting requires the *certificate* setting.
+	Without a users file, no commands are accepted over HTTP. Default: none.
 
 # PATHS
 
-Every path accepts *GET*, *HEAD* and *OPTIONS* (the method that HAProxy uses), and returns the same status code for all three.
+Every URL path accepts the HTTP methods *GET*, *HEAD* and *OPTIONS* (the default of HAProxy's health checks), and returns the same status
+code for all three methods.
 
 ## Health checks for load balancers
 
-These paths are available to all clients. They return one line of text with status *200* if the condition is true, *503* if it is false, or
-*404* if the group does not exist.
+These paths are available to all clients. Each path tests one condition and returns one line of text. The status is *200* if the condition
+is true, *503* if the condition is false, or *404* if the group does not exist.
 
 */group/*_NAME_*/active*
-	The group is running on this node. The result is the same as that of *haven active* (see *haven*(8)). It remains correct while havend
-	restarts, for example for an upgrade, and after havend has crashed.
+	Returns 200 if the group is running on this node. The result is the same as that of *haven active* (see *haven*(8)). The result remains
+	correct while havend restarts, for example for an upgrade, and after havend has crashed.
 
 */group/*_NAME_*/replica*
-	This node has a replica of the group's database that is replicating from the primary and has all acknowledged writes. Use this path to
-	route read queries.
+	Returns 200 if this node has an up-to-date replica of the group's database. The replica must be replicating from the primary and must
+	have all acknowledged writes. Use this path to route read queries.
 
 */node*
-	This node is online, is not in standby, and has quorum.
+	Returns 200 if this node is online, is not in standby, and has quorum.
 
 ## Dashboard, metrics and status
 
-These paths are available only to the local machine, to *trusted* addresses, and to users who have logged in over TLS.
+These paths are available only to the local machine, to the addresses in the *trusted* setting, and to users who have logged in over TLS.
 
 */*
-	The dashboard. If *users* is set, any client can load the page over TLS in order to log in.
+	The dashboard. If the *users* setting is present, clients that are not trusted can also load this page over TLS, so that they can log
+	in.
 
 */metrics*
 	Metrics for Prometheus. Their names begin with *haven_*, and each has a help text.
@@ -101,12 +106,13 @@ These paths are available only to the local machine, to *trusted* addresses, and
 	The last 100 events of this node, as a list of the objects that *haven events --json* prints.
 
 */timeline*, */checks*, */lvs*, */foresee*, */explain?group=*_NAME_
-	The information shown by *haven events --all* (*/timeline*), *haven checks*, *haven lvs* and *haven explain*. The path */foresee* reports,
-	for each node, where groups would move if that node failed. See *haven-socket*(7) for these and other queries.
+	*/timeline* returns the same information as *haven events --all*. */checks*, */lvs* and */explain* correspond to *haven checks*,
+	*haven lvs* and *haven explain*. The path */foresee* reports, for each node, where groups would move if that node failed. See
+	*haven-socket*(7) for these and other queries.
 
 */live*
-	A stream of server-sent events that carries each response to the *watch* and *events* queries of *haven-socket*(7) as it arrives. Up to 64
-	clients can be connected at a time.
+	A live stream of status updates and cluster events, in the server-sent events format. The messages are the responses to the *watch* and
+	*events* queries that *haven-socket*(7) describes. Up to 64 clients can be connected at a time.
 
 # EXAMPLES
 
@@ -119,8 +125,8 @@ haven password anna >>/etc/haven/web-users
 web { address = {10.0.0.1, 10.0.0.2}  certificate = /etc/haven/web.pem  users = /etc/haven/web-users }
 ```
 
-Configure HAProxy to send connections to the node that runs the group *db*. With *address* set as in the synopsis, HAProxy can run its
-health checks from any host:
+Configure HAProxy to send connections to the node that runs the group *db*. If the *address* setting lists the addresses of the nodes, as
+under SYNOPSIS, HAProxy can run its health checks from any host:
 
 ```
 backend db
@@ -131,8 +137,8 @@ backend db
 	server beta 10.0.0.2:5432 check
 ```
 
-Configure Prometheus to scrape the nodes. The address of the Prometheus server must be listed in *trusted*. Use a separate job for each
-cluster. The directory _docs/examples_ contains alert rules and a Grafana dashboard.
+Configure Prometheus to scrape the nodes. The address of the Prometheus server must be listed in the *trusted* setting. Use a separate job
+for each cluster. The directory _docs/examples_ contains alert rules and a Grafana dashboard.
 
 ```
 scrape_configs:

@@ -17,31 +17,32 @@ node. When a node fails, its groups fail over: another node takes over their vir
 
 Before havend starts for the first time, the node needs the cluster key and its persistent state. See *keygen* and *init* in *haven*(8).
 
-havend consists of several small processes. The _supervisor_ starts and restarts the others. The supervisor also releases the node's
-resources when the node's _lease_ expires. The lease is a time-limited right to hold these resources, which the cluster renews continuously.
-The _core_ communicates with the other nodes and runs the resources. If the core crashes, it is restarted before the lease expires, and the
-services are not affected.
+havend consists of several small processes. The _supervisor_ starts and restarts the others. The supervisor also stops the node's resources
+when the node's _lease_ expires. The lease is the node's time-limited permission to run these resources, and the cluster renews it
+continuously. The _core_ (the haven-core process) communicates with the other nodes and manages the resources. If the core crashes, the
+supervisor restarts it before the lease expires, so the services are not affected.
 
-Work that can hang, or that parses responses from untrusted peers, runs in separate helper processes. A helper runs only if the
-configuration needs it. The helpers include the following. All of them except *haven-nft* run without privileges.
+Separate helper processes perform tasks that might hang or that parse data from untrusted hosts. A helper is started only if the
+configuration needs it. The main helpers are listed below; all of them except *haven-nft* run without privileges.
 
 *haven-checker*
-	Runs health checks. Each director runs its own additional haven-checker process.
+	Runs health checks. Each director (load balancer) runs its own additional haven-checker process.
 
 *haven-look*
 	Runs checks of files, disks, load and processes.
 
 *haven-alert*
-	Sends one mail, request or log entry.
+	Delivers one alert as a mail, a webhook request or a log entry.
 
 *haven-nft*
-	Makes one change to the table of a director.
+	Applies one change to the nftables rules of a director.
 
 *haven-disk*, *haven-etcd*
-	Access the disk arbiter and the etcd arbiter.
+	Communicate with the quorum tiebreaker: haven-disk accesses the shared disk of *arbiter disk*, and haven-etcd connects to the servers of
+	*arbiter etcd*.
 
 *haven-pill*
-	Watches for a poison pill that is addressed to this node.
+	Reads the shared disk and resets this node if another node has written a reset request (a poison pill) for it. See *haven-fencing*(5).
 
 In addition, a *haven-guard* process supervises each *process* resource of a group.
 
@@ -61,8 +62,8 @@ In addition, a *haven-guard* process supervises each *process* resource of a gro
 	The directory for runtime files, including the control socket _haven.sock_. Default: _/run/haven_.
 
 *--state-dir* _DIR_
-	The directory for state that must survive a reboot: the node's votes, the replicated state of the cluster, and the event log. Default:
-	_/var/lib/haven_.
+	The directory for state that must survive a reboot: the node's votes in leader elections, its copy of the cluster state, and the event
+	log. Default: _/var/lib/haven_.
 
 *-h*, *--help*
 	Prints the options.
@@ -71,16 +72,17 @@ In addition, a *haven-guard* process supervises each *process* resource of a gro
 	Prints the version.
 
 *--can-take-over* _LAYOUT_
-	Tests whether this havend program could replace the running havend, without replacing it. The test covers the configuration, the node's
-	persistent state, and _LAYOUT_, the format version of the shared memory state (called the _ledger_ in messages). The exit status is 0 if
-	the replacement is possible. *haven restart* runs this test on the program that it is about to start.
+	Tests whether this havend program could replace the running havend, without replacing it. The program verifies that it can use the
+	configuration, the node's persistent state, and the state that the running havend keeps in shared memory. _LAYOUT_ is the format version
+	of that shared memory state, which some messages call the _ledger_. The exit status is 0 if the replacement is possible. *haven restart*
+	runs this test on the program that it is about to start.
 
 # WITNESS
 
 *havend --witness* runs a quorum tiebreaker, which provides the deciding vote for clusters with an even number of nodes (see
-*arbiter witness* in *haven.conf*(5)). Run it on a machine that is not a node of these clusters and that does not share a point of failure
-with their nodes. A witness runs no resources and never becomes the leader. It drops root privileges after it has read the keys and bound
-its sockets. One witness can serve up to 256 clusters.
+*arbiter witness* in *haven.conf*(5)). Run the witness on a machine that is not a node of any cluster that it serves. The machine should not
+share a point of failure, such as a power supply, with the nodes. A witness runs no resources and never becomes the leader. It drops root
+privileges after it has read the keys and bound its sockets. One witness can serve up to 256 clusters.
 
 The default configuration file is _/etc/haven/witness.conf_:
 
@@ -98,68 +100,77 @@ cluster mail { key = /etc/haven/mail.key }
 	The port to listen on. Range: 1 to 65535. Default: 6941.
 
 *cluster* _NAME_ { *key* = _FILE_ }
-	A cluster to serve, and the absolute path of its key file. The name and the key must be the same as on the cluster's nodes.
+	Makes the witness serve the cluster _NAME_. _FILE_ is the absolute path of that cluster's key file. The name and the key must be the
+	same as on the cluster's nodes.
 
-The witness saves its votes and commitments to disk before it sends any reply. It keeps one file per cluster in its state directory, by
-default _/var/lib/haven-witness_. A witness without that file, including a new witness, cannot vote until the cluster leader has readmitted
-it. The leader can do so only while it has quorum without the witness's vote. With all nodes up, readmission takes about one second.
+The witness saves each vote to disk before it sends the vote to a node. It keeps one state file per cluster in its state directory, by
+default _/var/lib/haven-witness_. If the state file of a cluster is missing, as on a new witness, the witness cannot vote until the leader
+of that cluster allows it to. The leader can give this permission only while the cluster has quorum without the witness's vote. If all nodes
+are up, this happens automatically in about one second.
 
-Never restore a witness state file from a backup; delete it instead. The witness detects an outdated file if a node has received newer
-information from the witness than the file contains. The witness then treats the file as lost and logs this.
+Never restore a witness state file from a backup. If a restore has brought back an old state file, delete the file. The witness detects an
+outdated state file when a node presents information from the witness that is newer than the file. The witness then logs the problem and
+behaves as if the file were missing.
 
 *haven -s /run/haven/witness.sock status* shows which clusters the witness serves, when it last received a message from each cluster, and
 which messages it rejected and why.
 
 # UPGRADING
 
-To perform a rolling upgrade, install the new release and run *haven restart* on one node at a time, in any order, including the leader.
-The supervisor executes the new program in the same process, stops the old core, and starts the new one. The new core continues from the
-shared memory state and adopts the running resources before the lease expires. Services, virtual IPs and group owners stay as they are.
+To perform a rolling upgrade, install the new release and run *haven restart* on one node at a time, in any order, including the leader. The
+supervisor process replaces itself with the new program, stops the old haven-core process, and starts the new one. The new core reads the
+state that the old core left in shared memory, and takes control of the running resources before the node's lease expires. No service is
+restarted, and no virtual IP or group moves.
 
 The new program is tested first. The running havend is left unchanged if the new program does not start, if the configuration contains
 errors, or if the new program cannot read the persistent state or the shared memory state. If the new core fails immediately, the previous
 core is started again.
 
-Nodes that run two different releases can work together for as long as necessary. New features that all nodes must support take effect when
-the last node has been upgraded. *haven events* then shows "all nodes support feature level". From then on, a node that runs the previous
-release no longer follows the cluster leader, and it reports the reason.
+Nodes that run two different releases can work together for as long as necessary. Some new features require support on all nodes. These
+features take effect when the last node has been upgraded. *haven events* then shows "all nodes support feature level". After that event, a
+node that runs the previous release can no longer take part in the cluster, and that node reports why.
 
-Until the last node has been upgraded, you can downgrade in the same way, provided that both releases use the same layout of the shared
-memory state. If the layouts differ, *haven restart* refuses, and you must stop and start havend on the node.
+Until the last node has been upgraded, you can downgrade a node by installing the previous release and running *haven restart*. This
+requires that both releases use the same format for the state in shared memory. If the formats differ, *haven restart* refuses to run, and
+you must stop and start havend on the node instead.
 
-*systemctl restart havend* is different. It stops havend and then starts it again, and havend moves its groups to other nodes before it
-stops. Packages therefore use *haven restart*.
+Unlike *haven restart*, *systemctl restart havend* stops havend completely before starting it again, so the node's groups move to other
+nodes. For this reason, the haven packages run *haven restart* when they are upgraded.
 
 # THE LEASE GATE
 
-A node holds its virtual IPs under a lease, which lasts less than half a second with the default timing and is renewed continuously by the
-cluster. When the lease expires, havend releases all resources.
+A node is allowed to use its virtual IPs only while it has a lease from the cluster. With the default timing, the lease is valid for less
+than half a second, and the cluster renews it continuously. If the lease expires, havend removes the virtual IPs and stops the node's other
+resources.
 
-The lease gate is an eBPF filter in the kernel that protects against split brain if all havend processes are hung when the lease expires.
-The filter consists of two programs on every interface. Once the lease has expired, these programs drop packets to and from each virtual IP,
-as well as address resolution requests and replies for these addresses. *tc filter show dev* _DEVICE_ *ingress* shows the ingress program as
-_haven_gate_in_. With *egress*, the command shows _haven_gate_out_.
+The _lease filter_, called *gate* in the configuration and in the status, is an eBPF packet filter in the kernel. It prevents split brain if
+all havend processes hang and therefore cannot remove the virtual IPs. The filter consists of two eBPF programs on every interface, one for
+incoming and one for outgoing packets. Once the lease has expired, these programs drop packets to and from each virtual IP, as well as
+address resolution requests and replies for these addresses. *tc filter show dev* _DEVICE_ *ingress* shows the ingress program as
+_haven_gate_in_. The same command with *egress* instead of *ingress* shows the outgoing program as _haven_gate_out_.
 
 The filter has these requirements:
 
 - Linux 5.8 or later with CONFIG_BPF_SYSCALL, CONFIG_NET_CLS_BPF and CONFIG_NET_SCH_INGRESS. Debian's kernels have these options.
-- The capabilities CAP_NET_ADMIN, CAP_BPF and CAP_PERFMON. CAP_SYS_ADMIN can replace the last two. With CAP_SYS_ADMIN, a restarted havend
-  also finds the virtual IPs that an earlier havend left behind and that are missing from the current configuration.
+- The capabilities CAP_NET_ADMIN, CAP_BPF and CAP_PERFMON. CAP_SYS_ADMIN can replace CAP_BPF and CAP_PERFMON. CAP_SYS_ADMIN has one more
+  benefit: a restarted havend can then find virtual IPs that the previous havend left configured, even if those addresses are no longer in
+  the configuration file.
 - On kernels before 5.11, 100 kB of locked memory (_LimitMEMLOCK_).
 
-The filter is not available in an unprivileged container. havend.service grants everything that the filter needs. If you restrict the
-service further, check the line *gate* in *haven status*. For the behavior without the filter, see *gate* and *ungated-wait* in
-*haven.conf*(5).
+The filter is not available in an unprivileged container. The systemd unit havend.service grants all privileges that the filter needs. If
+you restrict the unit further, check the *gate* line of *haven status* to see whether the filter still works. For the behavior without the
+filter, see *gate* and *ungated-wait* in *haven.conf*(5).
 
 # RUNNING IN A CONTAINER
 
-*havend* runs with any *RLIMIT_MEMLOCK*, with read-only cgroups and _/proc/sys_, and without the optional capabilities below.
-At startup it logs one warning for each protection or feature that is unavailable, with the cause and the remedy.
-*haven status* lists their names in the line *privileges*, and *haven status --json* includes the full text.
+*havend* can run in a restricted container. It works with any *RLIMIT_MEMLOCK* limit, with read-only cgroups, with a read-only _/proc/sys_,
+and without the optional capabilities listed below. At startup, havend logs one warning for each protection or feature that is unavailable,
+with the cause and the remedy. *haven status* lists the unavailable features by name in its *privileges* line, and *haven status --json*
+includes the full warnings.
 
-The container must be on the network of the virtual IPs: use the host's network, or a bridged or macvlan interface. Keep
-_/var/lib/haven_ on a persistent volume. For Docker, add CAP_NET_ADMIN to the default set; for Podman, also add CAP_NET_RAW.
-The following command also adds the most important optional capabilities:
+The container must be on the network of the virtual IPs: use the host's network, or a bridged or macvlan interface. Keep _/var/lib/haven_ on
+a persistent volume. With Docker, add CAP_NET_ADMIN to the default capabilities. With Podman, add both CAP_NET_ADMIN and CAP_NET_RAW. The
+following command also adds the most important optional capabilities:
 
 ```
 docker run --init --network host --stop-timeout 100 \\
@@ -231,20 +242,25 @@ capability fail.
 :  -
 :  A *mirror* is not notified of changes and finds them by scanning.
 
-Without a cgroup, run *havend* under an init process (*--init*). If havend itself runs as process 1, it cannot distinguish the descendants
-of its resources from other orphaned processes in the container. If a lease then expires while the core hangs, havend kills only the main
-commands of *process* resources. Their child processes, and processes that scripts have started, keep running.
+If the container has no writable cgroup, run *havend* under an init process (the *--init* option of Docker and Podman). If havend itself
+runs as process 1, it cannot distinguish the descendants of its resources from other orphaned processes in the container. In that setup, if
+the node's lease expires while haven-core hangs, havend can kill only the main process of each *process* resource. The children of those
+processes, and any processes that *script* resources have started, keep running.
 
-If _/proc/sys_ is read-only, set these parameters on the host or with *--sysctl*: _promote_secondaries_ for the interfaces of
-IPv4 virtual IPs, _arp_ignore_ and _arp_announce_ for *realserver* resources, and _net.ipv4.vs_ settings for IPVS directors.
+If _/proc/sys_ is read-only, havend cannot set kernel parameters. Set the following parameters yourself, on the host or with the container's
+*--sysctl* option:
+
+- _promote_secondaries_ on the interfaces that have IPv4 virtual IPs.
+- _arp_ignore_ and _arp_announce_, if you use *realserver* resources.
+- The parameters under _net.ipv4.vs_, if you use IPVS directors.
 
 ## User namespaces
 
-In a user namespace (unprivileged LXC, rootless Podman), capabilities apply only to what the namespace owns. CAP_IPC_LOCK,
-CAP_SYS_NICE, CAP_SYS_RESOURCE and CAP_BPF have no effect. havend therefore cannot raise RLIMIT_MEMLOCK and RLIMIT_RTPRIO; set these
-limits from outside the container. A *mirror* cannot run in a user namespace. The container needs its own network namespace, because
-CAP_NET_RAW and CAP_NET_ADMIN do not apply to the host's network.
-The namespace must also map the user *haven* or *nobody*, which the helper processes run as.
+In a user namespace (unprivileged LXC, rootless Podman), capabilities apply only to kernel objects that belong to that namespace.
+CAP_IPC_LOCK, CAP_SYS_NICE, CAP_SYS_RESOURCE and CAP_BPF have no effect. havend therefore cannot raise RLIMIT_MEMLOCK and RLIMIT_RTPRIO; set
+these limits from outside the container. A *mirror* cannot run in a user namespace. The container needs its own network namespace, because
+CAP_NET_RAW and CAP_NET_ADMIN do not apply to the host's network. The user namespace must also have an ID mapping for the user *haven* or
+*nobody*, because the helper processes run as that user.
 
 # SIGNALS
 
@@ -263,20 +279,23 @@ _/etc/haven/key_
 	The cluster key. It must be readable only by root.
 
 _/run/haven/haven.sock_
-	The control socket. Root, members of root's group, and the *operators* of *haven.conf*(5) may send commands. Each line is one JSON
-	object.
+	The control socket. Root, members of root's group, and the users in the *operators* setting of *haven.conf*(5) are allowed to send
+	commands. Each request and each response is one line that contains a JSON object.
 
 _/run/haven/view.sock_, _/run/haven/locks.sock_
 	The read-only socket, and the socket for cluster-wide locks. See *haven-socket*(7).
 
 _/run/haven/running.conf_
-	The configuration that is in effect. If the core is restarted after a crash and the configuration file lacks a group that runs on this
-	node, the core uses this copy instead. In maintenance mode, any newly started core also uses this copy if the configuration file would
-	change the resources of a group on this node. An event reports that the copy is in use.
+	A copy of the configuration that is in effect. In two cases, a newly started haven-core process uses this copy instead of the
+	configuration file, and reports that in an event:
+
+	- The core was restarted after a crash, and a group that runs on this node is missing from the configuration file.
+	- The cluster is in maintenance mode, and the configuration file would change the resources of a group on this node.
 
 _/run/haven/unconfirmed.conf_
-	The configuration that *haven reload --confirm* rolls back to, and the time of the rollback. A core that is restarted after a crash
-	still obeys this file. The file stops applying at the next reload, when the configuration file changes, or when havend is started again.
+	The previous configuration, which haven restores if *haven reload --confirm* is not confirmed, and the time at which that rollback is
+	due. The rollback still happens if haven-core crashes and is restarted in the meantime. The rollback is canceled by the next reload, by
+	a change of the configuration file, or by a new start of havend.
 
 _/run/haven/web.logins_
 	The login sessions of the dashboard (see *haven-web*(5)). Only root can read this file.
@@ -285,19 +304,19 @@ _/etc/haven/witness.conf_, _/run/haven/witness.sock_, _/var/lib/haven-witness_
 	The configuration, control socket and state directory of *havend --witness*.
 
 _/run/haven/checks_, and files whose names begin with _/run/haven/director._
-	The latest health check results, the virtual services that a director has set up, and the drained servers. A restarted core reads
-	these files. They are valid only until the machine reboots.
+	The latest health check results, the virtual services that a director has set up, and the drained servers. A restarted haven-core
+	process reads these files to recover its state. The files are valid only until the machine reboots.
 
 _/run/haven/disk.lock_, _/run/haven/pill.lock_, _/run/haven/pill.taken_
-	The lock files of the processes that access the shared disk, and a marker file that records that this machine has accepted a poison
-	pill.
+	The lock files of the processes that access the shared disk, and a marker file (_pill.taken_). The marker records that this machine has
+	read a poison pill and is about to reset itself.
 
 _/var/lib/haven/boot_, _/var/lib/haven/cluster_
-	The node's persistent state: the number of times that havend has started, the node's votes and commitments, and the replicated state of
-	the cluster.
+	The node's persistent state: the number of times that havend has started, the votes and promises that the node has given in leader
+	elections, and the node's copy of the cluster state.
 
 _/var/lib/haven/watch_
-	The known failures and the pending alerts.
+	The current failures of monitored services, and the alerts that have not been delivered yet.
 
 _/var/lib/haven/events.log_
 	The event log, with one JSON object per line. _events.log.old_ holds older events. Use *haven events* to read them.
@@ -330,4 +349,4 @@ haven restart && haven version
 
 # SEE ALSO
 
-*haven*(8), *haven.conf*(5), *haven-checks*(7), *haven-alerts*(7), *haven-director*(5)
+*haven*(8), *haven.conf*(5), *haven-checks*(7), *haven-alerts*(7), *haven-director*(5), *haven-fencing*(5)
