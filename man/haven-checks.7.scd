@@ -6,59 +6,72 @@ haven-checks - health check types of haven and their settings
 
 # DESCRIPTION
 
-A health check probes a service repeatedly to find out whether it works. Checks are written inside other sections of *haven.conf*(5):
+A health check tests a service repeatedly to find out whether the service works. Each single test is called a _probe_. Checks are written
+inside other sections of *haven.conf*(5):
 
 ```
 check KIND { setting = value }
 ```
 
-All checks of a node run in one unprivileged process, _haven-checker_, except that each director has a separate process for its checks. No check waits for another. Responses are parsed only in the checker
-process. A response is limited to 64 KiB of headers and 1 MiB of body, and must arrive within the check's *timeout*.
+The checks of a node run in one unprivileged process, _haven-checker_ (the _checker_). Each director (load balancer) has its own additional
+checker process. Checks run concurrently, so a slow check does not delay the others. Only the checker parses the responses of the checked
+services. A response is limited to 64 KiB of headers and 1 MiB of body, and must arrive within the check's *timeout*.
 
 ## States
 
 A check starts in the state _unknown_. It becomes _up_ after the number of consecutive successes given by the *rise* setting, and _down_
 after the number of consecutive failures given by the *fall* setting.
 
-A local error, such as no free file descriptor, a missing source address or a checker that is not running, is not a failure of the service and leaves the state unchanged. When the number of consecutive
-local errors reaches the *fall* setting, the check becomes _unknown_. A probe is repeated if the node itself hung while the probe was running.
+A _local error_ is a problem on the checking node that prevents a probe, such as no free file descriptor, a missing source address, or a
+checker that is not running. A local error is not treated as a failure of the service, and the check keeps its state. However, if as many
+local errors occur in a row as the *fall* setting specifies, the check becomes _unknown_. If the checking node itself hung during a probe,
+haven repeats the probe.
 
-When a group has just started, a refused connection does not count as a failure of the group. This grace period ends when the check is up for the first time, or when the longest *start-timeout* of the
-group's services expires.
+A service might need some time to open its port after its group has started. During a grace period, a refused connection therefore does not
+make the group fail. The grace period ends when the check is up for the first time. At the latest, it ends after the longest *start-timeout*
+setting among the group's services.
 
 ## Failure reasons
 
-*haven status* shows the state of a check, the reason, and what the probe observed. All check types share these reasons, named as in JSON:
+*haven status* shows the state of a check, the reason for that state, and what the probe observed. All check types use the following
+reasons, which are listed here by their names in the JSON output:
 
 - Success: *works*.
-- Connection: *refused* (nothing is listening), *no-connection* (not connected within the timeout), *unreachable*, *reset*, *closed* (before the response was complete).
+- Connection: *refused* (nothing is listening), *no-connection* (not connected within the timeout), *unreachable*, *reset*, *closed* (the
+  server closed the connection before the response was complete).
 - Name resolution: *no-lookup* (the name servers did not respond), *name-not-found*.
-- Response: *silent* (nothing was received at all), *no-answer* (connected, but the response is incomplete), *bad-status*, *mismatch* (valid, but not the expected response), *bad-answer* (not the
-  expected protocol).
-- TLS and login: *tls* (no TLS session), *certificate* (the certificate is not acceptable), *denied* (the login was rejected).
+- Response: *silent* (nothing was received at all), *no-answer* (connected, but the response is incomplete), *bad-status*, *mismatch* (the
+  response is valid but is not the expected one), *bad-answer* (the response does not follow the expected protocol).
+- TLS and login: *tls* (a TLS session could not be established), *certificate* (the certificate is not acceptable), *denied* (the login was
+  rejected).
 - Thresholds and objects: *limit* (the service works but exceeds a configured limit), *missing* (a file or process does not exist).
-- Commands: *failed* (exit status), *killed* (by a signal), *unfinished* (timed out).
+- Commands: *failed* (the exit status reports a failure), *killed* (a signal terminated the command), *unfinished* (the command timed out).
 - No result: *not-yet* (not probed yet), *local* (local error), *no-checker* (the checker is not running).
 
 ## Host names
 
-A _HOST_ is an IP address or a host name. A name is resolved before each probe, within *timeout*, according to the system configuration (_/etc/hosts_, _/etc/resolv.conf_). If *source* is set, only
-addresses of the same family are used. If the name has several addresses, they are tried in turn until one accepts the connection. Each address gets a share of the remaining time. The connectionless checks
-*icmp*, *dns*, *sip* and *radius* try the next address only if the previous one is unreachable.
+A _HOST_ is an IP address or a host name. A host name is resolved before each probe, and the lookup must finish within the check's
+*timeout*. The lookup follows the system configuration (_/etc/hosts_, _/etc/resolv.conf_). If the *source* setting is used, only addresses
+of the same IP version as the source address are tried. If the name has several addresses, they are tried in turn until one accepts the
+connection. The time that remains until the timeout is divided among the addresses. The checks that do not open a connection (*icmp*, *dns*,
+*sip* and *radius*) try the next address only if the previous one is unreachable.
 
-The check fails if the name has no address (*name-not-found*) or the name servers do not respond (*no-lookup*), even though the service itself may be healthy. Use IP addresses to avoid this dependency.
+The check fails if the name has no address (*name-not-found*) or the name servers do not respond (*no-lookup*), even though the service
+itself might be healthy. To make a check independent of DNS, use an IP address.
 
 ## Regular expressions
 
-A _REGEX_ is an extended regular expression; see *regex*(7). *^* and *$* match at the start and end of each line, whether lines end in LF or CRLF. UTF-8 text is matched by character, so "St.rung" matches
-Störung.
+A _REGEX_ is an extended regular expression; see *regex*(7). *^* and *$* match at the start and end of each line, whether lines end in LF or
+CRLF. In UTF-8 text, a dot matches a whole character even if the character has several bytes, so "St.rung" matches Störung.
 
-An expression that begins with *(\*PERL)* uses Perl syntax instead; see *pcre2pattern*(3). *^* and *$* then match at the start and end of the whole text. For example, "(\*PERL)(?i)ready" ignores case, and
-"(\*PERL)(?s)^(?!.\*error)" matches text that does not contain "error".
+An expression that begins with *(\*PERL)* uses Perl syntax instead; see *pcre2pattern*(3). With Perl syntax, *^* and *$* match at the start
+and end of the whole text. For example, "(\*PERL)(?i)ready" ignores case, and "(\*PERL)(?s)^(?!.\*error)" matches text that does not contain
+"error".
 
 ## File access
 
-Checks access files as the checker user, which is _haven_, or _nobody_ if there is no user _haven_. This user must be able to read the files named by *ca*, *certificate*, *key* and *password-file*. If a
+Checks access files with the permissions of the _checker user_. The checker user is the account _haven_ or, if that account does not exist,
+the account _nobody_. This user must be able to read the files named in the settings *ca*, *certificate*, *key* and *password-file*. If a
 *ca* file or a *password-file* is unreadable, the check is _unknown_.
 
 # CHECK TYPES
@@ -71,18 +84,23 @@ These settings apply to all check types.
 	Name that distinguishes the check from others in the same section. Default: the check type.
 
 *penalty* = _NUMBER_
-	For checks in a *node* section only. While the check is down, the node remains eligible to run groups, but its *preference* in each
-	group is lowered by this amount. With the value 0, a check that is down makes the node ineligible instead. Range: 0 to 1000. Default: 0.
+	Makes a node less preferred while this check is down. The setting is allowed only for checks in a *node* section. While the check is
+	down, this number is subtracted from the node's score (the *preference* setting) in each group, but the node remains eligible to run
+	groups. With the value 0, the node is not eligible to run groups while the check is down. Range: 0 to 1000. Default: 0.
 
 *interval* = _TIME_
-	Time between probes. A probe may be delayed by up to 5% of the interval, but by no more than 100ms, so that many probes can start together. Range: 50ms to 24h. Default: 1s.
+	Time between probes. To start many probes together, haven might delay a probe by up to 5% of the interval, but never by more than 100ms.
+	Range: 50ms to 24h. Default: 1s.
 
 *quick* = _TIME_
-	Shorter time between probes, used while the check has no state yet or while the latest result differs from the current state. A state change is then detected sooner than at the normal interval. The value
-	must not exceed *interval*. In a director's pool, a longer value is accepted but has no effect. Range: 50ms to 24h. Default: the value of *interval*.
+	A shorter time between probes, which lets haven confirm a change of state sooner. haven uses it instead of the *interval* setting while
+	the check has no state yet, and while the latest result contradicts the current state (for example, after a failed probe of a check that
+	is up). The value must not exceed *interval*. As an exception, a check in a director's pool of real servers accepts a longer value, but
+	ignores it. Range: 50ms to 24h. Default: the value of *interval*.
 
 *timeout* = _TIME_
-	Time after which a probe fails. It must not exceed *interval*, except in a director's pool. Range: 10ms to 1h. Default: 1s. If *interval* is shorter than 1s, the default is *interval*.
+	A probe fails if it has not finished within this time. The timeout must not exceed the *interval* setting, except for a check in a
+	director's pool of real servers. Range: 10ms to 1h. Default: 1s. If *interval* is shorter than 1s, the default is *interval*.
 
 *fall* = _NUMBER_
 	Number of consecutive failures after which the check is down. Range: 1 to 64. Default: 3.
@@ -104,17 +122,21 @@ Opens a TCP connection, optionally sends data and matches the response, and clos
 	Port of the server. Range: 1 to 65535. Required.
 
 *send* = _TEXT_
-	Data to send after connecting. \\r, \\n, \\t and \\xHH represent bytes. Inside single quotes they need no further escaping, as in 'QUIT\\r\\n'. Default: nothing.
+	Data to send after connecting. The escape sequences \\r, \\n, \\t and \\xHH stand for a carriage return, a line feed, a tab and a byte
+	in hexadecimal. If you enclose the text in single quotes, you do not have to double the backslashes, as in 'QUIT\\r\\n'.
+	Default: nothing.
 
 *expect* = _REGEX_
-	Expression that the first 4 KiB of the response must match. Reading stops at the match. Default: none; connecting is sufficient.
+	Expression that the first 4 KiB of the response must match. The check stops reading as soon as the expression matches. Without this
+	setting, the probe succeeds when the connection is established. Default: none; connecting is sufficient.
 
 ## check http
 
-Fetches a URL, using a new connection for each probe. The response is not decompressed.
+Fetches a URL, using a new connection for each probe. The check does not decompress a compressed response.
 
 *url* = _URL_
-	The http or https URL to fetch. A password in it, as in http://anna:secret@10.0.0.7/, is disclosed only to the server. Required.
+	The http or https URL to fetch. If the URL contains a password, as in http://anna:secret@10.0.0.7/, haven sends the password to the
+	server but does not display it. Required.
 
 *address* = _ADDRESS_
 	IP address to connect to, regardless of the host in *url*. Default: the host in *url*.
@@ -129,19 +151,23 @@ Fetches a URL, using a new connection for each probe. The response is not decomp
 	Request headers, each written as "Name: value". At most 16. Default: none.
 
 *body* = _TEXT_
-	Request body; implies the method POST. Give its type in *header*, as in "Content-Type: application/json". Default: none.
+	Body of the request. Setting a body selects the method POST. Specify the content type in the *header* setting, as in "Content-Type:
+	application/json". Default: none.
 
 *status* = _LIST_
 	Accepted status codes, each a code such as 200 or a range such as 200-399. At most 8. Default: 200-399.
 
 *expect* = _REGEX_
-	Expression that the first MiB of the body must match. If the first 64 KiB already match, the rest of the body is not read, unless the expression uses Perl syntax. Default: any body is accepted.
+	Expression that the first MiB of the body must match. If the expression matches within the first 64 KiB, the check does not read the
+	rest of the body. This shortcut does not apply to expressions in Perl syntax. Default: any body is accepted.
 
 *redirect* = *stay*|*follow*
-	With *stay*, the check does not follow a redirect, and evaluates the redirect response. *follow* follows up to 5 redirects and evaluates the final response. Default: stay.
+	With *stay*, the check does not follow a redirect, and evaluates the redirect response. With *follow*, the check follows up to 5
+	redirects and evaluates the final response. Default: stay.
 
 *version* = *1.1*|*2*
-	HTTP version. *2* is negotiated by ALPN for https and used directly for http; the check then fails if the server responds with another version. Default: 1.1.
+	HTTP version. With *2*, the check negotiates HTTP/2 by ALPN for an https URL, and sends HTTP/2 without negotiation for an http URL. In
+	both cases, the check fails if the server does not respond with HTTP/2. Default: 1.1.
 
 *verify* = yes|no
 	For https, whether the server certificate must be valid for the host in *url*. Default: no.
@@ -163,10 +189,10 @@ Sends ICMP echo requests (ping) and counts the replies. A reply does not prove t
 	Host to ping, over IPv4 or IPv6. Required.
 
 *packets* = _NUMBER_
-	Number of requests per probe. The last one is sent when half of *timeout* has passed. Range: 1 to 20. Default: 1.
+	Number of requests per probe. The last request is sent when half of the check's *timeout* has passed. Range: 1 to 20. Default: 1.
 
 *loss* = _NUMBER_
-	Maximum packet loss, in percent. Range: 0 to 99. Default: 0.
+	The probe fails if more than this percentage of the requests gets no reply. Range: 0 to 99. Default: 0.
 
 *rtt* = _TIME_
 	Maximum mean round-trip time. 0s means no limit. Range: 0s to 1m. Default: 0s.
@@ -188,17 +214,19 @@ Performs a TLS handshake and inspects the server certificate. A certificate that
 	Server name to request (SNI). Default: *address* if that is a host name, otherwise none.
 
 *days* = _NUMBER_
-	Minimum number of days until the certificate expires. Range: 0 to 1000. Default: 0.
+	The check fails if the server certificate expires in fewer than this number of days. Range: 0 to 1000. Default: 0.
 
 *verify* = yes|no
-	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
+	Whether the check verifies the server certificate. The certificate must then be valid for the name in the *server-name* setting or, if
+	that setting is omitted, for the host in the *address* setting. Default: no.
 
 *ca* = _PATH_
 	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
 
 ## check dns
 
-Queries a name server. The query is repeated if no response arrives within a third of *timeout*. If the response is truncated, the query is repeated over TCP.
+Queries a name server. The query is repeated if no response arrives within a third of the check's *timeout*. If the response is truncated,
+the query is repeated over TCP.
 
 *address* = _HOST_
 	Name server to query. Required.
@@ -213,53 +241,77 @@ Queries a name server. The query is repeated if no response arrives within a thi
 	Record type. Default: A.
 
 *expect* = _LIST_
-	Accepted answers; any other answer fails the check. Write them as in a zone file: an address, a name, "10 mail.example.org" for MX, "0 5 5060 sip.example.org" for SRV, the serial number for SOA, or the
-	first string for TXT. At most 16. Default: any answer is accepted, but there must be one.
+	Accepted answers; any other answer fails the check. Write each answer as in a zone file: an address, a name, "10 mail.example.org" for
+	MX, "0 5 5060 sip.example.org" for SRV, the serial number for SOA, or the first string for TXT. At most 16.
+	Default: any answer is accepted, but there must be one.
 
 *others* = yes|no
-	Whether the response may contain additional answers, as long as one answer is listed in *expect*. For example, an SPF record is one of several TXT records. Default: no.
+	With *yes*, the check succeeds if at least one answer is listed in the *expect* setting, and ignores all other answers. Use this
+	setting, for example, to check the SPF record of a domain that also has other TXT records. Default: no.
 
 ## check command
 
-Runs a Nagios plugin, a *mon*(8) monitor, or any other program that reports its result by exit status. The command runs unprivileged as the checker user, in the directory _/_, with standard input from
-_/dev/null_. The only privilege that it can gain from its executable file is CAP_NET_RAW, as *fping*(8) and check_icmp do; *sudo*(8) does not work. Every process of the same user can read the arguments and
-the environment, so put passwords in a file that the command reads.
+Runs a Nagios plugin, a *mon*(8) monitor, or any other program that reports its result by exit status. The command runs unprivileged as the
+checker user, in the directory _/_, with standard input from _/dev/null_. The command cannot gain privileges, so *sudo*(8) does not work.
+The only exception is the capability CAP_NET_RAW, which programs such as *fping*(8) and check_icmp obtain from their executable file. Every
+process of the checker user can read the command's arguments and environment, so put passwords in a file that the command reads.
 
-haven shows the first line of standard output or, if there is none, of standard error. For *mon* monitors the two streams are merged. Further output is read and discarded, up to a limit of 16 MiB. When
-*timeout* expires, the command's session receives SIGTERM, and SIGKILL one second later. Processes that a command leaves behind are killed.
-If a command cannot be killed, the check starts no new command until the old one has exited.
+haven shows the first line of the command's standard output as the result of the check. If standard output is empty, haven shows the first
+line of standard error. With *style = mon*, standard output and standard error are merged. Further output is read and discarded, up to a
+limit of 16 MiB. When the check's *timeout* expires, haven sends SIGTERM to the command and the other processes in its session, and SIGKILL
+one second later. When a command exits, haven kills any of its child processes that are still running. If a command cannot be killed, the
+check starts no new command until the old one has exited.
 
-At most 512 commands run at the same time. Exceeding this limit is a local error, and so is a program that cannot be started. On a busy machine, a command seldom finishes within the default *timeout* of
-one second, so set a longer one.
+At most 512 commands run at the same time. If a command cannot be started, because of this limit or for another reason, the probe ends with
+a local error (see *States*) and not with a failure of the service. On a busy machine, a command seldom finishes within the default
+*timeout* of one second, so set a longer timeout.
 
 *command* = _COMMAND_
 	Absolute path of the program, followed by its arguments. No shell is involved. Required.
 
 *style* = *exit*|*nagios*|*mon*
-	How the exit status is interpreted. With *exit*, 0 is success and any other status is failure. With *nagios*, 0 is success, 1 is WARNING, 3 (UNKNOWN) is a local error, and any other status is failure;
-	performance data is kept after the text. With *mon*, the status is interpreted as for *exit*, the first line of output names the failed hosts, and *hosts* is appended to the arguments. A *mon* monitor
-	also receives these variables: MON_LAST_SUMMARY, MON_LAST_OUTPUT (up to 4 KiB), MON_LAST_FAILURE, MON_FIRST_FAILURE, MON_LAST_SUCCESS and MON_FIRST_SUCCESS (all since the checker started);
-	MON_STATEDIR, MON_LOGDIR and MON_CFBASEDIR (Debian's values); MON_GROUP (the first host); MON_SERVICE (the program name up to the first dot); MON_DESCRIPTION and MON_DEPEND_STATUS (both empty).
+	How the exit status is interpreted:
+
+	- *exit*: 0 is success, and any other status is failure.
+	- *nagios*: 0 is success, 1 is WARNING (see the *warning* setting), 3 (UNKNOWN) is a local error, and any other status is failure. The
+	  plugin's performance data is kept and follows the message text.
+	- *mon*: 0 is success, and any other status is failure. The hosts in the *hosts* setting are appended to the arguments, and the first
+	  line of output names the hosts that have failed.
+
+	A *mon* monitor also receives these environment variables:
+
+	- MON_LAST_SUMMARY, MON_LAST_OUTPUT (up to 4 KiB), MON_LAST_FAILURE, MON_FIRST_FAILURE, MON_LAST_SUCCESS and MON_FIRST_SUCCESS, which
+	  describe the probes since the checker process started.
+	- MON_STATEDIR, MON_LOGDIR and MON_CFBASEDIR, which have the same values as in Debian's mon package.
+	- MON_GROUP, which is the first host, and MON_SERVICE, which is the program name up to the first dot.
+	- MON_DESCRIPTION and MON_DEPEND_STATUS, which are empty.
+
 	Default: exit.
 
 *hosts* = _LIST_
-	Hosts to append to the arguments. In a *watch* or a pool, if *hosts* is not set, the host being checked is appended, unless the command contains *%h*. With *style* = mon, that host is appended even if the
-	command contains *%h*. Write {} to append nothing. At most 64. Default: none.
+	Hosts to append to the arguments of the command. If you omit this setting in a *watch* section or in a director's pool, haven appends
+	the host that is being checked. haven does not append that host if the command already contains the placeholder *%h*, except with
+	*style = mon*. To append no host at all, write *hosts = {}*. At most 64 hosts. Default: none.
 
 *warning* = *works*|*fails*
-	How a Nagios WARNING counts. *works*: as a success, with its message shown. *fails*: as a failure (reason *limit*). Default: works.
+	How the WARNING status of a Nagios plugin is treated. With *works*, the probe succeeds, and haven shows the warning message. With
+	*fails*, the probe fails with the reason *limit*. Default: works.
 
 *environment* = _LIST_
-	Environment variables, each as NAME=VALUE. They are added to PATH and LANG, and can override both. At most 32. Default: none.
+	Environment variables, each as NAME=VALUE. The command always receives PATH and LANG as well; an entry in this list can override either
+	of them. At most 32. Default: none.
 
 *weight* = *yes*|*no*
-	Whether the command sets the weight of a real server; ignored outside a director. The first line of output begins with a percentage of the server's configured weight, such as _75%_. The rest of the
-	line is informational. 0% stops new connections to the server but is not a failure. If several checks report a weight, the lowest
-	applies. If the output does not begin with a number, or if this setting is *no*, the server has its full weight. Default: no.
+	Whether the output of the command sets the load-balancing weight of the checked real server. The setting has an effect only in a
+	director. With *yes*, the first line of output must begin with a percentage, such as _75%_, which is applied to the server's configured
+	weight. The rest of the line is informational. At 0%, the server receives no new connections, but the check does not fail. If several
+	checks report a weight for one server, the lowest weight applies. If the output does not begin with a number, or if this setting is
+	*no*, the server has its full configured weight. Default: no.
 
 ## check file
 
-Checks that a file exists and, optionally, that it is recent and large enough. The check is _unknown_ if the checker user is denied access.
+Checks that a file exists and, optionally, that it is recent and large enough. If the checker user has no permission to access the file, the
+state of the check is _unknown_.
 
 *path* = _PATH_
 	File or directory to check. Required.
@@ -272,44 +324,50 @@ Checks that a file exists and, optionally, that it is recent and large enough. T
 
 ## check heartbeat
 
-Detects a program that hangs. The monitored program must regularly update the modification time of a file, with _haven_beat()_ from libhaven, *touch*(1) or any other method. If the updates stop for too
-long, the check is down and its group is restarted or moved, even though the process exists and its port is open. The file is examined as the checker user.
+Detects a program that hangs. The monitored program must regularly update the modification time of a file, with _haven_beat()_ from
+libhaven, *touch*(1) or any other method. If the updates stop for too long, the check is down and its group is restarted or moved, even if
+the program is still running and its port is open. The checker user must be able to access the file (see *File access*).
 
 *path* = _PATH_
 	File that the program updates, preferably on a memory file system, such as _/run/shop/alive_. Required.
 
 *age* = _TIME_
-	Maximum time since the last update. Use several times the program's update interval. Range: 100ms to 24h. Default: 10s.
+	The probe fails if the file has not been updated for this long. Choose a value that is several times as long as the interval at which
+	the program updates the file. Range: 100ms to 24h. Default: 10s.
 
 ## check disk
 
 Checks the free space of a file system.
 
 *path* = _PATH_
-	Any path on the file system. Default: /.
+	Path of any file or directory on the file system to check. Default: /.
 
 *free* = _NUMBER_
 	Minimum space available to unprivileged users, in percent. Range: 0 to 100. Default: 5.
 
 *inodes* = _NUMBER_
-	Minimum free inodes, in percent. A file system that does not count inodes always passes. Range: 0 to 100. Default: 0.
+	Minimum free inodes, in percent. This limit is ignored for a file system that does not report a number of inodes. Range: 0 to 100.
+	Default: 0.
 
 *space* = _BYTES_
-	Minimum free space as an absolute size. The suffixes K, M, G and T are powers of 1024. The percentage in the *free* setting applies as well. Set *free = 0* to use only the absolute limit. Default: 0.
+	Minimum free space as an absolute size. The suffixes K, M, G and T are powers of 1024. The file system must satisfy both this limit and
+	the percentage in the *free* setting. Set *free = 0* to use only the absolute limit. Default: 0.
 
 ## check load
 
 Checks the load average of the local machine.
 
 *percent* = _NUMBER_
-	Maximum number of processes that are running or waiting for a CPU or a disk, as a percentage of the number of CPUs. 100 means one process per CPU. Range: 1 to 100000. Required.
+	Highest acceptable load average, as a percentage of the number of CPUs. For example, 100 allows a load average of 4 on a machine with
+	four CPUs. The load average is the number of processes that are running or are waiting for a CPU or a disk. Range: 1 to 100000.
+	Required.
 
 *minutes* = *1*|*5*|*15*
 	Period of the load average, in minutes. Default: 5.
 
 ## check process
 
-Checks that a program is running on the local machine. Zombie processes do not count.
+Checks that a program is running on the local machine. Zombie processes are ignored.
 
 *program* = _NAME_
 	Process name as *ps*(1) shows it, or the file name or path of the executable or script that was started. Required.
@@ -327,359 +385,56 @@ Checks that a local network interface is up and has carrier, which means that th
 *speed* = _NUMBER_
 	Minimum link speed in Mbit/s. 0 accepts any speed. Range: 0 to 1000000. Default: 0.
 
-## check ftp
-
-Logs in to an FTP server. If *path* is set, the file is downloaded over a passive data connection; otherwise no data connection is opened. If the server permits no login, check its greeting instead: use
-*check tcp* with port = 21 and expect = "^220".
-
-*address* = _HOST_
-	Server to connect to. Required.
-
-*port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 21.
-
-*user* = _NAME_
-	User to log in as. Default: anonymous.
-
-*password* = _TEXT_
-	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
-
-*tls* = *none*|*starttls*|*tls*
-	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With the value *tls*, set *port* to the server's TLS port. Default: none.
-
-*server-name* = _NAME_
-	Server name to request in TLS (SNI). Set it if *address* is an IP address or differs from the name of the server. Default: none.
-
-*days* = _NUMBER_
-	Minimum number of days until the certificate expires. Range: 0 to 1000. Default: 0.
-
-*verify* = yes|no
-	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
-
-*ca* = _PATH_
-	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
-
-*path* = _PATH_
-	File to download, relative to the login directory or, with a leading _/_, to the server's root. A file that does not exist or is unreadable gives the reason _missing_. Default: none.
-
-*expect* = _REGEX_
-	Expression that the first 64 KiB of the file must match. Default: any content is accepted.
-
-## check smtp
-
-Checks that a mail server sends its greeting and responds to EHLO and NOOP. No mail is sent. If *user* is set, the check logs in with the strongest mechanism that the server offers, and falls back to PLAIN
-if that login is rejected.
-
-*address* = _HOST_
-	Server to connect to. Required.
-
-*port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 25.
-
-*user* = _NAME_
-	User to log in as. Default: no login.
-
-*password* = _TEXT_
-	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
-
-*tls* = *none*|*starttls*|*tls*
-	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With the value *tls*, set *port* to the server's TLS port. Default: none.
-
-*server-name* = _NAME_
-	Server name to request in TLS (SNI). Set it if *address* is an IP address or differs from the name of the server. Default: none.
-
-*days* = _NUMBER_
-	Minimum number of days until the certificate expires. Range: 0 to 1000. Default: 0.
-
-*verify* = yes|no
-	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
-
-*ca* = _PATH_
-	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
-
-## check imap
-
-Checks that an IMAP server sends its greeting and responds to NOOP.
-
-*address* = _HOST_
-	Server to connect to. Required.
-
-*port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 143.
-
-*user* = _NAME_
-	User to log in as. Default: no login.
-
-*password* = _TEXT_
-	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
-
-*tls* = *none*|*starttls*|*tls*
-	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With the value *tls*, set *port* to the server's TLS port. Default: none.
-
-*server-name* = _NAME_
-	Server name to request in TLS (SNI). Set it if *address* is an IP address or differs from the name of the server. Default: none.
-
-*days* = _NUMBER_
-	Minimum number of days until the certificate expires. Range: 0 to 1000. Default: 0.
-
-*verify* = yes|no
-	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
-
-*ca* = _PATH_
-	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
-
-## check pop3
-
-Checks that a POP3 server sends its greeting and responds to CAPA. The server need not support CAPA. If the server offers only APOP and plain text, the check logs in with APOP; a server that rejects APOP
-then gives the reason _denied_.
-
-*address* = _HOST_
-	Server to connect to. Required.
-
-*port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 110.
-
-*user* = _NAME_
-	User to log in as. Default: no login.
-
-*password* = _TEXT_
-	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
-
-*tls* = *none*|*starttls*|*tls*
-	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With the value *tls*, set *port* to the server's TLS port. Default: none.
-
-*server-name* = _NAME_
-	Server name to request in TLS (SNI). Set it if *address* is an IP address or differs from the name of the server. Default: none.
-
-*days* = _NUMBER_
-	Minimum number of days until the certificate expires. Range: 0 to 1000. Default: 0.
-
-*verify* = yes|no
-	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
-
-*ca* = _PATH_
-	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
-
-## check ldap
-
-Queries an LDAP server for one entry, which must exist.
-
-*address* = _HOST_
-	Server to connect to. Required.
-
-*port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 389.
-
-*user* = _NAME_
-	Distinguished name (DN) to log in as. Default: no login.
-
-*password* = _TEXT_
-	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
-
-*tls* = *none*|*starttls*|*tls*
-	Encryption mode: *none* for no encryption, *starttls* to start TLS with a StartTLS request, or *tls* for TLS from the first byte. The value *tls* needs a different *port*, usually 636. *starttls* is
-	rejected if haven was built with libcurl 7.87 to 8.5 (Debian 12), because StartTLS for LDAP is broken in these versions. Default: none.
-
-*server-name* = _NAME_
-	Server name to request in TLS (SNI). Set it if *address* is an IP address or differs from the name of the server. Default: none.
-
-*verify* = yes|no
-	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
-
-*ca* = _PATH_
-	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
-
-*base* = _DN_
-	Distinguished name of the entry. Default: the server's root DSE.
-
-## check redis
-
-Checks that a Redis server responds to PING with PONG. The check fails if the server is still loading its data, or if it requires a password that was not given.
-
-*address* = _HOST_
-	Server to connect to. Required.
-
-*port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 6379.
-
-*user* = _NAME_
-	User to log in as. Default: none; *password* alone logs in as the default user.
-
-*password* = _TEXT_
-	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
-
-*tls* = *none*|*tls*
-	Encryption: none, or TLS from the first byte. Default: none.
-
-*server-name* = _NAME_
-	Server name to request in TLS (SNI). Set it if *address* is an IP address or differs from the name of the server. Default: none.
-
-*verify* = yes|no
-	Whether the server certificate must be valid for *server-name* or, if that is not set, for *address*. Default: no.
-
-*ca* = _PATH_
-	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
-
-*certificate* = _PATH_
-	Client certificate file, for a server that requires one. The checker user must be able to read it. Default: none.
-
-*key* = _PATH_
-	File with the private key of *certificate*, without a passphrase. Default: the key is read from the certificate file.
-
-## check postgresql
-
-Logs in to a PostgreSQL server and runs a query. Each probe runs in a separate process that uses libpq. *source* cannot be set, because libpq leaves the source address to the kernel. A server that is still
-starting or has no free connection slot fails with the reason *mismatch* and the server's error message.
-
-*address* = _HOST_
-	Server to connect to. Required.
-
-*port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 5432.
-
-*user* = _NAME_
-	User to log in as. Default: haven.
-
-*password* = _TEXT_
-	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
-
-*password-file* = _PATH_
-	File whose first line is the password, readable by the checker user (see *File access*). Default: none.
-
-*database* = _NAME_
-	Database to connect to. Default: postgres.
-
-*tls* = *none*|*starttls*
-	Whether the connection is encrypted with TLS. Default: none.
-
-*verify* = yes|no
-	Whether the server certificate must be valid for *address*. Requires *tls*. Default: no.
-
-*ca* = _PATH_
-	File of trusted CA certificates. Required with *verify*, because libpq does not use the system's certificates. On Debian, those are in /etc/ssl/certs/ca-certificates.crt. Default: none.
-
-*query* = _SQL_
-	Query to run. Default: SELECT 1.
-
-*expect* = _REGEX_
-	Expression that the first column of the first result row must match. Default: any result is accepted.
-
-## check mysql
-
-Logs in to a MariaDB or MySQL server and runs a query. Each probe runs in a separate process that uses libmariadb. A server that has no free connection slot fails with the reason *mismatch* and the
-server's error message.
-
-*address* = _HOST_
-	Server to connect to. Required.
-
-*port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 3306.
-
-*user* = _NAME_
-	User to log in as. Default: haven.
-
-*password* = _TEXT_
-	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: none.
-
-*password-file* = _PATH_
-	File whose first line is the password, readable by the checker user (see *File access*). Default: none.
-
-*database* = _NAME_
-	Database to connect to. Default: none.
-
-*tls* = *none*|*starttls*
-	Whether the connection is encrypted with TLS. Default: none.
-
-*verify* = yes|no
-	Whether the server certificate must be valid for *address*. Requires *tls*. Default: no.
-
-*ca* = _PATH_
-	File of trusted CA certificates, readable by the checker user (see *File access*). Default: the system's certificates.
-
-*query* = _SQL_
-	Query to run. Default: SELECT 1.
-
-*expect* = _REGEX_
-	Expression that the first column of the first result row must match. Default: any result is accepted.
-
 ## check trap
 
-A passive check: another program does the monitoring and reports the result in a *mon*(8) trap, for example with mon's trap.alert or from *bash*(1) (see *EXAMPLES*). Each probe evaluates the latest trap.
-The value 0 in the trap's _sta_ field means success, and any other value means failure. The _sum_ field is shown as the message. Traps must
-reach the node that runs the check, so send them to all nodes, or to the virtual IP of the group that the *watch* runs with.
+This check is passive: another program does the monitoring and sends its result to haven as a _trap_, a UDP message in the format of
+*mon*(8). You can send traps with mon's trap.alert or from *bash*(1) (see *EXAMPLES*). Each probe evaluates the most recently received trap.
+The value 0 in the trap's _sta_ field means success, and any other value means failure. haven shows the trap's _sum_ field as the message.
 
-There is no result before the first trap. The latest trap survives a restart of the checker. In a *watch*, the latest trap is also passed to the next node that runs the watch, so the timers of the *within*
-and *lasts* settings continue. *haven checks --try* waits up to *timeout* for a trap. Traps, including the password, are not encrypted, and the sender address of a UDP datagram can be forged.
+Traps must reach the node that currently runs the check, so send them to all nodes. If the check belongs to a *watch* that runs on the node
+of a group, you can send the traps to the virtual IP of that group instead.
+
+The check has no result until the first trap arrives. haven remembers the latest trap when the checker process is restarted. If the check
+belongs to a *watch* and another node takes over the watch, that node also receives the latest trap. The time limits in the *within* and
+*lasts* settings therefore do not start again. *haven checks --try* waits for a trap until the check's *timeout* expires. Traps, including
+the password, are not encrypted, and the sender address of a UDP datagram can be forged.
 
 *group* = _NAME_
-	Group that the trap must name (_grp_). Required.
+	The check accepts only traps whose _grp_ field (the mon host group) has this value. Required.
 
 *service* = _NAME_
-	Service that the trap must name (_svc_). Required.
+	The check accepts only traps whose _svc_ field (the mon service) has this value. Required.
 
 *address* = _HOST_
-	Sender from which traps are accepted. In a *watch*, the watched host is used if *address* is not set. Default: any sender.
+	Sender from which traps are accepted. If you omit this setting in a *watch* section, traps are accepted only from the monitored host.
+	Default: any sender.
 
 *port* = _NUMBER_
-	Local UDP port to listen on. If *source* is set, the check listens only on that address. Range: 1 to 65535. Default: 2583.
+	Local UDP port to listen on. If the check has a *source* setting, it listens only on the address in that setting. Range: 1 to 65535.
+	Default: 2583.
 
 *user* = _NAME_
-	User that the trap must name (_usr_). Default: any.
+	The check accepts only traps whose _usr_ field (the user name) has this value. Default: any.
 
 *password* = _TEXT_
-	Password that the trap must contain (_pas_). Default: any.
+	The check accepts only traps whose _pas_ field (the password) has this value. Default: any.
 
 *within* = _TIME_
 	The check fails if no trap has arrived for this long. 0s means no limit. Range: 0s to 8784h. Default: 0s.
 
 *lasts* = _TIME_
-	Time after which a reported failure expires if no further trap arrives. 0s means never. Range: 0s to 8784h. Default: 0s.
+	A failure that a trap has reported is cleared after this time, unless another trap arrives. With 0s, the failure remains until the next
+	trap. Range: 0s to 8784h. Default: 0s.
 
-## check sip
+## Checks of other application protocols
 
-Sends a SIP OPTIONS request, which every server answers without a login (RFC 3261). Over UDP, the request is retransmitted after 500 ms, 1 s and 2 s, and then every 4 s. Responses to other requests are
-ignored.
-
-*address* = _HOST_
-	Server to connect to. Required.
-
-*port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 5060.
-
-*transport* = *udp*|*tcp*
-	Transport protocol. Default: udp.
-
-*uri* = _URI_
-	Request URI, such as sip:monitor@example.org. Default: the server itself, sip:ADDRESS:PORT.
-
-*status* = _LIST_
-	Accepted status codes, each a code such as 200 or a range such as 200-399. A working server may respond with 404 if it does not know the user, or with 401 if it requires a login. At most 8.
-	Default: 200-299.
-
-## check radius
-
-Checks that a RADIUS server accepts a password login (PAP, RFC 2865). The request is retransmitted after 500 ms, 1 s and 2 s, and then every 4 s. The server must list this node's address as a client. The
-request is signed (Message-Authenticator), and the response must be signed too. If no correctly signed response arrives, but other responses
-do, the probe ends with the reason *bad-answer*. Most servers ignore a client with the wrong secret, which gives the reason *silent*.
-
-*address* = _HOST_
-	Server to connect to. Required.
-
-*port* = _NUMBER_
-	Port of the server. Range: 1 to 65535. Default: 1812.
-
-*user* = _NAME_
-	User to log in as. Required.
-
-*password* = _TEXT_
-	Password of *user*. It is stored in the configuration, so use an account without privileges. Default: an empty password.
-
-*secret* = _TEXT_
-	Secret that this node shares with the server. Required.
+The check types *ftp*, *smtp*, *imap*, *pop3*, *ldap*, *redis*, *postgresql*, *mysql*, *sip* and *radius* are described in
+*haven-protocol-checks*(7).
 
 # EXAMPLES
 
-Check the web server of a group, and report a successful backup to a *trap* check. *cat* makes bash send one datagram instead of one per line.
+The first example checks the web server of a group. The second example is a bash command that reports a successful backup to a *trap* check.
+The pipe through *cat* makes bash send the whole trap in one datagram instead of one datagram per line.
 
 ```
 group web {
@@ -696,4 +451,4 @@ printf 'grp=backup\\nsvc=nightly\\nsta=0\\nsum=done\\n' | cat > /dev/udp/10.0.0.
 
 # SEE ALSO
 
-*haven*(8), *haven.conf*(5), *haven-alerts*(7), *haven-director*(5), *haven-mirror*(5) for *check mirror*
+*haven*(8), *haven.conf*(5), *haven-protocol-checks*(7), *haven-alerts*(7), *haven-director*(5), *haven-mirror*(5) for *check mirror*

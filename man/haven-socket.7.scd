@@ -2,26 +2,28 @@ haven-socket(7)
 
 # NAME
 
-haven-socket - control socket protocol of havend
+haven-socket - control socket protocol and JSON formats of havend
 
 # DESCRIPTION
 
-*havend*(8) listens on three Unix domain stream sockets in _/run/haven_. In both directions, each line is one JSON object. A request is
-either a query, which changes nothing, or a command that changes the cluster. The settings *operators*, *viewers* and *lockers* in
-*haven.conf*(5) control access.
+*havend*(8) listens on three Unix domain stream sockets in _/run/haven_. Each request and each response is one line that contains a JSON
+object. A request is either a query, which changes nothing, or a command that changes the cluster. The settings *operators*, *viewers* and
+*lockers* in *haven.conf*(5) control access.
 
 _haven.sock_
-	Accepts commands and queries from root and the *operators*. If *operators* is set, the *viewers* may also send queries here.
+	Accepts commands and queries from root and from the users in the *operators* setting. If the configuration has an *operators* setting,
+	the users in the *viewers* setting can also send queries to this socket.
 
 _view.sock_
-	Accepts only queries, regardless of the user. It is available to the *viewers*, the operators and root.
+	Accepts queries but no commands, even from root. Root and the users in the *viewers* and *operators* settings can connect to this
+	socket.
 
 _locks.sock_
-	Accepts lock requests from the *lockers*, the operators and root. See *LOCKS*.
+	Accepts lock requests from root and from the users in the *lockers* and *operators* settings. See *LOCKS*.
 
 _haven.sock_ and _view.sock_ each serve up to 32 clients at a time. A client that neither sends a request nor reads a response for 30 s is
-disconnected. This does not apply to a client that has read all responses and is waiting for havend to send more. The requests of each
-client are answered in order.
+disconnected. A client is not disconnected while it is waiting for further responses from havend, as after a *watch* query, provided that it
+has read all earlier responses. The requests of each client are answered in order.
 
 A program that only needs to know whether a group is active on this node does not need a socket. It can use *haven active* (see *haven*(8))
 or the libhaven library (_haven.h_).
@@ -58,13 +60,17 @@ whole request is rejected. In the tables, optional members are shown in brackets
 :  none
 :  { ok, *lvs* }, as printed by *haven lvs --json*
 
-For *events*, *count* is the number of most recent events to return (0 to 1000, default 20), and *after* excludes events up to and including
-the given event number. If *all* is true, the events of all nodes are returned; this cannot be combined with *follow* or *after*.
+In an *events* query, the member *count* is the number of most recent events to return (0 to 1000, default 20), and *after* restricts the
+response to events with a higher sequence number than the given one. If *all* is true, the events of all nodes are returned. The member
+*all* cannot be combined with *follow* or *after*.
 
-The *foresee* query reports which groups would move to which nodes, and why. With *node* alone, it simulates the failure of that node
-(*what* is "loss") and putting the node in standby (*what* is "standby"). If the request has neither member, the query simulates both cases
-for every node. With both *group* and *node*, it simulates moving the group to that node (*what* is "move"). If the move is not possible,
-the case has two additional members: *refused*, which contains a message, and *code*.
+The *foresee* query simulates changes to the cluster, and reports which groups would move to which nodes, and why. The response contains one
+case for each simulated change. The member *what* of a case gives the type of change. The members of the request select the cases:
+
+- With only *node*, the query simulates the failure of that node (*what* is "loss") and putting that node in standby (*what* is "standby").
+- With neither *node* nor *group*, the query simulates the failure and the standby of every node.
+- With both *group* and *node*, the query simulates moving the group to that node (*what* is "move"). If the move is not possible, the case
+  has two additional members: *refused*, a message that gives the reason, and *code*, the error code.
 
 ## Commands
 
@@ -101,27 +107,118 @@ These requests correspond to the commands of the same name in *haven*(8). havend
 |  drill
 :  group, [text, for, who]
 
-The member *for* is a duration such as "2h"; in a *reload* request, it is the time within which the *confirm* command must follow. The
-members *on* and *accept_loss* are Booleans. The member *who* names the person who gives the command, *about* names a monitored object such
-as "web:http", and *server* is an address with an optional port.
+The member *for* is a duration such as "2h". In a *reload* request, *for* is the time after which the reload is rolled back unless a
+*confirm* command has arrived. The members *on* and *accept_loss* are Booleans. The member *who* names the person who gives the command. The
+member *about* names a monitored service, such as "web:http". The member *server* is the address of a real server, with an optional port.
 
 # RESPONSES
 
-A successful response has *ok*: true. A failed one has *ok*: false and the members *error* and *code*. Both types of response end with the
-member *version*, the release of the responding havend.
+A successful response has *ok*: true. The response to a failed request has *ok*: false and the members *error* and *code*. Both types of
+response end with the member *version*, the release of the responding havend.
 
-*error* is a message that gives the reason and what to do. Its wording may change between releases. *code* is a stable name for the error,
-such as *unknown-command*, *permission-denied*, *not-found* or *no-leader*. Events, nodes, groups and the quorum have a *code* too. The
-document _events-and-metrics.md_ lists all codes. Earlier releases send no codes, and later releases might add new codes, so a client must
-tolerate a missing or unknown code.
+*error* is a message that gives the reason and what to do. Its wording may change between releases. *code* is a machine-readable identifier
+for the error that does not change between releases, such as *unknown-command*, *permission-denied*, *not-found* or *no-leader*. The objects
+that describe events, nodes, groups and the quorum also have a *code* member. The document _events-and-metrics.md_ lists all codes. Old
+releases of havend send no codes, and later releases might add new codes, so a client must tolerate a missing or unknown code.
 
-The response to *status* also has *api*, the protocol version, which is 1. Within a protocol version, members may be added, but they are
-never renamed and their meaning never changes. Clients should ignore members that they do not know.
+The response to a *status* query also has the member *api*, which gives the protocol version. The current version is 1. Within a protocol
+version, members may be added, but they are never renamed and their meaning never changes. Clients should ignore members that they do not
+know.
+
+# STATUS AND EVENT OBJECTS
+
+*haven status --json* prints the following object, which is also the member *view* in the response to a *status* query. Its members are
+never renamed, but new members might be added.
+
+```
+{ version, revision, cluster, self, leader, term, document, promise, timing, timing_pending,
+  speed:       { heartbeat_us, dead_us, held_us, chosen, least_us, could_us, without_us, cause, late_us, wall_us },
+  quorum:      { held, code, arbiter, arbiter_code, strength, text, age_us, votes, needed, survives, stops },
+  gate:        { state, text },
+  unavailable: [{ name, text }],
+  maintenance: { on, text, who, why },
+  nodes:  [{ name, state, code, text, watchdog, power, self, config_differs, boot, core,
+             links: [{ name, state, silent_us }] }],
+  groups: [{ name, state, node, epoch, code, text, failed_on, failure, since_us, age_us,
+             eligibility: [{ node, code }],
+             resources: [{ name, kind, state, text }],
+             checks:    [{ name, state, text, age_us }],
+             everywhere: [{ node, state, since_us, age_us }] }],
+  locks:   [{ name, node, token, waiting }],
+  watches: [{ name, node, up, down, unknown, text }],
+  alerts: { waiting, text },
+  refused: [{ reason, count, last_from }] }
+```
+
+*version*, *revision*
+	The release of the havend that answered the query, and its git revision, if known.
+
+*state*
+	For a node: *online*, *standby*, *offline* or *leaving*.
+
+	For a link: *up*, *late*, *one-way-in* (this node receives from the peer, but the peer does not receive from this node),
+	*one-way-out* (the reverse) or *down*.
+
+	For a group: *started*, *starting*, *stopping*, *stopped*, *failed* or *blocked*.
+
+	For *gate*, the eBPF lease filter of this node: *in-force* (active), *incomplete* (not attached to every interface), *impossible*
+	(unavailable on this node) or *off* (disabled in the configuration).
+
+*code*, *arbiter_code*
+	A machine-readable identifier for the condition that the member *text* describes in words. The identifier does not change between
+	releases. It is empty if there is no condition to report. Programs should compare codes, because messages change between releases. The
+	document _events-and-metrics.md_ lists all codes.
+
+*failure*
+	The cause of the group's last failure on this node. The cause is given only if it is known and if the member *failed_on* lists this node.
+
+*timing_pending*
+	True if the configuration sets a heartbeat interval (*heartbeat*) or failure timeout (*dead*) that the cluster has not applied yet.
+
+*unavailable*
+	The protections and features that are unavailable because this node lacked the necessary privileges when the haven-core process started.
+	In each entry, the member *text* gives the cause and the remedy. The possible values of the member *name* are listed under RUNNING IN A
+	CONTAINER in *havend*(8).
+
+*survives*, *stops*
+	*survives* describes which further failures the cluster can tolerate without losing quorum. *stops* names the groups that those failures
+	would stop even though quorum is kept, because no other node is allowed to run these groups. *stops* is empty if no group would stop.
+
+*power*
+	*off* if the node was fenced or is confirmed to be off, *fencing* while it is being fenced, and empty otherwise.
+
+*silent_us*, *age_us*
+	The time that has passed since an occurrence, in microseconds; for *silent_us*, since the last heartbeat on the link. The value is -1 if
+	there has been no occurrence.
+
+*since_us*
+	For a group, the time at which it started on its current node, in microseconds since 1970. The value is 0 if the group is not running
+	or the time is unknown.
+
+*leader*, *node*, *epoch*
+	*leader* is empty if the cluster has no leader. A group's *node* and *epoch* are empty if no node owns the group.
+
+*everywhere*
+	The state of the group on each node. This member is present only for groups that have the setting *everywhere = yes*.
+
+*drill*
+	An object { since_us, age_us, outage_us, from, to } that describes the last failover test. This member is present only for groups that
+	have been tested with *haven drill*.
+
+*locks*
+	*node* is the node of the program that holds the lock. *waiting* names the nodes on which other programs are waiting for it.
+
+*haven events --json* prints objects of the form { number, wall_us, kind, code, subject, text }. *number* is the sequence number of the
+event on the node that recorded it. *wall_us* is the time in microseconds since 1970. *code* is a machine-readable identifier for what
+happened, which does not change between releases. Events that were recorded by a release of haven without codes have no *code* member.
+*subject* is the name of the node or group that the event is about, or is empty. With *--all*, the additional member *node* names the node
+that recorded the event.
 
 # LOCKS
 
 On _locks.sock_, each connection represents one request for one lock. Up to 128 clients can be connected at a time. Closing the connection
-cancels the request and releases the lock. If a program dies, the kernel closes its connection. To request a lock, send:
+cancels the request and releases the lock. If a program crashes, the kernel closes its connection, so its lock is released too. To request a
+lock, send:
 
 ```
 {"lock": "reports"}
@@ -131,27 +228,29 @@ The optional member *grace* is the number of milliseconds that the program needs
 one hour, and the default is 10000. havend responds with { lock, state }, where *state* is one of the following:
 
 *waiting*
-	The lock has not been granted yet. The member *node* names the node that holds it, or is "" if no node does.
+	The lock has not been granted yet. The member *node* names the node on which another program holds the lock, or is "" if the lock is
+	free.
 
 *held*
 	The program holds the lock. The member *token* is the fencing token, a number encoded as a JSON string. The token increases each time
 	the lock is granted.
 
 *leaving*
-	The program must finish its work and close the connection.
+	The lock is being revoked. The program must finish its work within its *grace* time and close the connection.
 
-On an error, havend sends { ok: false, error, code } and closes the connection. After a restart of havend, a program that holds a lock
-must reconnect within 5 s and add the *token* to its request.
+On an error, havend sends { ok: false, error, code } and closes the connection. After a restart of havend, a program that holds a lock must
+reconnect within 5 s to keep the lock. The program repeats its request and adds the member *token* with the token that it was granted.
 
-On a separate connection, the request { *confine*: "@_NAME_" } moves the process that sends it into the cgroup of a lock that is held on
-this node. havend kills all processes in that cgroup before the lock can pass to another holder. A client that runs as root can also give
-the name of a group instead of a lock. The response is { ok, confine }, with *error* on failure. *haven lock* and *haven run* use this
-request if they cannot create a cgroup.
+A process can ask havend to kill it when a lock is lost. To do so, the process sends the request { *confine*: "@_NAME_" } on a separate
+connection, where _NAME_ is a lock that is held on this node. havend then moves the process into the cgroup of that lock. havend kills all
+processes in that cgroup before the lock can pass to another holder. A client that runs as root can give the name of a group instead of
+"@_NAME_", to be moved into the cgroup of that group. The response is { ok, confine }, with *error* on failure. *haven lock* and *haven run*
+use this request if they cannot create a cgroup.
 
-The protocol does not report when the lock expires. That time is published in shared memory, which *haven_lock()* in libhaven reads (see
-_haven.h_). If havend hangs, a program that relies only on the socket might therefore continue to work after its lock has expired. The
-only
-protection in that case is the fencing token, which the program's data store should check.
+A lock is valid only for a limited time unless havend keeps renewing it, and the socket protocol does not report the expiry time. havend
+publishes that time in shared memory, where *haven_lock()* in libhaven reads it (see _haven.h_). If havend hangs, a program that uses only
+the socket might therefore continue to work after its lock has expired. The only protection in that case is the fencing token: the system
+that the program writes to should reject a token that is lower than the highest token it has seen.
 
 # EXAMPLES
 

@@ -61,6 +61,14 @@ static char *chapter(const char *page, const char *section)
         return strndup(begin, end ? (size_t)(end - begin) : strlen(begin));
 }
 
+static bool has_chapter(const char *page, const char *section)
+{
+        char heading[64];
+
+        snprintf(heading, sizeof(heading), "\n## %s\n", section);
+        return strstr(page, heading) != NULL;
+}
+
 /* What is said of a word: from "*word* = " at the begin of a line to the next such. */
 static char *paragraph(const char *text, const char *section, const char *word)
 {
@@ -123,9 +131,17 @@ static void range_text(const struct word *w, char *text, size_t size)
 
 static void the_manual_says_what_the_table_says(void **state)
 {
-        char *pages[] = {file_text(MANUAL),           file_text(MANUAL_CHECKS), file_text(MANUAL_ALERTS),
-                         file_text(MANUAL_DATABASES), file_text(MANUAL_AGENTS), file_text(MANUAL_FILESYSTEM),
-                         file_text(MANUAL_DIRECTOR),  file_text(MANUAL_WEB),    file_text(MANUAL_MIRROR)};
+        char *pages[] = {file_text(MANUAL),
+                         file_text(MANUAL_CHECKS),
+                         file_text(MANUAL_ALERTS),
+                         file_text(MANUAL_DATABASES),
+                         file_text(MANUAL_AGENTS),
+                         file_text(MANUAL_FILESYSTEM),
+                         file_text(MANUAL_DIRECTOR),
+                         file_text(MANUAL_WEB),
+                         file_text(MANUAL_MIRROR),
+                         file_text(MANUAL_FENCING),
+                         file_text(MANUAL_PROTOCOL_CHECKS)};
         const struct word *w;
 
         for (size_t i = 0; (w = word_at(i)); i++) {
@@ -138,11 +154,13 @@ static void the_manual_says_what_the_table_says(void **state)
                                 strcmp(w->section, "real") == 0 || strcmp(w->section, "virtual") == 0 ||
                                 strcmp(w->section, "realserver") == 0;
                 const char *page =
-                        pages[alerts && !dog                   ? 2
-                              : director                       ? 6
-                              : copy                           ? 3
-                              : strcmp(w->section, "ocf") == 0 ? 4
-                              : strcmp(w->section, "web") == 0 ? 7
+                        pages[dog || strcmp(w->section, "fence") == 0 ? 9
+                              : has_chapter(pages[10], w->section)    ? 10
+                              : alerts                                ? 2
+                              : director                              ? 6
+                              : copy                                  ? 3
+                              : strcmp(w->section, "ocf") == 0        ? 4
+                              : strcmp(w->section, "web") == 0        ? 7
                               : strcmp(w->section, "check mirror") == 0 ||
                                               strcmp(w->section, "mirror") == 0 ||
                                               strcmp(w->section, "gluster") == 0
@@ -230,6 +248,8 @@ static void the_manual_knows_no_other_words(void **state)
         knows_no_other_words(MANUAL_DIRECTOR);
         knows_no_other_words(MANUAL_WEB);
         knows_no_other_words(MANUAL_MIRROR);
+        knows_no_other_words(MANUAL_FENCING);
+        knows_no_other_words(MANUAL_PROTOCOL_CHECKS);
 }
 
 int main(void)

@@ -1,0 +1,176 @@
+haven-fencing(5)
+
+# NAME
+
+haven-fencing - watchdogs and fence devices in a haven cluster
+
+# DESCRIPTION
+
+A node that stops responding might still be running and writing data. Fencing resets that node or powers it off, so that another node can
+safely start the groups that have *exclusive = data*. This page describes the sections of *haven.conf*(5) that configure fencing. They are
+written at the top level of the file, outside any group.
+
+# SECTIONS
+
+## watchdog
+
+With a *watchdog* { } section, every node uses a watchdog: a device that resets the machine when it stops receiving keepalives. The kernel's
+software watchdog (*softdog*) works, but a hardware watchdog such as iTCO_wdt is better. haven sends keepalives to the watchdog in two
+situations: while the node has a valid lease from the cluster, and while the node runs no exclusive resource (a resource that must never be
+active on two nodes). A node that hangs sends no keepalives and is therefore reset.
+
+When a node stops responding, the other nodes know whether its watchdog was armed. If the watchdog was armed, the other nodes wait until the
+reset must have happened, and can then start the node's groups that have *exclusive = data*. The waiting time is twice the *timeout*
+setting, plus the *reset* setting, plus a margin for clock differences. The timeout is included twice because Linux sends one more keepalive
+when the process that has the watchdog device open is killed.
+
+Some watchdog drivers disarm the watchdog when the process that has the device open is killed. If a node uses one of these drivers,
+*haven status* reports the problem, and the other nodes do not rely on that node's watchdog. To fix the problem, load the driver module with
+the option *nowayout=1*.
+
+With a weak arbiter (*ping* or *none*), waiting for the watchdog timeout does not prove that an unresponsive node was reset. The node might
+be running on the other side of a network partition, where it continues to send keepalives to its own watchdog. The watchdog settings cannot
+be changed while havend runs. Once armed, the watchdog is disarmed only by a clean shutdown of havend.
+
+*device* = _PATH_
+	The watchdog device. Other programs must not have the device open. In particular, make sure that systemd does not use it: see
+	RuntimeWatchdogSec in *systemd-system.conf*(5). Default: /dev/watchdog.
+
+*timeout* = _TIME_
+	The watchdog resets the machine if it gets no keepalive for this long. The value must be whole seconds, and the device may support only
+	certain values. The timeout is also the time that a node has to stop its groups with *exclusive = data* after its lease has expired. If
+	stopping takes longer, the watchdog resets the node. With a shorter timeout, these groups can start sooner on another node after a
+	failure. Range: 1s to 1h. Default: 10s.
+
+*reset* = _TIME_
+	Maximum time from the moment the watchdog fires until the machine has stopped all disk and network I/O. Range: 0s to 1h. Default: 5s.
+
+## fence
+
+A *fence* _NAME_ section defines a fence device, which can power nodes off and on. The section also names the fence agent, the program that
+controls the device. The agent follows the fence-agents convention: it reads *KEY=VALUE* lines, including the action, from standard input.
+At most 64 devices can be defined.
+
+If a node stops responding and might still be running a group with *exclusive = data*, haven powers the node off. The group starts on
+another node once the power-off is confirmed: the agent's *off* action has succeeded, and a subsequent *status* query reports that the power
+is off.
+
+haven is more cautious with a node from which the local havend has received nothing since it started. With a weak arbiter (*ping* or
+*none*), haven does not fence that node. With any other arbiter, haven fences the node only after the time in the cluster's *start-wait*
+setting has passed.
+
+haven powers a node off automatically at most three times in ten minutes. After the third time, the node is powered off only if you run
+*haven fence*.
+
+*agent* = _PROGRAM_
+	The fence agent: the name of a program in /usr/sbin, an absolute path, or the keyword *disk* for fencing through a shared disk (the
+	poison pill, described below). Required.
+
+*node* = _LIST_
+	Nodes whose power the device controls. Required.
+
+*level* = _NUMBER_
+	Order in which haven tries the fence devices of a node, starting with level 1. All devices of the same level are used together, which is
+	necessary for a node with two power supplies. If any device of a level fails, haven tries the devices of the next level. Range: 1 to 9.
+	Default: 1.
+
+*option* = _LIST_
+	Quoted *KEY=VALUE* parameters for the agent, such as *"ip=192.168.7.21"* or *"lanplus=1"*. See the manual page of the fence agent for
+	its parameters. Default: none.
+
+*plug* = _LIST_
+	Entries of the form *NODE=PLUG*, which map each node to its plug, port or virtual machine on the device. A device that has only one plug
+	needs no entry. Default: none.
+
+*password-file* = _PATH_
+	File whose first line is passed to the agent as *password*. The file must be owned by root and must not be readable by other users.
+	Default: none.
+
+*user* = _NAME_
+	Runs the agent as this user, without privileges. The user *nobody* is sufficient for agents that only use the network. Default: root.
+
+*timeout* = _TIME_
+	Timeout for one call of the agent. A call that takes longer is treated as a failure of the device. Range: 1s to 1h. Default: 60s.
+
+*delay* = _TIME_
+	Delay that keeps two nodes from powering each other off at the same time, which is possible with a weak arbiter. In a two-node cluster,
+	the waiting time before a node fences the other node depends on the alphabetical order of the node names:
+
+	- The first node fences immediately if it runs a group with *exclusive = data*.
+	- The first node waits for twice the *delay* if it runs no group with *exclusive = data*.
+	- The second node waits for the *delay*.
+
+	In a larger cluster, each node waits for a different multiple of the *delay*. Nodes that run a group with exclusive data have the
+	shortest waits. Among otherwise equal nodes, the alphabetical order of the names decides. Range: 0s to 1h. Default: 5s.
+
+*action* = *reboot*|*off*
+	With *reboot*, the node is powered on again once it is confirmed to be off. With *off*, the node stays powered off. Default: reboot.
+
+	haven powers a node on again only if the agent's metadata meets two conditions: it lists both the *reboot* and the *on* action, and it
+	does not request unfencing (reconnecting a node to its storage). A node therefore stays fenced if the agent has no metadata, or if it is
+	a storage or fabric agent such as fence_scsi, fence_mpath, fence_brocade or fence_ifmib. *haven events* on the leader shows what each
+	fence device has done.
+
+	A storage or fabric agent disconnects the node from its storage or network, but the node keeps running. Reboot the node before you
+	reconnect it. A storage or fabric agent protects only the data on the storage from which the node was disconnected. Do not rely on such
+	an agent for *arbiter fence* or for replicated data.
+
+*confirm* = *yes*|*no*
+	Whether haven queries the power status after the *off* action, to confirm that the node is off. Use *no* for devices that have no status
+	query. Default: yes.
+
+With *agent* = *disk*, nodes that share a disk reset each other through it, as with sbd. To fence a node, another node writes a poison pill
+to the disk: a message that tells the target node to reset itself. The disk is either the device of *arbiter disk* or the device named by
+*option = {"device=/dev/disk/by-id/..."}*, initialized with *haven disk init*. On each node a separate process, _haven-pill_, reads the
+disk once per second, even if the network is down or haven-core hangs. When haven-pill finds a pill for its own node, it resets the machine
+immediately. A pill is valid only until the target machine reboots, so you do not have to remove the pill from the disk afterward.
+
+The other nodes consider the target node fenced when either of these conditions is true:
+
+- The node has acknowledged the pill on the disk, and enough time has passed for its watchdog to expire. The watchdog gets no more
+  keepalives after the acknowledgment.
+- The node reports that it has rebooted since the pill was written.
+
+A node cannot read its poison pill if it has crashed or has lost access to the disk. In that case the node is not considered fenced, and
+haven tries the fence devices of the next *level*. Even without successful fencing, a group fails over if waiting for the node's watchdog is
+enough to prove that the group has stopped (see *watchdog* above).
+
+The poison pill requires a *watchdog* section. The *timeout* of the *fence* section must be at least twice the watchdog's *timeout*, plus
+the watchdog's *reset* time, plus ten seconds. No hardware other than the disk is needed. In the *option* setting, only the *device*
+parameter is used. The poison pill cannot be used with *action* = off or *arbiter fence*, because the fenced node reboots instead of staying
+off.
+
+## arbiter fence
+
+A strong arbiter (quorum tiebreaker) for a two-node cluster in which both nodes have a fence device (see *fence* above). When one node stops
+responding, the other node powers it off, and runs the groups once the power-off is confirmed. A network partition therefore never causes a
+group to run on both nodes. The drawback is that whenever the nodes lose contact, all groups stop until one node is confirmed to be powered
+off.
+
+If all links fail, the node that was the leader fences first, because the other node must wait before it fences. That wait is the time in
+the *delay* setting on the node whose name is first in alphabetical order, and twice that time on the second node. A node that starts while
+the other node is unreachable runs no groups until the other node appears or you run *haven confirm-off*. This arbiter has no settings.
+
+# EXAMPLES
+
+Power two servers off through their IPMI interfaces, and use fencing as the quorum tiebreaker:
+
+```
+arbiter fence { }
+fence ipmi-alpha {
+	agent         = fence_ipmilan
+	node          = alpha
+	option        = {"ip=192.168.7.21", "username=haven", "lanplus=1"}
+	password-file = /etc/haven/ipmi.password
+}
+fence ipmi-beta {
+	agent         = fence_ipmilan
+	node          = beta
+	option        = {"ip=192.168.7.22", "username=haven", "lanplus=1"}
+	password-file = /etc/haven/ipmi.password
+}
+```
+
+# SEE ALSO
+
+*haven.conf*(5), *haven*(8), *havend*(8), *haven-filesystem*(5)

@@ -1,0 +1,385 @@
+haven-protocol-checks(7)
+
+# NAME
+
+haven-protocol-checks - haven health checks for FTP, mail, LDAP, database, SIP and RADIUS servers
+
+# DESCRIPTION
+
+The health checks on this page test a server by using its application protocol. *haven-checks*(7) describes the other check types, the
+states and failure reasons of a check, and the settings that all checks accept, such as *interval* and *timeout*. That page also defines the
+value types _HOST_ and _REGEX_.
+
+Checks read files, such as certificates, with the permissions of the _checker user_. The checker user is the account _haven_ or, if that
+account does not exist, the account _nobody_.
+
+# CHECK TYPES
+
+## check ftp
+
+Logs in to an FTP server. If the *path* setting names a file, the check downloads that file in passive mode; otherwise the check opens no
+data connection. If you cannot log in to the server, check only its greeting: use *check tcp* with port = 21 and expect = "^220".
+
+*address* = _HOST_
+	Server to connect to. Required.
+
+*port* = _NUMBER_
+	Port of the server. Range: 1 to 65535. Default: 21.
+
+*user* = _NAME_
+	User to log in as. Default: anonymous.
+
+*password* = _TEXT_
+	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
+	Default: none.
+
+*tls* = *none*|*starttls*|*tls*
+	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With
+	*tls = tls*, also change the *port* setting to the server's TLS port. Default: none.
+
+*server-name* = _NAME_
+	Server name to request in TLS (SNI). Use this setting if the *address* setting contains an IP address, or a host name that is not the
+	server's TLS name. Default: none.
+
+*days* = _NUMBER_
+	The check fails if the server certificate expires in fewer than this number of days. Range: 0 to 1000. Default: 0.
+
+*verify* = yes|no
+	Whether the check verifies the server certificate. The certificate must then be valid for the name in the *server-name* setting or, if
+	that setting is omitted, for the host in the *address* setting. Default: no.
+
+*ca* = _PATH_
+	File of trusted CA certificates, readable by the checker user (see *DESCRIPTION*). Default: the system's certificates.
+
+*path* = _PATH_
+	File to download, relative to the login directory or, with a leading _/_, to the server's root. If the file does not exist or is
+	unreadable, the check fails with the reason _missing_. Default: none.
+
+*expect* = _REGEX_
+	Expression that the first 64 KiB of the file must match. Default: any content is accepted.
+
+## check smtp
+
+Checks that a mail server sends its greeting and responds to EHLO and NOOP. No mail is sent. If *user* is set, the check logs in with the
+strongest authentication mechanism that the server offers. If the server rejects that login, the check tries again with the PLAIN mechanism.
+
+*address* = _HOST_
+	Server to connect to. Required.
+
+*port* = _NUMBER_
+	Port of the server. Range: 1 to 65535. Default: 25.
+
+*user* = _NAME_
+	User to log in as. Default: no login.
+
+*password* = _TEXT_
+	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
+	Default: none.
+
+*tls* = *none*|*starttls*|*tls*
+	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With
+	*tls = tls*, also change the *port* setting to the server's TLS port. Default: none.
+
+*server-name* = _NAME_
+	Server name to request in TLS (SNI). Use this setting if the *address* setting contains an IP address, or a host name that is not the
+	server's TLS name. Default: none.
+
+*days* = _NUMBER_
+	The check fails if the server certificate expires in fewer than this number of days. Range: 0 to 1000. Default: 0.
+
+*verify* = yes|no
+	Whether the check verifies the server certificate. The certificate must then be valid for the name in the *server-name* setting or, if
+	that setting is omitted, for the host in the *address* setting. Default: no.
+
+*ca* = _PATH_
+	File of trusted CA certificates, readable by the checker user (see *DESCRIPTION*). Default: the system's certificates.
+
+## check imap
+
+Checks that an IMAP server sends its greeting and responds to NOOP.
+
+*address* = _HOST_
+	Server to connect to. Required.
+
+*port* = _NUMBER_
+	Port of the server. Range: 1 to 65535. Default: 143.
+
+*user* = _NAME_
+	User to log in as. Default: no login.
+
+*password* = _TEXT_
+	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
+	Default: none.
+
+*tls* = *none*|*starttls*|*tls*
+	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With
+	*tls = tls*, also change the *port* setting to the server's TLS port. Default: none.
+
+*server-name* = _NAME_
+	Server name to request in TLS (SNI). Use this setting if the *address* setting contains an IP address, or a host name that is not the
+	server's TLS name. Default: none.
+
+*days* = _NUMBER_
+	The check fails if the server certificate expires in fewer than this number of days. Range: 0 to 1000. Default: 0.
+
+*verify* = yes|no
+	Whether the check verifies the server certificate. The certificate must then be valid for the name in the *server-name* setting or, if
+	that setting is omitted, for the host in the *address* setting. Default: no.
+
+*ca* = _PATH_
+	File of trusted CA certificates, readable by the checker user (see *DESCRIPTION*). Default: the system's certificates.
+
+## check pop3
+
+Checks that a POP3 server sends its greeting and responds to CAPA. An error response to CAPA is acceptable, because not all servers support
+that command. If the server offers only APOP and plain-text login, the check uses APOP. If the server rejects the APOP login, the check
+fails with the reason _denied_.
+
+*address* = _HOST_
+	Server to connect to. Required.
+
+*port* = _NUMBER_
+	Port of the server. Range: 1 to 65535. Default: 110.
+
+*user* = _NAME_
+	User to log in as. Default: no login.
+
+*password* = _TEXT_
+	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
+	Default: none.
+
+*tls* = *none*|*starttls*|*tls*
+	Encryption mode: *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With
+	*tls = tls*, also change the *port* setting to the server's TLS port. Default: none.
+
+*server-name* = _NAME_
+	Server name to request in TLS (SNI). Use this setting if the *address* setting contains an IP address, or a host name that is not the
+	server's TLS name. Default: none.
+
+*days* = _NUMBER_
+	The check fails if the server certificate expires in fewer than this number of days. Range: 0 to 1000. Default: 0.
+
+*verify* = yes|no
+	Whether the check verifies the server certificate. The certificate must then be valid for the name in the *server-name* setting or, if
+	that setting is omitted, for the host in the *address* setting. Default: no.
+
+*ca* = _PATH_
+	File of trusted CA certificates, readable by the checker user (see *DESCRIPTION*). Default: the system's certificates.
+
+## check ldap
+
+Queries an LDAP server for the entry that the *base* setting names. The check fails if the entry does not exist.
+
+*address* = _HOST_
+	Server to connect to. Required.
+
+*port* = _NUMBER_
+	Port of the server. Range: 1 to 65535. Default: 389.
+
+*user* = _NAME_
+	Distinguished name (DN) to log in as. Default: no login.
+
+*password* = _TEXT_
+	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
+	Default: none.
+
+*tls* = *none*|*starttls*|*tls*
+	Encryption mode: *none* for no encryption, *starttls* to start TLS with a StartTLS request, or *tls* for TLS from the first byte. With
+	*tls = tls*, also change the *port* setting, usually to 636. *starttls* is rejected if haven was built with libcurl 7.87 to 8.5 (Debian
+	12), because StartTLS for LDAP is broken in these versions. Default: none.
+
+*server-name* = _NAME_
+	Server name to request in TLS (SNI). Use this setting if the *address* setting contains an IP address, or a host name that is not the
+	server's TLS name. Default: none.
+
+*verify* = yes|no
+	Whether the check verifies the server certificate. The certificate must then be valid for the name in the *server-name* setting or, if
+	that setting is omitted, for the host in the *address* setting. Default: no.
+
+*ca* = _PATH_
+	File of trusted CA certificates, readable by the checker user (see *DESCRIPTION*). Default: the system's certificates.
+
+*base* = _DN_
+	Distinguished name of the entry. Default: the server's root DSE.
+
+## check redis
+
+Checks that a Redis server responds to PING with PONG. The check fails if the server is still loading its data, or if the server requires a
+password and the check has no *password* setting.
+
+*address* = _HOST_
+	Server to connect to. Required.
+
+*port* = _NUMBER_
+	Port of the server. Range: 1 to 65535. Default: 6379.
+
+*user* = _NAME_
+	User to log in as. Default: none; *password* alone logs in as the default user.
+
+*password* = _TEXT_
+	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
+	Default: none.
+
+*tls* = *none*|*tls*
+	Encryption mode: *none* for no encryption, or *tls* for TLS from the first byte. Default: none.
+
+*server-name* = _NAME_
+	Server name to request in TLS (SNI). Use this setting if the *address* setting contains an IP address, or a host name that is not the
+	server's TLS name. Default: none.
+
+*verify* = yes|no
+	Whether the check verifies the server certificate. The certificate must then be valid for the name in the *server-name* setting or, if
+	that setting is omitted, for the host in the *address* setting. Default: no.
+
+*ca* = _PATH_
+	File of trusted CA certificates, readable by the checker user (see *DESCRIPTION*). Default: the system's certificates.
+
+*certificate* = _PATH_
+	Client certificate file, for a server that requires one. The checker user must be able to read it. Default: none.
+
+*key* = _PATH_
+	File with the private key of *certificate*, without a passphrase. Default: the key is read from the certificate file.
+
+## check postgresql
+
+Logs in to a PostgreSQL server and runs a query. Each probe runs in a separate process that uses libpq. This check type does not accept the
+*source* setting, because libpq cannot choose a source address. If the server is still starting or has no free connection slot, the check
+fails with the reason *mismatch* and shows the server's error message.
+
+*address* = _HOST_
+	Server to connect to. Required.
+
+*port* = _NUMBER_
+	Port of the server. Range: 1 to 65535. Default: 5432.
+
+*user* = _NAME_
+	User to log in as. Default: haven.
+
+*password* = _TEXT_
+	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
+	Default: none.
+
+*password-file* = _PATH_
+	File whose first line is the password, readable by the checker user (see *DESCRIPTION*). Default: none.
+
+*database* = _NAME_
+	Database to connect to. Default: postgres.
+
+*tls* = *none*|*starttls*
+	Whether the connection is encrypted with TLS. Default: none.
+
+*verify* = yes|no
+	Whether the check verifies that the server certificate is valid for the host in the *address* setting. Verification requires
+	*tls = starttls*. Default: no.
+
+*ca* = _PATH_
+	File of trusted CA certificates. With *verify = yes*, you must set *ca*, because libpq does not use the system's certificates
+	automatically. On Debian, the system's certificates are in /etc/ssl/certs/ca-certificates.crt. Default: none.
+
+*query* = _SQL_
+	Query to run. Default: SELECT 1.
+
+*expect* = _REGEX_
+	Expression that the first column of the first result row must match. Default: any result is accepted.
+
+## check mysql
+
+Logs in to a MariaDB or MySQL server and runs a query. Each probe runs in a separate process that uses libmariadb. If the server has no free
+connection slot, the check fails with the reason *mismatch* and shows the server's error message.
+
+*address* = _HOST_
+	Server to connect to. Required.
+
+*port* = _NUMBER_
+	Port of the server. Range: 1 to 65535. Default: 3306.
+
+*user* = _NAME_
+	User to log in as. Default: haven.
+
+*password* = _TEXT_
+	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
+	Default: none.
+
+*password-file* = _PATH_
+	File whose first line is the password, readable by the checker user (see *DESCRIPTION*). Default: none.
+
+*database* = _NAME_
+	Database to connect to. Default: none.
+
+*tls* = *none*|*starttls*
+	Whether the connection is encrypted with TLS. Default: none.
+
+*verify* = yes|no
+	Whether the check verifies that the server certificate is valid for the host in the *address* setting. Verification requires
+	*tls = starttls*. Default: no.
+
+*ca* = _PATH_
+	File of trusted CA certificates, readable by the checker user (see *DESCRIPTION*). Default: the system's certificates.
+
+*query* = _SQL_
+	Query to run. Default: SELECT 1.
+
+*expect* = _REGEX_
+	Expression that the first column of the first result row must match. Default: any result is accepted.
+
+## check sip
+
+Sends a SIP OPTIONS request, which every server answers without a login (RFC 3261). Over UDP, the request is retransmitted after 500 ms, 1 s
+and 2 s, and then every 4 s. The check ignores responses that do not belong to its request.
+
+*address* = _HOST_
+	Server to connect to. Required.
+
+*port* = _NUMBER_
+	Port of the server. Range: 1 to 65535. Default: 5060.
+
+*transport* = *udp*|*tcp*
+	Transport protocol. Default: udp.
+
+*uri* = _URI_
+	Request URI, such as sip:monitor@example.org. Default: the server itself, sip:ADDRESS:PORT.
+
+*status* = _LIST_
+	Accepted status codes, each a code such as 200 or a range such as 200-399. A working server might respond with 404 if it does not know
+	the user, or with 401 if it requires a login. At most 8. Default: 200-299.
+
+## check radius
+
+Checks that a RADIUS server accepts a password login (PAP, RFC 2865). The request is retransmitted after 500 ms, 1 s and 2 s, and then every
+4 s. This node's address must be configured as a client on the RADIUS server. The request is signed (Message-Authenticator), and the
+response must be signed too. If only responses without a correct signature arrive, the probe fails with the reason *bad-answer*. If the
+*secret* setting is wrong, most servers do not respond at all, and the probe fails with the reason *silent*.
+
+*address* = _HOST_
+	Server to connect to. Required.
+
+*port* = _NUMBER_
+	Port of the server. Range: 1 to 65535. Default: 1812.
+
+*user* = _NAME_
+	User to log in as. Required.
+
+*password* = _TEXT_
+	Password for the login. The password is stored in the configuration file as plain text, so use an account without privileges.
+	Default: an empty password.
+
+*secret* = _TEXT_
+	Secret that this node shares with the server. Required.
+
+# EXAMPLES
+
+Check that a mail server offers STARTTLS and that its certificate is valid for at least two more weeks:
+
+```
+check smtp { address = 10.0.0.25  tls = starttls  days = 14  interval = 30s  timeout = 5s }
+```
+
+Run a Redis check once from the command line:
+
+```
+haven checks --try 'redis { address = 10.0.0.7 }'
+```
+
+# SEE ALSO
+
+*haven-checks*(7), *haven*(8), *haven.conf*(5), *haven-director*(5)
