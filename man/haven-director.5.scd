@@ -6,135 +6,146 @@ haven-director - load balancing: virtual services in front of pools of real serv
 
 # DESCRIPTION
 
-A *director* is a load balancer. It is a resource of a group in *haven.conf*(5), and its settings are listed under *SETTINGS*. Clients
-connect to a *virtual* service. The kernel of the node that runs the group distributes these connections, with IPVS or nftables, over the
-backend servers (*real* servers) in the pools of the service.
+A *director* is a load balancer. You configure it as a resource of a group in *haven.conf*(5), with the settings that are listed under
+*SETTINGS* below. Clients connect to a *virtual* service. The kernel of the node that runs the group distributes these connections over the
+backend servers (*real* servers) of the service, using IPVS or nftables. Real servers are configured in named sets, called pools.
 
 The director on the node that runs the group is the _active director_. The directors on the other nodes of the group are _standby
 directors_. The _table_ is the kernel's list of virtual services and their real servers.
 
-Every node of the group runs health checks on the real servers continuously. A server that fails is removed from the table, and a node that
-takes over already knows which servers are healthy. A server that has not been checked yet is treated as healthy.
+Every node of the group runs health checks on the real servers continuously. A node that takes over therefore already knows which servers
+are healthy. A server that fails its checks is removed from the table. A server that has not been checked yet is treated as healthy.
 
-Write the director before the *address* resources of the group, so that the table is in place before packets arrive at the virtual IP
-addresses. With IPVS, a node that is eligible to take over already has the table (see *FAILOVER*).
+In the configuration file, list the director before the *address* resources of the group, so that the kernel's table is in place before
+packets arrive at the virtual IP addresses. With IPVS, each standby node that is eligible to run the group sets up the table in advance (see
+*FAILOVER*).
 
 # FORWARDING METHODS
 
 *masq*
-	NAT. The director rewrites the destination of each packet to the address and port of the server, and reverses the translation in the
-	replies. The replies must therefore pass through the director. Add the director's internal address (192.168.0.1 in the first example
-	under *EXAMPLES*) to the group, and make it the gateway of the servers. The nodes need *net.ipv4.ip_forward = 1*.
+	This method uses NAT. The director rewrites the destination of each packet to the address and port of the server, and reverses the
+	translation in the replies. The replies must therefore pass through the director. Add the director's internal address (192.168.0.1 in
+	the first example under *EXAMPLES*) to the group as an *address* resource, and make that address the gateway of the real servers. The
+	nodes need *net.ipv4.ip_forward = 1*.
 
 *direct*
-	Direct routing. The director forwards packets unchanged to a server on the same network. The server replies to the client directly,
-	from the virtual IP address. The server must have the virtual IP address on its loopback interface and must not answer ARP requests for
-	it. If haven also runs on the server, the *realserver* resource sets this up. The server must use the same port as the virtual service.
+	This method uses direct routing. The director forwards packets unchanged to a server on the same network. The server replies to the
+	client directly, from the virtual IP address. The server must have the virtual IP address on its loopback interface and must not answer
+	ARP requests for it. If haven also runs on the server, the *realserver* resource configures the loopback address and the ARP settings.
+	The server must use the same port as the virtual service.
 
 *tunnel*
-	Like *direct*, but the packets are encapsulated (*ipip*, *gue* or *gre*), so the server can be on any network. The server decapsulates
-	the packets, and needs the virtual IP address as described for *direct*.
+	This method works like *direct*, but the packets are encapsulated (*ipip*, *gue* or *gre*), so the server can be on any network. The
+	server decapsulates the packets, and needs the virtual IP address as described for *direct*.
 
 # DIRECTORS THAT ARE ALSO REAL SERVERS
 
-Two machines can share the load and act as each other's standby. This requires two groups. One group runs *everywhere* and contains the
-resource *realserver* _ADDRESS_ and the service. The other group contains the *director*, with *forward = direct*, and the *address*.
+Two machines can share the load and act as each other's standby. This requires two groups. The first group runs on both nodes at once
+(*everywhere = yes*). It contains the resource *realserver* _ADDRESS_ and the service to be balanced, such as a web server. The second group
+contains the *director*, with *forward = direct*, and the *address* resource for the virtual IP.
 
 Both the active and the standby director then act as real servers. The virtual IP address is always on the loopback interface of both
-nodes. On the active director it is also on the network interface, and only that node answers ARP requests and neighbor solicitations.
+nodes. On the active director, the address is also on the network interface, and only that node answers ARP requests and neighbor
+solicitations.
 
-On the standby director, the table lists only the local node as a real server for that service. Otherwise the standby director would balance
-the packets from the active director a second time, and the two would send packets back and forth. A node recognizes itself among the real
-servers by the addresses of its interfaces and by its *realserver* resources.
+On the standby director, the kernel's table lists only the local node as a real server of the virtual service. Otherwise the standby
+director would balance the packets from the active director a second time, and the two nodes would send packets back and forth. To find out
+whether it is one of the real servers, a node uses the addresses of its own interfaces and its *realserver* resources.
 
-Before *realserver* adds the address, it raises *net.ipv4.conf.all.arp_ignore* to 1 and *arp_announce* to 2. When the last *realserver*
-resource on a node stops, it restores the previous values, even after a crash. If the address is removed or a value is lowered while the
-resource runs, haven restores it within 10 seconds. For tunnels, the tunnel interface (*tunl0*) must also be up, with *rp_filter* 0 or 2.
+Before the *realserver* resource adds the virtual IP address, haven raises *net.ipv4.conf.all.arp_ignore* to 1 and *arp_announce* to 2. When
+the last *realserver* resource on a node stops, haven restores the previous values of both kernel settings, even if haven crashed in
+between. If another program removes the address or lowers either setting while the resource runs, haven undoes that change within 10
+seconds. For tunnels, the tunnel interface (*tunl0*) must also be up, with *rp_filter* 0 or 2.
 
 # HEALTH CHECKS AND QUORUM
 
-A server is healthy while all checks of its pool are up for that server. With *failed = remove*, a failed server is removed from the table.
-With *failed = quiesce*, it is _quiesced_: it stays in the table with weight 0.
+A server is healthy as long as it passes all health checks of its pool. With *failed = remove*, a failed server is removed from the table.
+With *failed = quiesce*, a failed server is _quiesced_: it stays in the table with weight 0.
 
-A virtual service goes down when the number of its healthy servers falls below the *quorum-down* setting. It comes up again when that number
-reaches the *quorum* setting. Drained servers do not count. This quorum is unrelated to the cluster quorum.
+A virtual service goes down when the number of its healthy servers falls below the *quorum-down* setting. The service comes up again when
+the number of healthy servers reaches the *quorum* setting. Servers that were drained with *haven drain* are not included in this number.
+These two settings are unrelated to the quorum of the cluster nodes.
 
-While a service that has a *fallback* is down, the fallback server receives the new connections, and the remaining healthy servers finish
-their open connections. Without a fallback, the remaining healthy servers continue to receive connections.
+While a virtual service is down, its fallback server (setting *fallback*) receives the new connections, and the remaining healthy servers
+finish their open connections. If the service has no fallback server, the remaining healthy servers continue to receive new connections.
 
-Before maintenance on a server, run *haven drain* to stop sending new connections to it. *haven lvs* shows the connections that remain.
-Draining applies only to the node on which you run the command, so run it on the standby directors too.
+Before maintenance on a server, run *haven drain* to stop sending new connections to it. *haven lvs* shows how many connections the server
+still has. Draining applies only to the node on which you run the command, so run it on the standby directors too.
 
 # PERSISTENT AND UDP CLIENTS
 
 IPVS remembers the server to which it sent a client. For a persistent service, IPVS keeps this assignment for the time given by the
-*persistence* setting. For a UDP client that sends from one port, it keeps the assignment for five minutes after the last packet. By
-default, the kernel keeps sending such a client to the same server even if that server has failed or is drained.
+*persistence* setting. For a UDP client that always uses the same source port, IPVS keeps the assignment for five minutes after the last
+packet. By default, the kernel keeps sending such a client to the same server even if that server has failed or is drained.
 
-To prevent this, a director sets *net.ipv4.vs.expire_nodest_conn* and *net.ipv4.vs.expire_quiescent_template* to *1*. The effects are:
+To move these clients to another server, a director sets *net.ipv4.vs.expire_nodest_conn* and *net.ipv4.vs.expire_quiescent_template* to
+*1*. The effects are:
 
 - When a server is removed from the table, both persistent clients and UDP clients move to another server immediately.
 - When a server is drained or quiesced, a persistent client moves with its next connection. Open connections continue.
 - A UDP client stays on a drained server as long as it continues to send from the same port.
 
-A failed server is removed from a UDP service even with *failed = quiesce*, because a UDP client never opens a new connection. This does not
-apply to services that have the *one-packet* setting.
+A failed server is removed from a UDP service even with *failed = quiesce*, because a UDP client never opens a new connection. The exception
+is a service with *one-packet = yes*, in which a failed server is quiesced as configured.
 
-Both kernel settings affect every user of IPVS in the network namespace. haven sets them once, when it creates the first table after IPVS
-was loaded, and does not reset them on exit. To keep persistent clients on a drained server until their session ends, set
-*expire_quiescent_template* to *0* after haven has set it. haven leaves that value unchanged until the machine is rebooted or the module is
-reloaded.
+The kernel settings *expire_nodest_conn* and *expire_quiescent_template* affect every program that uses IPVS in the network namespace. haven
+sets them only once after the IPVS module is loaded, when haven first sets up a table. haven does not reset them when it exits. To keep
+persistent clients on a drained server until their session ends, set *expire_quiescent_template* to *0* after haven has set it. haven does
+not overwrite your value until the machine is rebooted or the IPVS module is reloaded.
 
 # TABLE OWNERSHIP
 
-haven owns the virtual services that are named in the configuration. Every ten seconds it compares the kernel's table with the
-configuration, reverts outside changes, and logs that it did so. Other virtual services are left alone, unless *sweep = yes*.
+haven manages the virtual services that are named in its configuration. Every ten seconds, haven compares these services in the kernel's
+table with the configuration, and reverts and logs any change that another program has made. haven does not touch virtual services that are
+not in its configuration, unless the director has *sweep = yes*, which removes them.
 
-When the group is stopped with *haven stop*, its virtual services are removed on all nodes, and nothing else is removed. The services are
-also removed from a node that is put in standby mode (*haven standby*) and from a node on which haven stops. With IPVS, when the group moves
-to another node, the previous node keeps the virtual services in its table.
+When the group is stopped with *haven stop*, its virtual services are removed from the kernel on all nodes. Virtual services that do not
+belong to the group remain. The services are also removed from a node that is put in standby mode (*haven standby*) and from a node on which
+haven stops. With IPVS, when the group moves to another node, the previous node keeps the virtual services in its table.
 
-A reload applies only the differences. Connections to servers that remain in the configuration are not affected.
+A configuration reload changes only those entries of the kernel's table that differ from the new configuration. Connections to servers that
+remain in the configuration are not affected.
 
 # LDIRECTORD FILES
 
 The *ldirectord* setting names files in the format of *ldirectord*(8). The director serves their virtual services in addition to those in
 *haven.conf*(5). A server from such a file is added to the table only after its health check has succeeded.
 
-Each file is checked for changes every two seconds. If the file contains *autoreload = yes*, it is read again when it has changed.
-Otherwise it is read at the next reload. The maximum file size is 8 MiB.
+Each file is checked for changes every two seconds. If a changed file contains *autoreload = yes*, the director reads the file again at
+once. Otherwise, the change takes effect at the next *haven reload*. The maximum file size is 8 MiB.
 
 A file that is invalid, or was damaged by a power failure, does not stop a running director. The table stays as it was, and the log and
-*haven events* report the location of the error. A director that has never had a valid file does not start, so its group moves to another
-node. The director reads the file once it has been corrected.
+*haven events* report the location of the error. If the director has never been able to read a valid version of the file, the director does
+not start, and its group moves to another node. The director reads the file once it has been corrected.
 
-*haven-ldirectord*(8) serves the same files without a cluster. Its manual page describes the differences from ldirectord.
+*haven-ldirectord*(8) runs a load balancer from the same files without a cluster. Its manual page describes the differences from ldirectord.
 
 # FAILOVER
 
-With IPVS, every node that is eligible to take over keeps the table in its kernel, based on its own health checks. On such a node,
-*haven lvs* reports that the director is ready to take over. No client packets reach this table, because the virtual IP addresses are on
-another node. The exception is a connection that the standby node itself makes to a virtual service: that connection goes directly to a real
-server.
+With IPVS, every standby node that is eligible to run the group keeps the table of virtual services in its kernel, and updates the table
+from its own health checks. On such a node, *haven lvs* reports that the director is ready to take over. The standby node's table receives
+no client packets, because the virtual IP addresses are on another node. The exception is a connection that the standby node itself makes to
+a virtual service: that connection goes directly to a real server.
 
-If a standby node has the virtual IP address for any reason other than its own *realserver* resource, the service is left out of that
-node's table. *haven lvs* reports this.
+A standby node leaves a virtual service out of its table if the service's virtual IP address is configured on that node, unless the node's
+own *realserver* resource added the address. *haven lvs* reports each service that is left out.
 
-With *sync-interface*, the active director sends its connection state to the standby directors. Open connections then continue through the
-director that takes over, with any forwarding method. The kernel sends the state unencrypted by multicast (224.0.0.81, UDP port 8848), so
-use a network that is dedicated to the directors.
+If *sync-interface* is set, the active director sends its connection state to the standby directors. Open connections then continue through
+the director that takes over, with any forwarding method. The kernel sends the state unencrypted by multicast (224.0.0.81, UDP port 8848),
+so use a network that is dedicated to the directors.
 
-A connection is synchronized when it is established, so that new connections also survive a failover, and then every ten seconds while it
-is in use. Each update takes about 40 bytes. For this purpose haven sets *net.ipv4.vs.sync_threshold* to *0 0*, *sync_refresh_period* to
-*10* and *sync_retries* to *1*.
+The state of a connection is sent to the standby directors as soon as the connection is established, so that even new connections survive a
+failover. The state is sent again every ten seconds while the connection is in use. Each update is about 40 bytes long. To get this
+behavior, haven sets *net.ipv4.vs.sync_threshold* to *0 0*, *sync_refresh_period* to *10* and *sync_retries* to *1*.
 
 When a standby director comes back after an outage, it does not receive the updates that it missed. A connection that was opened during the
-outage is synchronized the next time it carries traffic. To let active connections survive a failback too, delay the failback by 15 seconds
-(*failback = after 15s*).
+outage is synchronized the next time it carries traffic. If the group moves back to the returning node automatically (failback), delay that
+move by 15 seconds, so that active connections are synchronized first (*failback = after 15s*).
 
-The schedulers *sh* and *mh* choose the same server for the same client on every director. If any service uses one of them, haven sets
-*net.ipv4.vs.sloppy_tcp* and *sloppy_sctp* to *1*, so that the kernel picks up a connection from a packet in mid-stream. Connections then
-survive a failover even without *sync-interface*, as long as the set of healthy servers is the same.
+The schedulers *sh* and *mh* choose the same server for the same client on every director. If any service uses one of these schedulers,
+haven sets *net.ipv4.vs.sloppy_tcp* and *sloppy_sctp* to *1*, so that the kernel accepts packets of an established connection whose
+handshake it did not see. Connections then survive a failover even without *sync-interface*, as long as the set of healthy servers is the
+same on the old and the new director.
 
 # NFTABLES BACKEND
 
@@ -142,30 +153,34 @@ With *backend = nft*, nftables balances the load instead of IPVS. This backend s
 nftables table, _haven.GROUP.DIRECTOR_. It requires a kernel with nftables and conntrack, and haven must be built with libnftables. The
 settings, health checks and commands are the same as with IPVS, with these exceptions:
 
-- The schedulers are *rr*, *wrr* (the default), *sh* and *mh*, because nftables does not count connections. *sh* and *mh* are identical:
-  both use a consistent hash of the client address, so adding or removing a server reassigns few of the other servers' clients.
-- *haven check* rejects firewall marks, services on all ports, *one-packet*, *persistence-engine*, *connections*, direct routing and
-  tunnels. With *backend = auto*, these features are rejected only when the director starts and selects nftables. If *auto* selects
-  nftables, the schedulers *lc*, *wlc*, *sed* and *nq* are accepted, but they distribute connections only by weight.
-- A virtual service can have at most 1023 real servers, or 508 with *sh* and *mh*. A fallback server counts toward this limit.
+- The schedulers are *rr*, *wrr* (the default), *sh* and *mh*, because nftables cannot choose a server by its number of connections. *sh*
+  and *mh* are identical: both use a consistent hash of the client address, so adding or removing a server moves only a few clients between
+  the other servers.
+- Firewall marks, services on all ports, direct routing, tunnels, and the settings *one-packet*, *persistence-engine* and *connections* are
+  not supported. With *backend = nft*, *haven check* rejects them. With *backend = auto*, they are rejected only when the director starts
+  and selects nftables. If *backend = auto* selects nftables, the schedulers *lc*, *wlc*, *sed* and *nq* are accepted, but they distribute
+  connections only by weight.
+- A virtual service can have at most 1023 real servers, or 508 with the scheduler *sh* or *mh*. A fallback server counts toward this limit.
 - A server with weight 0, whether drained or quiesced, keeps its connections. The connections of a removed server are terminated, and the
-  client notices this when it sends its next packet. A persistent client of such a server is assigned to another server.
-- *sync-interface* is rejected, because connections are not synchronized. The node that takes over reconstructs each connection from the
-  next packet of that connection. A packet from the server is sufficient if that server belongs to only one service. With *sh* and *mh*, a
-  packet from the client is also sufficient. As a result, most TCP connections survive a failover with *sh* and *mh*, and many survive with
-  the other schedulers. Connections do not survive with *masquerade* or with persistence.
+  client notices this when it sends its next packet. A persistent client of a removed server or of a server with weight 0 is assigned to
+  another server.
+- The setting *sync-interface* is rejected, because this backend cannot synchronize connections. Instead, the node that takes over
+  reconstructs the state of each connection from the next packet of that connection. A packet from the real server is sufficient for this if
+  that server belongs to only one virtual service. With the schedulers *sh* and *mh*, a packet from the client is also sufficient. As a
+  result, most TCP connections survive a failover with *sh* and *mh*, and many survive with the other schedulers. Connections do not survive
+  a failover if the setting *masquerade* or *persistence* is in use.
 - If the fallback is a loopback address, connections go to the director node itself. The fallback server must then listen on all addresses
   of the node.
-- Packets and bytes are not counted. Connections are counted from the conntrack table (*net.netfilter*). Make sure that this table is large
-  enough (*nf_conntrack_max*).
+- The nftables backend provides no packet or byte counters. haven takes the connection counts from the conntrack table (*net.netfilter*).
+  Make sure that this table is large enough (*nf_conntrack_max*).
 
 # SETTINGS
 
 ## director
 
-*director* _NAME_ { } defines a load balancer. The kernel's table on a node is set up while the group runs there, and is updated according
-to the health checks of the pools. Write the director before the addresses of the group. The director then starts before packets arrive,
-and stops only after packets have stopped arriving.
+*director* _NAME_ { } defines a load balancer. The director sets up the kernel's table of virtual services on the node that runs the group,
+and updates the table according to the health checks of the pools. List the director before the *address* resources of the group. The
+director then starts before the virtual IP addresses are added, and stops only after they have been removed.
 
 *backend* = _WORD_
 	Kernel facility that distributes the connections. *ipvs* selects IPVS. *nft* selects nftables, which is intended for kernels without
@@ -174,47 +189,49 @@ and stops only after packets have stopped arriving.
 
 *masquerade* = *yes*|*no*
 	Enables source NAT with nftables. The servers then see the director as the client, so they do not need the director as their gateway.
-	Not allowed with *backend = ipvs*. Default: no.
+	This setting is not allowed with *backend = ipvs*. Default: no.
 
 *sync-interface* = _NAME_
 	Network interface for connection synchronization. The active director sends its connection state over this interface, so that open
-	connections survive a failover (see *FAILOVER*). Only one director in the configuration can have this setting, because the kernel
-	synchronizes all connections. Default: none. Connections are not synchronized.
+	connections survive a failover (see *FAILOVER*). Only one director in the configuration can have this setting, because the kernel always
+	synchronizes the connections of all virtual services together. Default: none. Connections are not synchronized.
 
 *sync-id* = _NUMBER_
-	Identifier that distinguishes several pairs of directors on the same network. Range: 0 to 255. Default: 0.
+	Identifier in the connection synchronization messages. If several pairs of directors share a network, give each pair a different value.
+	Range: 0 to 255. Default: 0.
 
 *ldirectord* = _LIST_
-	Absolute paths of files in *ldirectord.cf* format, whose virtual services this director also serves (see *LDIRECTORD FILES*). The
-	check types are those of *haven-ldirectord*(8). The files are read at startup, by *haven check*, and by each *haven reload*, which
-	reports what has changed in them. An invalid file leaves the table unchanged. Host names in the files are resolved through
-	_/etc/hosts_ only. Each file can be at most 8 MiB. Default: none.
+	Absolute paths of files in *ldirectord.cf* format, whose virtual services this director also serves (see *LDIRECTORD FILES*). The files
+	can use the same health check types as with *haven-ldirectord*(8). The files are read at startup, by *haven check*, and by each *haven
+	reload*, which reports what has changed in them. If a file is invalid, the kernel's table stays as it was. Host names in the files are
+	resolved through _/etc/hosts_ only. Each file can be at most 8 MiB. Default: none.
 
 *sweep* = *yes*|*no*
-	Whether to remove virtual services that other programs have set up in this kernel. Allowed only if the configuration has no other
-	director. Default: no.
+	Whether to remove virtual services that other programs have set up in this kernel. This option can be enabled only if the configuration
+	has no other director. Default: no.
 
 ## realserver
 
 *realserver* _ADDRESS_ { } in a group makes the node a real server for that virtual IP address, for directors that use direct routing or a
-tunnel. The resource adds the address to the loopback interface and does not advertise it on the network.
+tunnel. The resource adds the address to the loopback interface, and prevents the node from advertising the address on the network.
 
 IPv4 requires *net.ipv4.conf.*_DEVICE_*.arp_ignore* to be at least 1 and *arp_announce* to be at least 2. haven raises these values, and
-restores the original ones when the last *realserver* resource on the node has stopped. The group usually runs *everywhere*. Another group
-can contain an *address* resource with the same address.
+restores the original ones when the last *realserver* resource on the node has stopped. A group with a *realserver* resource usually runs on
+all of its nodes at once (*everywhere = yes*). Another group can contain an *address* resource with the same address.
 
 *device* = _NAME_
-	Network interface on which ARP replies for the address are suppressed. Not applicable to IPv6.
+	Network interface on which ARP replies for the address are suppressed. This setting does not apply to IPv6.
 	Default: none. Replies are suppressed on all interfaces.
 
 ## pool
 
 A pool is a set of real servers that provide the same service. A pool can contain up to 1024 servers. The forwarding, tunnel, weight and
-connection settings of a pool apply to every server in it that does not override them.
+connection settings of a pool apply to every server of the pool, unless the server's *real* section overrides them.
 
-A pool accepts the same health checks as a group (*check tcp* and so on), but each check is written once for all servers. Omit the address
-to connect to, and omit the port if it is the port of the server. In any other value, *%h* is replaced by the address of the server and
-*%p* by its port, as in url = "http://%h:%p/health". A server is healthy while all its checks are up. A server that has not been checked yet
+A pool accepts the same health checks as a group (*check tcp* and so on), but you write each check only once, and haven runs it against
+every server of the pool. Omit the address from the check, because haven supplies each server's address. Also omit the port, unless the
+check must use a different port than the server. In the other settings of the check, *%h* is replaced by the address of the server and *%p*
+by its port, as in url = "http://%h:%p/health". A server is healthy as long as it passes all checks. A server that has not been checked yet
 is treated as healthy.
 
 *forward* = _WORD_
@@ -226,7 +243,7 @@ is treated as healthy.
 	Encapsulation used with *forward = tunnel*: *ipip*, *gue* or *gre*. Default: ipip.
 
 *tunnel-port* = _NUMBER_
-	UDP port of a *gue* tunnel. A *gue* tunnel requires a port other than 0, and the other tunnel types do not accept one.
+	UDP port of a *gue* tunnel. You must set a port other than 0 for a *gue* tunnel. With the other tunnel types, the value must be 0.
 	Range: 0 to 65535. Default: 0.
 
 *tunnel-checksum* = _WORD_
@@ -242,14 +259,15 @@ is treated as healthy.
 
 *connections-again* = _NUMBER_
 	Lower connection threshold. A server that has reached the upper threshold (the *connections* setting) receives new connections again
-	when its connection count has fallen to this value. The value must not exceed *connections*. 0 means three quarters of *connections*.
+	when its connection count has fallen to this value. The value must not exceed the upper threshold. 0 means three quarters of the upper
+	threshold.
 	Range: 0 to 1000000000. Default: 0.
 
 ## real
 
 *real* _ADDRESS_[:_PORT_] { } defines one server of a pool. If the port is omitted, the server uses the port of the virtual service. The
-two ports can differ only with *forward = masq*. A setting that is omitted here is inherited from the pool; the defaults below apply if the
-pool omits it too.
+server's port can differ from the virtual service's port only with *forward = masq*. A setting that the *real* section omits is inherited
+from the pool. If the pool also omits the setting, the default below applies.
 
 *forward* = _WORD_
 	Forwarding method. With *masq*, the director rewrites packets to the address and port of the server, and replies pass through the
@@ -260,7 +278,7 @@ pool omits it too.
 	Encapsulation used with *forward = tunnel*: *ipip*, *gue* or *gre*. Default: ipip.
 
 *tunnel-port* = _NUMBER_
-	UDP port of a *gue* tunnel. A *gue* tunnel requires a port other than 0, and the other tunnel types do not accept one.
+	UDP port of a *gue* tunnel. You must set a port other than 0 for a *gue* tunnel. With the other tunnel types, the value must be 0.
 	Range: 0 to 65535. Default: 0.
 
 *tunnel-checksum* = _WORD_
@@ -276,14 +294,15 @@ pool omits it too.
 
 *connections-again* = _NUMBER_
 	Lower connection threshold. A server that has reached the upper threshold (the *connections* setting) receives new connections again
-	when its connection count has fallen to this value. The value must not exceed *connections*. 0 means three quarters of *connections*.
+	when its connection count has fallen to this value. The value must not exceed the upper threshold. 0 means three quarters of the upper
+	threshold.
 	Range: 0 to 1000000000. Default: 0.
 
 ## virtual
 
 *virtual* _ADDRESS_:_PORT_ { } defines a virtual service, the address and port to which clients connect. *virtual mark:*_NUMBER_ defines a
 service that matches all packets with that firewall mark. Write an IPv6 address in brackets and in quotes. A service without a port matches
-all ports and requires *persistence*.
+all ports, and must have the *persistence* setting.
 
 *protocol* = _WORD_
 	Transport protocol of a service that is defined by an address: *tcp*, *udp* or *sctp*. Default: tcp.
@@ -301,8 +320,9 @@ all ports and requires *persistence*.
 	Default: wlc; wrr with backend = nft.
 
 *scheduler-flags* = _LIST_
-	Options of the *sh* and *mh* schedulers. With *fallback*, a client is assigned to another server if its own server accepts no more
-	connections or has weight 0. With *port*, the client's port is included in the hash. *flag-3* is not used by any scheduler.
+	Options of the *sh* and *mh* schedulers. With the flag *fallback*, a client is assigned to another server if the server that the hash
+	selects accepts no more connections or has weight 0. With the flag *port*, the client's port is included in the hash. The flag *flag-3*
+	is accepted, but no scheduler uses it.
 	Default: none.
 
 *one-packet* = *yes*|*no*
@@ -314,14 +334,14 @@ all ports and requires *persistence*.
 	persistence. Range: 0s to 744h. Default: 0s.
 
 *persistence-mask* = _NUMBER_
-	Prefix length by which clients are grouped for persistence. All clients in one network of this size count as one client. With 0, each
-	client is treated separately. The maximum for IPv4 is 32. Range: 0 to 128. Default: 0.
+	Prefix length by which clients are grouped for persistence. All clients in one network of this size are sent to the same server, as if
+	they were one client. With 0, each client is treated separately. The maximum for IPv4 is 32. Range: 0 to 128. Default: 0.
 
 *persistence-engine* = _NAME_
-	Alternative way to identify clients for persistence. *sip* identifies them by their Call-ID. Default: none.
+	Alternative way to identify clients for persistence. The value *sip* identifies clients by their SIP Call-ID. Default: none.
 
 *fallback* = _ADDRESS_:_PORT_
-	Server that receives the new connections while the service is down.
+	Server that receives the new connections while the virtual service is down, that is, while too few of its real servers are healthy.
 	Default: none. The remaining real servers continue to receive connections.
 
 *fallback-forward* = _WORD_
@@ -333,14 +353,15 @@ all ports and requires *persistence*.
 	server is removed regardless of this setting. Default: remove.
 
 *slow-start* = _TIME_
-	Time over which the weight of a recovered server rises to its configured value. Range: 0s to 1h. Default: 0s.
+	When a failed server becomes healthy again, its weight rises gradually to the configured value over this time.
+	Range: 0s to 1h. Default: 0s.
 
 *quorum* = _NUMBER_
-	Number of healthy servers that the service needs to come up. Range: 1 to 1024. Default: 1.
+	Number of real servers that must be healthy before the virtual service is marked as up. Range: 1 to 1024. Default: 1.
 
 *quorum-down* = _NUMBER_
 	Threshold for marking the service down. The service goes down when fewer than this many servers are healthy. The value must not exceed
-	*quorum*. 0 means the value of *quorum*. Range: 0 to 1024. Default: 0.
+	the *quorum* setting. With 0, the *quorum* setting is also used as this threshold. Range: 0 to 1024. Default: 0.
 
 # KERNEL MODULES
 

@@ -18,15 +18,15 @@ group files {
 # DESCRIPTION
 
 A *filesystem* section manages a file system on shared storage, such as a disk array that is attached to two servers. The node that runs
-the group (the active node) mounts the file system. Another node mounts it only after the active node has released it or is confirmed to
+the group (the active node) mounts the file system. Another node mounts it only after the active node has unmounted it or is confirmed to
 be powered off. The file system is never mounted on two nodes at once.
 
 # SECTIONS
 
 ## filesystem
 
-*filesystem* _PATH_ in a group defines a file system that is mounted at _PATH_. haven creates the mount point if it does not exist.
-Remove the file system from _/etc/fstab_, or give it the *noauto* option there. See *NESTED MOUNT POINTS* if one mount point is below
+A *filesystem* _PATH_ section in a group defines a file system that is mounted at _PATH_. haven creates the mount point if it does not
+exist. Remove the file system from _/etc/fstab_, or give it the *noauto* option there. See *NESTED MOUNT POINTS* if one mount point is below
 another.
 
 *device* = _PATH_
@@ -43,52 +43,53 @@ another.
 *guard* = _WORD_
 	Selects how haven prevents writes from a node that is presumed to have failed. With *cluster*, another node mounts the file system only
 	after the failed node is confirmed to be powered off. With *reservation*, the disk itself rejects the failed node's writes. With
-	*lease*, haven requires the same confirmation as with *cluster*, and also uses a disk heartbeat. See
-	*FENCING AND SPLIT BRAIN PROTECTION*. Default: cluster.
+	*lease*, the failed node must also be confirmed to be powered off, and in addition no node mounts the file system while another machine
+	is writing heartbeats to the disk. See *FENCING AND SPLIT BRAIN PROTECTION*. Default: cluster.
 
 *lease* = _PATH_
-	The partition for the disk heartbeat of *guard = lease*. It must be empty, at least one megabyte in size, and visible to all
-	nodes. Default: none.
+	The partition to which the active node writes its disk heartbeat when *guard = lease* is set. The partition must be empty, at least one
+	megabyte in size, and visible to all nodes. Default: none.
 
 *key* = _PATH_
 	The key file of a disk or volume that is encrypted with LUKS, in the format that *cryptsetup --key-file* accepts. The file must
 	be the same on all nodes and readable only by root. Default: none.
 
 *key-command* = _COMMAND_
-	An alternative to *key*: a command that prints the passphrase on one line, such as a client of a key server. Only cryptsetup
-	reads the output. Default: none.
+	A command that prints the LUKS passphrase on one line, such as the client program of a key server. Use it instead of the *key* setting.
+	The output of the command is passed only to cryptsetup. Default: none.
 
 *monitor-interval* = _TIME_
-	The interval between health checks. A check verifies that the file system is mounted read-write, that no other mount hides it,
-	that the kernel has not shut it down, and that its disk responds. Range: 1s to 24h. Default: 10s.
+	The interval between health checks. A check verifies that the file system is mounted read-write, that nothing is mounted over it, that
+	the kernel has not shut the file system down after an error, and that its disk responds. Range: 1s to 24h. Default: 10s.
 
 *monitor-timeout* = _TIME_
-	Timeout for one health check. The file system counts as failed after two consecutive checks that time out or give no clear
+	Timeout for one health check. haven treats the file system as failed after two consecutive checks that time out or give no clear
 	result. Range: 1s to 1h. Default: 20s.
 
 *start-timeout* = _TIME_
-	Timeout for mounting. The start fails if it takes longer. A file system check (fsck) is not subject to this timeout.
+	Time allowed for mounting the file system. A mount that takes longer is treated as a failed start. A file system check (fsck) is not
+	subject to this timeout.
 	Range: 1s to 1h. Default: 5m.
 
 *stop-timeout* = _TIME_
-	Timeout for unmounting. The stop fails if it takes longer, but haven keeps waiting as long as cached data is still being written
-	to the disk. Range: 1s to 1h. Default: 1m.
+	Time allowed for unmounting the file system. An unmount that takes longer is treated as a failed stop. However, haven waits beyond this
+	time as long as cached data is still being written to the disk. Range: 1s to 1h. Default: 1m.
 
 ## nfs
 
-*nfs* _NAME_ in a group defines an NFS server for protocol versions 4.0 to 4.2. The server moves with the group. During a failover,
-clients wait for a few seconds and then continue with their open files and locks intact.
+An *nfs* _NAME_ section in a group defines an NFS server for protocol versions 4.0 to 4.2. The server moves with the group. During a
+failover, clients wait for a few seconds and then continue with their open files and locks intact.
 
 Place the *nfs* section after the file system and immediately before the virtual IP (see *EXAMPLES*), because clients must be able to
 reconnect within 30 seconds of the server's start. Clients mount the export through the virtual IP of the group. Do not use the *soft*
 mount option, which turns a failover into I/O errors.
 
-Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disable their own service with
+Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disable the systemd service that these packages install, with
 *systemctl disable --now nfs-ganesha*. Users are identified by numeric ID, so the IDs must match on the server and the clients.
 
 *export* = _LIST_
-	The directories that clients may mount. They must be on a file system of the group. A missing directory is created and is owned
-	by root. Required.
+	The directories that clients may mount. The directories must be on a file system that belongs to the same group. If a directory does not
+	exist, haven creates it with root as the owner. Required.
 
 *clients* = _LIST_
 	The addresses and networks that may mount the exports, such as 10.0.0.0/24. Default: any host that can reach the server.
@@ -100,21 +101,21 @@ Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disa
 	Which client users are mapped to the user nobody: *root*, *all* or *none*. Default: root.
 
 *address* = _ADDRESS_
-	Restricts the server to listening on this address. Set it when several groups with an NFS server can run on the same node. The
-	group's *address* section must then precede *nfs*. Default: all addresses.
+	Restricts the server to listening on this address. Use this setting if several groups with an NFS server can run on the same node. In
+	that case, list the group's *address* section before its *nfs* section. Default: all addresses.
 
 *port* = _NUMBER_
 	The port on which the server listens. Range: 1 to 65535. Default: 2049.
 
 *state* = _PATH_
-	The directory in which the server stores its client recovery records. It must be on storage that moves with the group.
+	The directory in which the server stores its client recovery records. The directory must be on storage that fails over with the group.
 	Default: .nfs-NAME on the group's first file system.
 
 *lease* = _TIME_
 	The NFS lease time: how long a disconnected client keeps its locks. When the lease expires, programs that hold the locks get errors.
-	After a failover, the server grants new locks once all clients have reclaimed theirs. If a client does not return, the server waits for
-	the lease time plus 30 seconds (the grace period). A value below 10s is treated as 10s, because clients do not renew their leases more
-	often. A value above 2m is treated as 2m. Range: 5s to 1h. Default: 30s.
+	After a failover, the server grants new locks once all clients have reclaimed theirs. If a client does not reconnect, the server grants
+	new locks only after the grace period, which is the lease time plus 30 seconds. A value below 10s is treated as 10s, because clients do
+	not renew their leases often enough for a shorter lease time. A value above 2m is treated as 2m. Range: 5s to 1h. Default: 30s.
 
 *monitor-interval* = _TIME_
 	The interval between health checks. If the server exits, haven notices immediately. Range: 1s to 24h. Default: 10s.
@@ -123,53 +124,57 @@ Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disa
 	The time within which the server must answer a health check. Range: 1s to 1h. Default: 20s.
 
 *start-timeout* = _TIME_
-	Timeout for starting. The start fails if it takes longer. Range: 1s to 1h. Default: 1m.
+	Time allowed for the NFS server to start. A start that takes longer is treated as failed. Range: 1s to 1h. Default: 1m.
 
 *stop-timeout* = _TIME_
-	Timeout for stopping. The stop fails if it takes longer. Range: 1s to 1h. Default: 1m.
+	Time allowed for the NFS server to stop. A stop that takes longer is treated as failed. Range: 1s to 1h. Default: 1m.
 
 # FENCING AND SPLIT BRAIN PROTECTION
 
-A group with a file system on a shared disk implicitly has *exclusive = data*. A cluster with an even number of nodes requires a strong
-arbiter (quorum tiebreaker) or fence devices, and *accept-split* is rejected.
+A group with a file system on a shared disk automatically gets the setting *exclusive = data*, so it never runs on two nodes at once. A
+cluster with an even number of nodes therefore requires either fence devices or a quorum tiebreaker that prevents split brain (a "strong
+arbiter", such as a witness). haven rejects the setting *accept-split* for such a group.
 
-When the active node stops responding, another node mounts the disk only after the unresponsive node is confirmed to be powered off. A
-*watchdog* or *fence* section provides this proof (see *haven.conf*(5)). Otherwise an operator must provide it with *haven confirm-off*.
+When the active node stops responding, another node mounts the disk only after the unresponsive node is confirmed to be powered off. haven
+gets this confirmation from a watchdog or a fence device (see the *watchdog* and *fence* sections in *haven.conf*(5)). If neither is
+configured, an operator must verify that the node is off, and then run *haven confirm-off*.
 
 ## SCSI reservations
 
-With *guard = reservation*, haven uses SCSI-3 persistent reservations, so that the disk accepts writes only from the active node. No
-other proof is needed that an unresponsive node is off, and failover does not wait for one. A machine that hangs and later resumes cannot
-write to the disk. Fibre Channel, SAS and iSCSI arrays can provide these reservations. *haven status* shows this mode as "protected by
-a SCSI reservation".
+With *guard = reservation*, haven uses SCSI-3 persistent reservations, so that the disk accepts writes only from the active node. A failover
+therefore does not have to wait for confirmation that the unresponsive node is powered off. A machine that hangs and later resumes cannot
+write to the disk. Fibre Channel, SAS and iSCSI arrays can provide these reservations. *haven status* shows this mode as "protected by a
+SCSI reservation".
 
-- A two-node cluster needs a third vote to fail over with reservations alone (*arbiter* witness, disk, etcd or fence). With a weak arbiter,
-  the two sides of a network partition would keep taking the disk from each other. With a weak arbiter, haven therefore powers off an
-  unresponsive node first, as with *guard = cluster*.
+- For a failover that relies on reservations alone, a two-node cluster needs a quorum tiebreaker that prevents split brain (*arbiter*
+  witness, disk, etcd or fence). With a ping arbiter or no arbiter, the two sides of a network partition would keep taking the disk from
+  each other. In such a cluster, haven therefore powers off an unresponsive node first, as with *guard = cluster*.
 - The file system needs a disk of its own, because a reservation covers the whole disk and not a partition.
 - A multipath device is reserved over all its paths, including paths that appear later.
-- Everything that the group writes must be on file systems with a reservation. If the group also contains a file system with another
-  *guard*, or a volume that a resource agent activates, failover still requires proof that the unresponsive node is off.
+- Failover can rely on reservations only if all of the group's data is on file systems with *guard = reservation*. If the group also
+  contains a file system with a different *guard* setting, or a volume that a resource agent activates, failover still waits for
+  confirmation that the unresponsive node is off.
 - A node that loses its reservation stops the group immediately.
-- A machine on which the disk was mounted manually is locked out as well.
-- If the group stops while there is no proof that an unresponsive node has released the disk, the disk stays reserved, and no other
-  machine can write to it. The node that next starts the group takes over the reservation. Stopping the group releases the reservation only
-  after the unresponsive node has returned, or after *haven confirm-off*.
-- All nodes must run a release that supports *guard = reservation* before you add it to the configuration. Change the setting only while
-  the group is stopped.
+- The reservation also blocks writes from any other machine on which someone has mounted the disk manually.
+- If the group stops while an unresponsive node might still have the disk mounted, the disk stays reserved, and no other machine can write
+  to it. The node that next starts the group takes over the reservation. Stopping the group releases the reservation only after the
+  unresponsive node has rejoined the cluster, or after an operator has run *haven confirm-off* for that node.
+- Before you add *guard = reservation* to the configuration, make sure that every node runs a haven release that supports it. Change the
+  *guard* setting only while the group is stopped.
 
-haven never preempts the reservation of a machine outside the cluster. The start fails instead, and the error shows that machine's
-reservation key.
+haven never preempts the reservation of a machine outside the cluster. If such a machine has reserved the disk, the file system fails to
+start, and the error shows that machine's reservation key.
 
 ## Disk heartbeat
 
 With *guard = lease*, the node that has the file system mounted writes a heartbeat to a small, separate partition four times per second.
-Before a node of this or another cluster mounts the file system, it watches that partition for 1.5 seconds. It refuses to mount while
-another machine is writing heartbeats.
+Before a node of this or another cluster mounts the file system, that node watches the heartbeat partition for 1.5 seconds. If another
+machine writes a heartbeat during that time, the node refuses to mount.
 
-This mode is meant for disks without reservations and for file systems without multiple mount protection, such as xfs. It does not make the
-disk reject writes from any machine. Proof that an unresponsive node is off is required, as with *guard = cluster*. If the heartbeat cannot
-be written, the file system stays mounted, and an event reports it as degraded.
+Use the disk heartbeat for disks that do not support SCSI reservations, and for file systems that have no multiple mount protection, such as
+xfs. Unlike a reservation, the heartbeat does not make the disk reject writes. A failover therefore still waits for confirmation that the
+unresponsive node is off, as with *guard = cluster*. If the heartbeat cannot be written, the file system stays mounted, and haven logs an
+event that reports the file system as degraded.
 
 ## Multiple mount protection in ext4
 
@@ -178,83 +183,88 @@ protection (MMP), run this command while the file system is unmounted:
 
 	tune2fs -O mmp -E mmp_update_interval=1 _DEVICE_
 
-haven then watches the MMP block for two seconds and refuses to mount a disk that another machine has mounted. If the MMP block was last
-written by a node that is confirmed to be off, haven clears the block. Without this step, the kernel would wait ten times as long before
-mounting. *haven status* shows which protections are in effect.
+With MMP enabled, haven watches the file system's MMP block for two seconds before mounting, and refuses to mount a disk that another
+machine has mounted. If the MMP block was last written by a node that is confirmed to be off, haven clears the block. If the block were not
+cleared, the kernel's own MMP check would make the wait ten times as long. *haven status* shows which protections are in effect.
 
 # NESTED MOUNT POINTS
 
 A mount hides everything below its mount point, including other mounts. Within a group, list _/srv/data_ before _/srv/data/db_.
 
 If two groups have a node in common, *haven check* reports an error when a mount point of one group is below a mount point of the other
-group. The rule covers *filesystem*, *gluster* and the agent heartbeat:Filesystem. There are two exceptions:
+group. This rule applies to the mount points of *filesystem* and *gluster* resources and of the OCF agent heartbeat:Filesystem. Nested mount
+points in two groups are allowed in these two cases:
 
-- The group with the inner mount point names the other group in both *with* and *after*. If the other group runs *everywhere*, *after*
-  is sufficient.
+- The group with the inner mount point lists the other group in its *with* setting (run on the same node) and in its *after* setting (start
+  later). If the other group has *everywhere = yes*, the *after* setting alone is sufficient.
 - The *apart* setting keeps the two groups on different nodes.
 
-A mount point also must not contain a directory in which another group keeps data on each of its nodes: a *mirror*, the *data* directory
-of a database, or a Gluster brick.
+In addition, a file system must not be mounted above a directory in which another group keeps node-local data. This means a mirrored
+directory, the data directory of a database, or a GlusterFS brick.
 
-Symbolic links are resolved only on the node itself. haven therefore checks again at run time, and does not mount a *filesystem* if that
-would hide an existing mount. The node is not eligible for the group until the existing mount is removed. Kernel interfaces that hold no
-data, such as rpc_pipefs, nfsd and proc, are exempt.
+The configuration check cannot see nesting that results from symbolic links on a node. Each node therefore checks again before mounting, and
+does not mount a file system that would hide an existing mount. That node is not eligible to run the group until the existing mount is
+removed. Kernel pseudo file systems that store no data, such as rpc_pipefs, nfsd and proc, are allowed to be hidden.
 
-A *filesystem* that another mount hides counts as failed. It cannot be unmounted, so the group is blocked until you
-unmount the file system that hides it.
+If another mount hides the file system of a *filesystem* resource, haven treats the resource as failed. A hidden file system cannot be
+unmounted, so the group is blocked until you remove the mount that hides it.
 
 # LVM AND ENCRYPTION
 
 ## Logical volumes
 
 If *device* has the form /dev/GROUP/NAME, the logical volume is active only on the node that runs the group. haven activates the volume
-before mounting it, using the LVM metadata that is on the disk at that time, and deactivates the volume after unmounting it. A volume that
-is specified by any other name must already be active. Prevent LVM from activating the volume on every machine at boot:
+before mounting it, using the LVM metadata that is on the disk at that time, and deactivates the volume after unmounting it. If *device*
+refers to a logical volume by any other path, haven does not activate the volume, so the volume must already be active. Prevent LVM from
+activating the volume on every machine at boot:
 
 	vgchange --setautoactivation n _GROUP_
 
-If the volume group has a system ID (see *lvmsystemid*(7)), LVM itself restricts it to one machine. To use this protection, set
-*system_id_source = "uname"* in the *global* section of _/etc/lvm/lvm.conf_ on all nodes, and run *vgchange --systemid* _NODE_ _GROUP_
-once. haven transfers the system ID when the group moves.
+If the volume group has a system ID (see *lvmsystemid*(7)), LVM itself allows only one machine to use the volume group. To use this
+protection, set *system_id_source = "uname"* in the *global* section of _/etc/lvm/lvm.conf_ on all nodes, and run *vgchange --systemid*
+_NODE_ _GROUP_ once. When the haven group moves, haven changes the system ID to that of the new node.
 
 All volumes of a volume group must belong to the same haven group. If LVM uses a devices file, as on Red Hat systems, add the disk to that
 file on every node with *lvmdevices --adddev* _DISK_.
 
 ## LUKS encryption
 
-An encrypted device is open, as /dev/mapper/haven-..., while its file system is mounted. Every node needs the package _cryptsetup-bin_.
+haven keeps an encrypted device unlocked, as /dev/mapper/haven-..., for as long as its file system is mounted. Every node needs the package
+_cryptsetup-bin_.
 
-The device needs no entry in _/etc/crypttab_. If such an entry has opened the device at boot, haven closes that mapping, unless it is in
-use, and then opens its own mapping. An event identifies the entry.
+The device needs no entry in _/etc/crypttab_. If a crypttab entry has unlocked the device at boot and that mapping is not in use, haven
+closes the mapping and opens its own. haven logs an event that names the crypttab entry.
 
-The key is fetched when a node takes over, so a key server must remain available when the active node fails. By design, LUKS takes a
-second or two to process a passphrase.
+A node fetches the key only when it takes over. If you use a key server, that server must therefore remain reachable when the active node
+fails. By design, LUKS takes a second or two to process a passphrase.
 
 # ERRORS AND UNMOUNTING
 
 ## File system errors
 
-haven never mounts a file system read-only. A file system that the kernel has made read-only or has shut down after an error counts as
-failed.
+haven never mounts a file system read-only. If the kernel makes a file system read-only or shuts it down after an error, haven treats the
+file system as failed.
 
-If the kernel continues despite errors (ext4), *haven events* reports the errors, and the next start repairs them. A file system that is
-marked as needing a check is checked with _e2fsck -p_ before it is mounted. *haven status* shows the progress. If the check cannot repair
-the file system, the group moves to another node or waits for an operator.
+If the kernel keeps an ext4 file system writable despite errors, *haven events* reports the errors, and haven repairs them before the next
+mount. A file system that is marked as needing a check is checked with _e2fsck -p_ before it is mounted. *haven status* shows the progress.
+If the check cannot repair the file system, the group moves to another node or waits for an operator.
 
 ## Busy file systems
 
-When a file system must be unmounted, haven lists the processes that have files open on it in *haven events*. It sends them SIGTERM, and
-SIGKILL five seconds later. Other processes are not affected. haven also terminates processes that still use the file system after a lazy
-unmount (*umount -l*). haven also unmounts the file system in containers and services that have their own mount namespace.
+When a file system must be unmounted, haven finds the processes that have files open on it, and lists them in *haven events*. haven sends
+these processes SIGTERM, and then SIGKILL five seconds later. Other processes are not affected. haven also terminates processes that still
+use the file system after a lazy unmount (*umount -l*). haven also unmounts the file system in containers and services that have their own
+mount namespace.
 
-If the file system remains busy, the group is *blocked*, and the reason shows what is using the file system.
+If the file system remains busy, the group cannot move (its state is *blocked*), and *haven status* shows what is using the file system.
 
 ## Manual mounts
 
-If the disk is mounted manually on a node that does not run the group, *haven events* and *haven status* report it, but haven leaves the
-mount in place. A file system is destroyed if two machines write to it. As long as the manual mount is writable, no other node starts this
-file system or the resources that follow it in the group. A node on which these resources are already running may still restart them. Manual
-mounts on standby nodes are unmounted when havend starts and when maintenance ends.
+If the disk is mounted manually on a node that does not run the group, *haven events* and *haven status* report the manual mount, but haven
+leaves the mount in place. A file system is destroyed if two machines write to it. As long as the manual mount is writable, no other node
+mounts this file system or starts the resources that are listed after it in the group. A node that is already running these resources is
+still allowed to restart them. haven does remove a manual mount from a standby node at two moments: when havend starts, and when maintenance
+mode ends.
 
 # EXAMPLES
 

@@ -14,27 +14,30 @@ haven-mirror - receive mirrored directories on a server that is not a cluster no
 
 *haven-mirror* keeps a replica of a *mirror* (see *haven-mirror*(5)) on a server that is not a cluster node, such as a real server behind
 a load balancer or a backup host. Such a server is called a receiver. List the receiver in the *receivers* setting of the mirror in the
-cluster's configuration. Then generate its configuration file on a node with *haven files --receiver*, and enable the _haven-mirror_ service
-on the receiver (see *EXAMPLES*).
+cluster's configuration. Then generate the receiver's configuration file on a cluster node with *haven files --receiver*, and enable the
+_haven-mirror_ service on the receiver (see *EXAMPLES*).
 
-The receiver tries all nodes until it finds the primary, which is the node that runs the group. After a failover or switchover, it
-replicates from the new primary. No group waits for a receiver, and a receiver never becomes the primary. To see its replication state,
-run *haven status* on a node or *systemctl status haven-mirror* on the receiver.
+The receiver connects to each cluster node in turn until it finds the primary, which is the node that runs the group. After a failover or
+switchover, the receiver replicates from the new primary. The cluster never waits for a receiver to catch up, and a receiver never becomes
+the primary. To see the receiver's replication state, run *haven status* on a cluster node or *systemctl status haven-mirror* on the
+receiver.
 
-While the service runs, the directory is read-only for all other programs, as on a replica node. Changes that are made there anyway are
-quarantined in _.haven_ next to the directory, or inside it if the directory is a mount point.
+While the _haven-mirror_ service runs, the mirrored directory is read-only for all other programs, as on a cluster node that is a replica.
+If files are changed on the receiver anyway, they are set aside (quarantined) in a directory named _.haven_. That directory is next to the
+mirrored directory, or inside it if the mirrored directory is a mount point.
 
 # CONFIGURATION
 
-The generated file contains a key that is valid only for this receiver. The key allows the receiver to fetch the files, but not to act as
-a node or as the primary. The key is derived from the cluster key, so generate the file again after you change the cluster key.
-*haven-mirror* rejects the file unless only the file's owner has access to it.
+The configuration file that *haven files --receiver* generates contains a key that is valid only for this receiver. The key allows the
+receiver to fetch the files, but not to act as a node or as the primary. The key is derived from the cluster key, so generate the file again
+after you change the cluster key. *haven-mirror* rejects the file if any user other than its owner has access to it.
 
-You can edit the file in two ways:
+You can make two kinds of changes to the generated file:
 
-- To store the files in a different directory on the receiver, change the path after *mirror*.
+- To store the files in a different directory on the receiver, change the path that follows the keyword *mirror*.
 - To select the address on which the receiver answers health checks (*check mirror*), add *address* = _ADDRESS_ outside the *mirror*
-  sections. By default, the receiver listens on all IPv4 addresses. It uses the *port* of the mirror.
+  sections. By default, the receiver listens on all IPv4 addresses. The receiver answers health checks on the port that the *port* setting
+  of the mirror specifies.
 
 # OPTIONS
 
@@ -46,8 +49,8 @@ You can edit the file in two ways:
 	Default: _/var/lib/haven-mirror_.
 
 *--force* _DIRECTORY_
-	Declares that _DIRECTORY_ is on a new disk, so that all files are copied from the primary again. Without this option, a directory that
-	has lost its mark (see *haven-mirror*(5)) is left untouched.
+	Declares that _DIRECTORY_ is on a new disk, so that all files are copied from the primary again. Without this option, the receiver does
+	not touch a directory that lacks the extended attribute with which haven marks mirrored directories (see *haven-mirror*(5)).
 
 *-h*, *--help*
 	Prints a usage summary and exits.
@@ -58,10 +61,10 @@ You can edit the file in two ways:
 	Success.
 
 *1*
-	A failure at run time.
+	An error occurred while the program was running.
 
 *2*
-	An error in the configuration file or on the command line.
+	The configuration file or the command line is invalid.
 
 # EXAMPLES
 
@@ -71,7 +74,7 @@ Allow two receivers in the cluster's configuration:
 mirror /srv/www { receivers = {web3, web4} }
 ```
 
-Set up the receiver web3 from a node:
+Run these commands on a cluster node to set up the receiver web3:
 
 ```
 haven files --receiver web3 | ssh web3 'umask 077; mkdir -p /etc/haven /srv/www; cat >/etc/haven/mirror.conf'
