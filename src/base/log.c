@@ -125,7 +125,7 @@ static bool write_kept(void)
         if (sink.n > 0 || !is_room())
                 return false;
         if (sink.lost) {
-                char text[96];
+                char text[192];
                 snprintf(text, sizeof(text),
                          "%s: %u log messages were dropped because the log was not being read fast enough by "
                          "the program that receives it",
