@@ -101,8 +101,8 @@ static void build_node(struct tree *t, const struct entry *e, struct config *c)
         if (!entry_find(e, "address") && !entry_find(e, "multicast") && !entry_find(e, "broadcast") &&
             !entry_find(e, "serial") && !t->cut_short)
                 tree_mistake(t, e->place,
-                             "node %s has no address; add address = {...} with one IP address for each "
-                             "heartbeat link",
+                             "node %s has no address; add address = {...} to the node section, with one IP "
+                             "address for each heartbeat link",
                              n->name);
         for (size_t i = 0; i < n->address_count; i++)
                 ip_format(&n->address[i], n->address_text[i]);
@@ -124,7 +124,8 @@ static void build_arbiter(struct tree *t, const struct entry *e, struct config *
 
         if (c->arbiter.place.line) {
                 complain_twice(t, e, arbiter_kind_name(c->arbiter.kind), c->arbiter.place,
-                               "a cluster can have only one arbiter; remove one of the arbiter sections");
+                               "a cluster can have only one arbiter (quorum tiebreaker); remove one of the "
+                               "arbiter sections");
                 return;
         }
         c->arbiter.place = e->place;
@@ -226,7 +227,8 @@ static void build_resource(struct tree *t, const struct entry *e, enum resource_
 
         for (size_t i = 0; i < g->resource_count; i++)
                 if (e->title && g->resource[i].kind == kind && strcmp(g->resource[i].name, e->title) == 0) {
-                        complain_twice(t, e, e->title, g->resource[i].place, "remove one of them");
+                        complain_twice(t, e, e->title, g->resource[i].place,
+                                       "remove one of the two definitions");
                         return;
                 }
         r->kind = kind;
@@ -291,10 +293,10 @@ bool build_check(struct tree *t, const struct entry *e, struct config_check *k, 
         if (!k->name[0])
                 text_copy(k->name, sizeof(k->name), e->title);
         if (check_encode(k, bytes, &rhythm) == -E2BIG)
-                tree_mistake(
-                        t, e->place,
-                        "check %s: its settings are too long; their combined length must not exceed %d characters",
-                        k->name, CHECK_BYTES_MAX - 500);
+                tree_mistake(t, e->place,
+                             "check %s: the values in this check section are too long; shorten them, because "
+                             "their combined length must not exceed %d characters",
+                             k->name, CHECK_BYTES_MAX - 500);
         return true;
 }
 
@@ -320,8 +322,9 @@ static void build_checks(struct tree *t, const struct entry *e, struct config_ch
                 while (same < k && strcmp(same->name, k->name) != 0)
                         same++;
                 if (same < k) {
-                        complain_twice(t, child, k->name, same->place,
-                                       "give one of them a different name, for example name = front");
+                        complain_twice(
+                                t, child, k->name, same->place,
+                                "give one of the two checks a different name, for example name = front");
                         check_done(k);
                         memset(k, 0, sizeof(*k));
                         continue;
@@ -389,8 +392,8 @@ static void build_watchdog(struct tree *t, const struct entry *e, struct config 
         if (c->watchdog.present) {
                 tree_mistake(
                         t, e->place,
-                        "a watchdog section is already defined on line %d; remove one of the two, because a "
-                        "single section applies to all nodes",
+                        "a watchdog section is already defined on line %d; remove one of the two, because "
+                        "one watchdog section applies to all nodes",
                         c->watchdog.place.line);
                 return;
         }
@@ -407,7 +410,8 @@ static void build_web(struct tree *t, const struct entry *e, struct config *c)
 
         if (c->web.present) {
                 tree_mistake(t, e->place,
-                             "a web section is already defined on line %d; list all addresses in one section",
+                             "a web section is already defined on line %d; merge the two web sections, and "
+                             "list the addresses of all nodes in its 'address' setting",
                              c->web.place.line);
                 return;
         }
@@ -428,7 +432,7 @@ static void build_fence(struct tree *t, const struct entry *e, struct config *c)
         for (size_t i = 0; i < c->fence_count; i++)
                 if (e->title && strcmp(c->fence[i].name, e->title) == 0) {
                         complain_twice(t, e, e->title, c->fence[i].place,
-                                       "merge the two sections or rename one device");
+                                       "merge the two sections or rename one of the fence devices");
                         return;
                 }
         f->place = e->place;

@@ -37,7 +37,8 @@ static void pool_server(struct tree *t, const struct entry *e, struct config_poo
         name_endpoint(&r->ip, r->port, r->name, sizeof(r->name));
         for (size_t i = 0; i < p->server_count; i++)
                 if (strcmp(p->server[i].name, r->name) == 0) {
-                        complain_twice(t, e, r->name, p->server[i].place, "remove one of them");
+                        complain_twice(t, e, r->name, p->server[i].place,
+                                       "remove one of the two definitions");
                         return;
                 }
         said = *r;
@@ -108,13 +109,14 @@ static void pool_check(struct tree *t, const struct entry *e, struct config_pool
         k->text = check_text(e, k->check[0], c);
         if (p->server_count > 1 && !check_names_host(e))
                 tree_mistake(t, e->place,
-                             "check %s would test the same target for every real server; use %%h for the "
-                             "server's address and %%p for its port",
+                             "check %s would test the same target for every real server; in the settings of "
+                             "the check, write %%h for the real server's address and %%p for its port",
                              k->check[0]->name);
         for (size_t i = 0; i + 1 < p->check_count; i++)
                 if (p->check[i].check[0] && strcmp(p->check[i].check[0]->name, k->check[0]->name) == 0)
-                        complain_twice(t, e, k->check[0]->name, p->check[i].place,
-                                       "give one of them a different name, for example name = front");
+                        complain_twice(
+                                t, e, k->check[0]->name, p->check[i].place,
+                                "give one of the two checks a different name, for example name = front");
 }
 
 static void director_pool(struct tree *t, const struct entry *e, struct config_director *d, struct config *c)
@@ -201,8 +203,8 @@ static void director_virtual(struct tree *t, const struct entry *e, struct confi
                 name_endpoint(&v->ip, v->port, v->name, sizeof(v->name));
         } else {
                 tree_mistake(t, e->place,
-                             "'%s' is not a valid virtual service; write virtual 10.0.0.111:80, virtual "
-                             "\"[fd00::111]:80\", or virtual mark:1 for a firewall mark",
+                             "'%s' is not a valid virtual service; write virtual 10.0.0.111:80 for IPv4, "
+                             "virtual \"[fd00::111]:80\" for IPv6, or virtual mark:1 for a firewall mark",
                              title);
                 return;
         }

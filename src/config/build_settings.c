@@ -33,10 +33,11 @@ static void set_entry(struct tree *t, const struct word *w, const struct target 
 {
         if (!w->list && e->value_count != 1) {
                 if (e->value_count == 0)
-                        tree_mistake(t, e->place, "%s is empty; it requires %s", w->name, w->type->name);
+                        tree_mistake(t, e->place, "%s is empty; this setting requires %s", w->name,
+                                     w->type->name);
                 else
-                        tree_mistake(t, e->place, "%s requires exactly one value, but has %zu", w->name,
-                                     e->value_count);
+                        tree_mistake(t, e->place, "%s requires exactly one value, but has %zu values",
+                                     w->name, e->value_count);
                 return;
         }
         if (w->list && e->value_count == 0)
@@ -144,7 +145,7 @@ void complain_unknown(struct tree *t, const struct entry *section, const char *n
         if (meant)
                 snprintf(advice, sizeof(advice), "; did you mean %s?", meant);
         else if (home && strcmp(home, section->word) != 0)
-                snprintf(advice, sizeof(advice), "; it belongs in %s { }", home);
+                snprintf(advice, sizeof(advice), "; this setting belongs in the section %s { }", home);
         if (section->word[0] == '\0')
                 tree_mistake(t, e->place, "unknown section '%s'%s", e->word, advice);
         else

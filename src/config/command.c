@@ -27,8 +27,8 @@ static bool refuse(struct splitter *s, const char *text)
 static bool refuse_shell(struct splitter *s, char c)
 {
         snprintf(s->why, s->why_size,
-                 "contains '%c', but commands are not run by a shell; quote it as '%c', or use /bin/sh -c "
-                 "'...'",
+                 "contains '%c', but commands are not run by a shell; to pass the character literally, quote "
+                 "it as '%c'; to use shell syntax, run the command with /bin/sh -c '...'",
                  c, c);
         return false;
 }
@@ -51,8 +51,8 @@ static bool refuse_misleading(struct splitter *s)
         if (!character_misleads(s->at, trap))
                 return false;
         snprintf(s->why, s->why_size,
-                 "contains a misleading character: %s; replace it with plain ASCII, or quote it within the "
-                 "command",
+                 "contains a misleading character: %s; replace the character with plain ASCII, or put quotes "
+                 "around the character if it is intended",
                  trap);
         return true;
 }
@@ -62,7 +62,7 @@ static bool split_single(struct splitter *s)
         const char *end = strchr(++s->at, '\'');
 
         if (!end)
-                return refuse(s, "has an unterminated single quote (')");
+                return refuse(s, "has an unterminated single quote ('); add the closing quote");
         memcpy(s->word + s->length, s->at, (size_t)(end - s->at));
         s->length += (size_t)(end - s->at);
         s->at = end + 1;
@@ -73,7 +73,7 @@ static bool split_double(struct splitter *s)
 {
         for (s->at++; *s->at != '"'; s->at++) {
                 if (*s->at == '\0')
-                        return refuse(s, "has an unterminated double quote (\")");
+                        return refuse(s, "has an unterminated double quote (\"); add the closing quote");
                 if (*s->at == '$' || *s->at == '`')
                         return refuse_shell(s, *s->at);
                 if (*s->at == '\\' && s->at[1] && strchr("\"\\$`", s->at[1]))
@@ -97,8 +97,9 @@ static bool split_word(struct splitter *s)
                 } else if (strchr("$`|&;<>", *s->at)) {
                         return refuse_shell(s, *s->at);
                 } else if (*s->at == '\\' && s->at[1] == '\0') {
-                        return refuse(
-                                s, "ends with a backslash; remove it, or write two for a literal backslash");
+                        return refuse(s,
+                                      "ends with a backslash; remove the backslash, or write two backslashes "
+                                      "for a literal backslash");
                 } else if ((unsigned char)*s->at >= 0x80 && strict() && refuse_misleading(s)) {
                         return false;
                 } else {

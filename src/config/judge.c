@@ -37,14 +37,14 @@ static void judge_durations(struct tree *t, const struct config *c)
                 tree_mistake(
                         t, place_of(t, "cluster", "dead"),
                         "dead: the failure timeout of %s is less than three heartbeat intervals of %s, so a "
-                        "single lost packet could cause a failover; use at least %s, preferably %s",
+                        "single lost packet could cause a failover; set 'dead' to at least %s, preferably %s",
                         dead, heartbeat, span_format(span_times(c->heartbeat, 3), least),
                         span_format(span_times(c->heartbeat, 5), better));
         else if (c->warn.us <= c->heartbeat.us || c->warn.us >= c->dead.us)
-                tree_mistake(
-                        t, place_of(t, "cluster", "warn"),
-                        "warn: %s must be longer than the heartbeat interval (%s) and shorter than the failure timeout 'dead' (%s)",
-                        span_format(c->warn, warn), heartbeat, dead);
+                tree_mistake(t, place_of(t, "cluster", "warn"),
+                             "warn: the delay before a missed-heartbeat warning (%s) must be longer than the "
+                             "heartbeat interval (%s) and shorter than the failure timeout 'dead' (%s)",
+                             span_format(c->warn, warn), heartbeat, dead);
 }
 
 static void judge_least(struct tree *t, const struct config *c)
@@ -58,14 +58,19 @@ static void judge_least(struct tree *t, const struct config *c)
         if (!c->pace)
                 tree_mistake(
                         t, place,
-                        "dead-least applies only to automatic tuning; set profile = auto, or remove dead-least "
-                        "and set a fixed failure timeout with 'dead'");
+                        "dead-least applies only to automatic tuning, where it is the lower limit of the "
+                        "failure timeout; either set profile = auto, or remove dead-least and set a fixed "
+                        "failure timeout with 'dead'");
         else if (c->dead_least.us < span_ms(30).us)
-                tree_mistake(t, place, "dead-least: %s is out of range; use 30ms to 1s", wanted);
+                tree_mistake(t, place,
+                             "dead-least: %s is out of range; this lower limit of the "
+                             "automatically tuned failure timeout must be 30ms to 1s",
+                             wanted);
         else if (config_dead_least(c).us > c->dead_least.us)
                 tree_mistake(t, place,
-                             "dead-least: %s is too short; this configuration requires at least %s because "
-                             "of its arbiter, fencing, watchdog, databases or number of virtual services",
+                             "dead-least: %s is too short; this configuration requires a failure timeout of "
+                             "at least %s because of its arbiter, fencing, watchdog, databases or number of "
+                             "virtual services",
                              wanted, span_format(config_dead_least(c), possible));
 }
 
@@ -83,13 +88,16 @@ static void judge_gate(struct tree *t, const struct config *c)
         if (c->gate == GATE_WISH_REQUIRE)
                 tree_mistake(
                         t, place,
-                        "ungated-wait has no effect with gate = require, because every node then runs the eBPF "
-                        "filter that blocks its virtual IPs when its lease expires; remove ungated-wait");
+                        "ungated-wait has no effect with gate = require; remove ungated-wait. That setting "
+                        "delays failover for nodes without the lease filter (which blocks the virtual IPs of "
+                        "a node that has lost its cluster lease), and gate = require makes every node run "
+                        "the filter");
         else if (c->ungated_wait.us < UNGATED_WAIT_LEAST.us)
                 tree_mistake(
                         t, place,
-                        "ungated-wait: %s is too short, because an unreachable node might still hold a virtual "
-                        "IP after that time; use at least %s, or 0s to accept the risk",
+                        "ungated-wait: %s is too short, because an unreachable node might still be using a "
+                        "virtual IP when this failover delay ends; use at least %s, or 0s to accept the risk "
+                        "of a duplicate IP address",
                         span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_LEAST, least));
 }
 
@@ -111,7 +119,8 @@ static void judge_belongings(struct tree *t, const struct config_resource *r)
         ip_format(&r->ip, text);
         if (r->label[0] && r->ip.family == AF_INET6)
                 tree_mistake(t, r->place,
-                             "address %s: Linux does not support labels on IPv6 addresses; remove label",
+                             "address %s: Linux does not support labels on IPv6 addresses; remove the "
+                             "'label' setting",
                              text);
         else if (r->label[0] && strlen(r->device) + 1 + strlen(r->label) >= sizeof(r->label))
                 tree_mistake(t, r->place,
@@ -124,20 +133,20 @@ static void judge_belongings(struct tree *t, const struct config_resource *r)
                 if (to->to.family != r->ip.family)
                         tree_mistake(
                                 t, r->place,
-                                "address %s: route \"%s\" is %s, but the address is not; use the same IP "
+                                "address %s: route \"%s\" is %s, but the virtual IP is not; use the same IP "
                                 "version for the route and the address",
                                 text, route, to->to.family == AF_INET ? "IPv4" : "IPv6");
                 else if (ip_equal(&to->via, &r->ip))
                         tree_mistake(t, r->place,
-                                     "address %s: route \"%s\" uses the address itself as its gateway; "
+                                     "address %s: route \"%s\" uses the virtual IP itself as its gateway; "
                                      "specify the address of the router",
                                      text, route);
                 else if (to->via.family && !ip_is_link_local(&to->via) && r->prefix < 8 * ip_size(&r->ip) &&
                          !ip_same_network(&to->via, &r->ip, r->prefix))
                         tree_note(t, r->place,
                                   "address %s: the gateway of route \"%s\" is outside the subnet of the "
-                                  "address; the route works only if the interface has another address in the "
-                                  "gateway's subnet",
+                                  "virtual IP; the route works only if the interface has another address in "
+                                  "the gateway's subnet",
                                   text, route);
         }
 }
@@ -199,7 +208,8 @@ static void judge_realserver(struct tree *t, const struct config_resource *r)
         if (r->ip.family == AF_INET6 && r->device[0])
                 tree_mistake(
                         t, r->place,
-                        "realserver %s: the 'device' setting controls ARP and does not apply to IPv6; remove it",
+                        "realserver %s: the 'device' setting controls ARP and does not apply to IPv6; remove "
+                        "the setting",
                         r->name);
 }
 
@@ -216,18 +226,23 @@ static const char *conflict(const struct config_group *g, const struct config_re
         bool both_run = r->kind != o->kind && has_cgroup(r->kind) && has_cgroup(o->kind);
 
         if (both_run && g == og && strcmp(r->name, o->name) == 0)
-                return "they would share a cgroup, so stopping one would kill the other; rename one of them";
+                return "the two resources would share a cgroup, so stopping one would kill the other; rename "
+                       "one of them";
         if (r->kind != o->kind)
                 return NULL;
         if (r->kind == RESOURCE_ADDRESS && r->ip.family && ip_equal(&o->ip, &r->ip))
-                return "a virtual IP can have only one owner; remove one of them";
+                return "a virtual IP can be active on only one node and must be defined only once; remove "
+                       "one of the two definitions";
         if (r->kind == RESOURCE_REALSERVER && r->ip.family && ip_equal(&o->ip, &r->ip) &&
             judge_share_a_node(g, og))
-                return "stopping one would remove the address from the other; remove one of them";
+                return "stopping either resource would remove the address that the other still needs; remove "
+                       "one of the two definitions";
         if (r->kind == RESOURCE_SERVICE && strcmp(o->unit, r->unit) == 0 && judge_share_a_node(g, og))
-                return "both would start and stop the same unit; remove one of them";
+                return "both resources would start and stop the same systemd unit; remove one of the two "
+                       "definitions";
         if (r->kind == RESOURCE_OCF && strcmp(o->name, r->name) == 0 && judge_share_a_node(g, og))
-                return "OCF agents store their state under this name; rename one of them";
+                return "OCF agents store their state under the resource name, so the name must be unique; "
+                       "rename one of the two resources";
         return NULL;
 }
 
@@ -298,16 +313,17 @@ static void judge_group(struct tree *t, const struct config *c, size_t index)
             !all_can_be_fenced(c, g) && config_may_split(c))
                 tree_mistake(
                         t, g->place,
-                        "group %s has exclusive = data%s%s, but with an even number of nodes and arbiter %s, a "
-                        "network partition could start the group on both sides (split brain); add a node, use "
-                        "arbiter witness, disk or etcd, add fence devices for all nodes of the group, or set "
+                        "group %s has exclusive = data%s%s, so it must never run on two nodes at once. With "
+                        "an even number of nodes and arbiter %s, a network partition could start the group "
+                        "on both sides (split brain). Do one of the following: add a node; use arbiter "
+                        "witness, disk or etcd; add fence devices for all nodes of the group; or set "
                         "accept-split = yes to accept the risk",
                         g->name, data ? " for ocf " : "", data ? data->name : "",
                         arbiter_kind_name(c->arbiter.kind));
         if (g->preference_count && g->preference_count != g->node_count)
                 tree_mistake(t, g->place,
-                             "group %s: the number of preference values (%zu) differs from the number of "
-                             "nodes (%zu); specify one value per node",
+                             "group %s: the number of values in 'preference' (%zu) differs from the number "
+                             "of nodes (%zu); specify one value per node",
                              g->name, g->preference_count, g->node_count);
         if (g->exclusive == EXCLUSIVE_ADDRESS && g->accept_split && !config_copy(g))
                 tree_mistake(t, g->place,
@@ -325,7 +341,8 @@ static void judge_group(struct tree *t, const struct config *c, size_t index)
                     r->argv[1])
                         tree_mistake(t, r->place,
                                      "script %s: an LSB script is called with the action as its only "
-                                     "argument; remove the arguments or set style = heartbeat",
+                                     "argument; remove the arguments from 'command', or set style = "
+                                     "heartbeat if the script expects arguments before the action",
                                      r->name);
         }
         if (data && data->kind == RESOURCE_OCF && g->everywhere)
@@ -343,7 +360,8 @@ static void judge_group(struct tree *t, const struct config *c, size_t index)
         if (data && data->warm)
                 tree_mistake(
                         t, data->place,
-                        "ocf %s: warm = yes briefly runs the resource on two nodes, which would corrupt its data; remove 'warm'",
+                        "ocf %s: warm = yes starts the resource on the new node before it has stopped on the "
+                        "old node, which would corrupt its data; remove 'warm'",
                         data->name);
         for (size_t i = 0; i < g->check_count; i++)
                 judge_check(t, &g->check[i]);
@@ -358,8 +376,9 @@ static void judge_disk_dead(struct tree *t, const struct config *c)
         if (a->kind == ARBITER_DISK && a->disk_dead.us && a->disk_dead.us < c->dead.us)
                 tree_mistake(
                         t, a->place,
-                        "arbiter disk: dead = %s is shorter than the cluster's failure timeout (dead = %s); use "
-                        "at least the cluster's value, or remove the setting",
+                        "arbiter disk: the timeout in this section (dead = %s) is shorter than the cluster's "
+                        "failure timeout (dead = %s); use at least the cluster's value, or remove 'dead' "
+                        "from the arbiter section",
                         span_format(a->disk_dead, own), span_format(c->dead, dead));
 }
 
@@ -372,7 +391,7 @@ static void judge_arbiter(struct tree *t, const struct config *c)
         if (a->kind != ARBITER_NONE && c->node_count % 2 && c->node_count)
                 tree_mistake(t, a->place,
                              "arbiter %s cannot be used with %zu nodes, because an odd number of nodes needs "
-                             "no tiebreaker and an extra vote would allow a tie; remove the arbiter",
+                             "no tiebreaker and an extra vote would allow a tie; remove the arbiter section",
                              arbiter_kind_name(a->kind), c->node_count);
         for (size_t n = 0; a->kind == ARBITER_FENCE && n < c->node_count; n++)
                 if (!config_can_fence(c, (int)n))
@@ -383,7 +402,7 @@ static void judge_arbiter(struct tree *t, const struct config *c)
         if (a->kind == ARBITER_FENCE && c->node_count > 2)
                 tree_mistake(t, a->place,
                              "arbiter fence supports only two nodes, but the cluster has %zu; use an odd "
-                             "number of nodes or another arbiter",
+                             "number of nodes or another arbiter type, such as witness",
                              c->node_count);
         for (size_t i = 0; i < a->target_count; i++) {
                 const char *why = address_unusable(&a->target[i]);
@@ -419,8 +438,9 @@ static void judge_plugs(struct tree *t, const struct config *c, const struct con
                 if (node < 0 || !memchr(f->node, node, f->node_count))
                         tree_mistake(
                                 t, f->place,
-                                "fence %s: plug %s refers to '%s', which is not in the node list of this "
-                                "device; correct the name, or add it to the 'node' setting of this section",
+                                "fence %s: the 'plug' entry %s refers to '%s', which is not in the node list "
+                                "of this device; correct the node name, or add the node to the 'node' "
+                                "setting of this section",
                                 f->name, *p, name);
         }
 }
@@ -448,18 +468,20 @@ static void judge_pill(struct tree *t, const struct config *c, const struct conf
         if (!c->watchdog.present)
                 tree_mistake(t, f->place,
                              "fence %s: agent = disk relies on a watchdog to reset a node that cannot read "
-                             "its poison pill; add watchdog { }",
+                             "its poison pill (the reset request on the shared disk); add watchdog { }",
                              f->name);
         else if (f->timeout.us < least.us)
                 tree_mistake(t, f->place,
                              "fence %s: timeout %s is too short for agent = disk; use at least %s (twice the "
-                             "watchdog's timeout, plus its reset time, plus 10s)",
+                             "watchdog's timeout, plus the time that the watchdog needs to reset the "
+                             "machine, plus 10s)",
                              f->name, span_format(f->timeout, text), span_format(least, needed));
         if (f->action == FENCE_ACTION_OFF || c->arbiter.kind == ARBITER_FENCE)
                 tree_mistake(
                         t, f->place,
-                        "fence %s: agent = disk reboots a node and cannot keep it powered off, so this agent "
-                        "cannot be used with action = off or arbiter fence",
+                        "fence %s: agent = disk reboots a node and cannot keep it powered off, which action "
+                        "= off and arbiter fence both require; use a power fence agent, or do without action "
+                        "= off and arbiter fence",
                         f->name);
 }
 
@@ -475,16 +497,18 @@ static void judge_fences(struct tree *t, const struct config *c)
                 for (char **o = f->option; o && *o; o++)
                         for (size_t k = 0; f->password_file[0] && k < COUNT(passwords); k++)
                                 if (strncmp(*o, passwords[k], strlen(passwords[k])) == 0)
-                                        tree_mistake(t, f->place,
-                                                     "fence %s: the password is set in both 'option' and "
-                                                     "'password-file'; remove it from 'option'",
-                                                     f->name);
+                                        tree_mistake(
+                                                t, f->place,
+                                                "fence %s: the password is set in both 'option' and 'password-file'; "
+                                                "remove the password from 'option'",
+                                                f->name);
                 for (char **o = f->option; o && *o; o++)
                         if (strncmp(*o, "action=", 7) == 0 || strncmp(*o, "option=", 7) == 0)
-                                tree_mistake(t, f->place,
-                                             "fence %s: option %s is not allowed, because haven passes the "
-                                             "action to the agent; remove the option",
-                                             f->name, *o);
+                                tree_mistake(
+                                        t, f->place,
+                                        "fence %s: option %s is not allowed, because haven itself tells the "
+                                        "agent which action to perform; remove the option",
+                                        f->name, *o);
         }
 }
 
@@ -507,8 +531,8 @@ static void note_deaf_nodes(struct tree *t, const struct config *c)
         for (size_t i = 0; i < c->node_count && named; i++)
                 if (c->node[i].address_count && !has_web_address(&c->web, &c->node[i]))
                         tree_note(t, place_of(t, "web", "address"),
-                                  "address: the list contains no address of node %s, so haven-web will be "
-                                  "unreachable on that node; list one address of each node",
+                                  "address: the list contains no address of node %s, so "
+                                  "haven-web will be unreachable on that node; list one address of each node",
                                   c->node[i].name);
 }
 
@@ -521,7 +545,7 @@ static void judge_web(struct tree *t, const struct config *c)
         if (!w->certificate[0] && (w->users[0] || w->key[0]))
                 tree_mistake(t, place_of(t, "web", w->users[0] ? "users" : "key"),
                              "%s requires TLS, because passwords and commands are never sent unencrypted; "
-                             "add certificate to the web section",
+                             "add the 'certificate' setting to the web section",
                              w->users[0] ? "users" : "key");
         if (w->certificate[0] && w->port == w->tls_port)
                 tree_mistake(t, place_of(t, "web", "tls-port"),

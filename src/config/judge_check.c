@@ -16,8 +16,10 @@ static void judge_certificate(struct tree *t, const struct config_check *k, int 
                               const char *ca)
 {
         if (verify && tls == LOGIN_TLS_NONE)
-                tree_mistake(t, k->place, "check %s: verify requires TLS; add tls = %s", k->name,
-                             k->kind == CHECK_REDIS ? "tls" : "starttls");
+                tree_mistake(t, k->place,
+                             "check %s: verify requires TLS, because it validates the server's "
+                             "certificate; add tls = %s",
+                             k->name, k->kind == CHECK_REDIS ? "tls" : "starttls");
         if (ca && !verify)
                 tree_mistake(
                         t, k->place,
@@ -82,8 +84,9 @@ static void judge_http(struct tree *t, const struct config_check *k)
         if (tls && numeric && h->host && ip_parse(h->host, &ip) < 0)
                 tree_note(
                         t, k->place,
-                        "check %s: url contains an IP address, so %s is sent only in the Host header and not in "
-                        "the TLS handshake (SNI); put the host name in 'url' and the IP address in the 'address' setting",
+                        "check %s: url contains an IP address, so the host name %s is sent only in the Host "
+                        "header and not in the TLS handshake (SNI); to send it in both, put the host name in "
+                        "'url' and the IP address in the 'address' setting",
                         k->name, h->host);
 }
 
@@ -91,11 +94,11 @@ static void judge_http(struct tree *t, const struct config_check *k)
 static void judge_name(struct tree *t, const struct config_check *k, bool verify, const char *name)
 {
         if (verify && !name && k->ip.family)
-                tree_note(
-                        t, k->place,
-                        "check %s: with verify = yes, the certificate must be issued for the IP address; if it "
-                        "is issued for a host name, set 'server-name' to that name",
-                        k->name);
+                tree_note(t, k->place,
+                          "check %s: with verify = yes, the server's certificate must be issued for the IP "
+                          "address that is checked; if the certificate is issued for a host name, set "
+                          "'server-name' to that name",
+                          k->name);
 }
 
 static void judge_certificates(struct tree *t, const struct config_check *k)
@@ -151,9 +154,9 @@ static void judge_plugin(struct tree *t, const struct config_check *k)
                 last = *a;
         if (last[0] != '-')
                 tree_note(t, k->place,
-                          "check %s: %s is passed as the last argument, which most Nagios plugins do not "
-                          "expect; add -H %%h to the command, or set hosts = {} if the plugin checks the "
-                          "local machine",
+                          "check %s: the host %s is passed as the last argument, which most Nagios plugins "
+                          "do not expect; add -H %%h to the command, or set hosts = {} if the plugin checks "
+                          "the local machine",
                           k->name, c->hosts[0]);
 }
 
@@ -186,13 +189,15 @@ static void tell_of_rhythm(struct tree *t, const struct config_check *k)
         if (k->timeout.us > k->interval.us)
                 tree_note(t, k->place,
                           "check %s: timeout %s is longer than interval %s, so an unresponsive server is "
-                          "checked only every %s and stays in the pool for %s",
+                          "checked only every %s and stays in the pool for %s before it is marked down; "
+                          "decrease 'timeout' to detect the failure sooner",
                           k->name, span_format(k->timeout, timeout), span_format(k->interval, interval),
                           timeout, span_format(span_times(k->timeout, k->fall), out));
         if (k->quick.us > k->interval.us)
                 tree_note(t, k->place,
-                          "check %s: quick %s has no effect, because it is longer than interval %s", k->name,
-                          span_format(k->quick, timeout), span_format(k->interval, interval));
+                          "check %s: the recheck interval (quick = %s) has no effect, because it is longer "
+                          "than the normal interval (%s); decrease or remove 'quick'",
+                          k->name, span_format(k->quick, timeout), span_format(k->interval, interval));
 }
 
 static void judge_words(struct tree *t, const struct config_check *k)
@@ -201,14 +206,14 @@ static void judge_words(struct tree *t, const struct config_check *k)
 
         if (!check_kind_is_built(k->kind))
                 tree_mistake(t, k->place,
-                             "check %s: haven was built without %s; install its development package and "
-                             "rebuild haven",
+                             "check %s: haven was built without %s; install the development package of that "
+                             "library and rebuild haven",
                              check_kind_name(k->kind), client_library(k->kind));
 #ifndef CURL_BEGINS_TLS_IN_LDAP
         if (k->kind == CHECK_LDAP && k->login.tls == LOGIN_TLS_STARTTLS)
                 tree_mistake(t, k->place,
                              "check %s: STARTTLS for LDAP is broken in the libcurl that haven was built with "
-                             "(7.87 to 8.5); use tls = tls and port = 636",
+                             "(7.87 to 8.5); use LDAPS instead, with the settings tls = tls and port = 636",
                              k->name);
 #endif
         if (k->kind == CHECK_POSTGRESQL && k->source.family)
@@ -226,7 +231,8 @@ static void judge_words(struct tree *t, const struct config_check *k)
                           k->name, span_format(k->timeout, timeout));
         if (k->kind == CHECK_FTP && k->login.expect && !k->login.path)
                 tree_mistake(t, k->place,
-                             "check %s: 'expect' requires a file to download; specify the file with 'path'",
+                             "check %s: 'expect' requires a file to download, because the pattern is matched "
+                             "against the file's contents; specify the file with the 'path' setting",
                              k->name);
         judge_certificates(t, k);
         if ((k->kind == CHECK_POSTGRESQL || k->kind == CHECK_MYSQL) && k->sql.password &&

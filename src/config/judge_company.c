@@ -65,8 +65,9 @@ static void judge_with(struct tree *t, const struct config *c, const struct clus
                 if (o >= 0 && own->with & 1ULL << o)
                         tree_mistake(
                                 t, judge_place(t, group, "apart"),
-                                "group %s has contradictory constraints: it must run both apart from and "
-                                "together with group %s, directly or through other groups; remove one of the constraints",
+                                "group %s has contradictory constraints: it must run on the same node as "
+                                "group %s ('with', directly or through other groups) and also on a different "
+                                "node ('apart'); remove one of the constraints",
                                 group->name, *name);
         }
         for (uint8_t o = 0; own->follows && o < s->group_count; o++) {
@@ -88,8 +89,9 @@ static void judge_with(struct tree *t, const struct config *c, const struct clus
                         if (!is_listed(o, own->node[i]))
                                 tree_mistake(
                                         t, place,
-                                        "group %s must run with group %s, which does not run on %s; list that "
-                                        "node in the 'nodes' setting of both groups or of neither",
+                                        "group %s must run with group %s, which is not allowed to run on "
+                                        "node %s; list that node in the 'nodes' setting of both groups or of "
+                                        "neither",
                                         group->name, o->name, s->node_name[own->node[i]]);
         }
 }
@@ -104,8 +106,9 @@ static void judge_apart(struct tree *t, const struct config *c, const struct clu
                     own->node[0] == s->group[o].node[0])
                         tree_mistake(
                                 t, judge_place(t, &c->group[g], "apart"),
-                                "groups %s and %s must run on different nodes ('apart'), but both are limited "
-                                "to the same node; add a node to one of them",
+                                "groups %s and %s must run on different nodes ('apart'), but both are "
+                                "limited to the same node; add another node to the 'nodes' setting of one of "
+                                "the groups",
                                 own->name, s->group[o].name);
         }
 }
@@ -170,25 +173,28 @@ static void judge_everywhere(struct tree *t, const struct config *c, const struc
         for (size_t i = 0; i < group->resource_count; i++)
                 if (group->resource[i].kind == RESOURCE_ADDRESS)
                         tree_mistake(t, group->resource[i].place,
-                                     "address %s: a virtual IP can have only one owner, but group %s has "
-                                     "everywhere = yes; move the address to a separate group that sets with "
-                                     "= {%s}",
+                                     "address %s: a virtual IP can be active on only one node, but group %s "
+                                     "runs on all of its nodes (everywhere = yes); move the address to a "
+                                     "separate group that sets with = {%s}",
                                      group->resource[i].name, group->name, group->name);
         if (group->exclusive == EXCLUSIVE_DATA)
                 tree_mistake(t, judge_place(t, group, "exclusive"),
-                             "group %s: exclusive = data allows only one node at a time, which contradicts "
-                             "everywhere = yes; remove one of them",
+                             "group %s: exclusive = data lets the group run on only one node at a time, "
+                             "whereas everywhere = yes runs it on all of its nodes; remove one of the two "
+                             "settings",
                              group->name);
         if (s->group[g].follows || s->group[g].company)
                 tree_mistake(t, judge_place(t, group, "with"),
-                             "group %s has everywhere = yes and cannot set 'with'; set 'with' in the other "
-                             "group instead",
+                             "group %s runs on all of its nodes (everywhere = yes), so it cannot follow "
+                             "another group to one node; remove its 'with' setting, and set 'with' in the "
+                             "other group instead",
                              group->name);
         if (s->group[g].apart)
                 tree_mistake(
                         t, judge_place(t, group, "apart"),
-                        "group %s has everywhere = yes, so no group can run apart from it; remove the 'apart' "
-                        "constraint, and give the two groups separate 'nodes' lists",
+                        "group %s runs on all of its nodes (everywhere = yes), so it cannot be part of an "
+                        "'apart' constraint; remove the 'apart' constraint, and give the two groups separate "
+                        "'nodes' lists",
                         group->name);
 }
 

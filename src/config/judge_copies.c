@@ -28,7 +28,8 @@ static void judge_second(struct tree *t, const struct config_group *g, const str
                 else
                         tree_mistake(t, r->place,
                                      "%s %s: group %s already has %s %s on %s; each replicated resource "
-                                     "fails over separately and requires its own group",
+                                     "fails over separately and requires its own group, so move one of the "
+                                     "two to a new group",
                                      resource_kind_name(r->kind), r->name, g->name,
                                      resource_kind_name(copy->kind), copy->name,
                                      tree_place(t, r->place.file, copy->place, place));
@@ -45,8 +46,9 @@ static void judge_split(struct tree *t, const struct config *c, const struct con
                 tree_mistake(
                         t, copy->place,
                         "%s %s: with an even number of nodes and arbiter %s, a network partition lets both "
-                        "sides accept writes (split brain), and the writes of one side are lost; add a node, "
-                        "use arbiter witness, disk%s, or set accept-split = yes to accept the risk",
+                        "sides accept writes (split brain), and the writes of one side are lost. Do one of "
+                        "the following: add a node; use arbiter witness, disk%s; or set accept-split = yes "
+                        "to accept the risk",
                         resource_kind_name(copy->kind), copy->name, arbiter_kind_name(c->arbiter.kind),
                         c->node_count == 2 ? ", etcd or fence" : " or etcd");
 }
@@ -59,8 +61,8 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
         for (size_t i = 0; i < g->node_count; i++)
                 if (config_node_lacks_ip(&c->node[g->node[i]]))
                         tree_mistake(t, copy->place,
-                                     "%s %s: replication requires IP, but node %s has only serial links; add "
-                                     "an address to the node",
+                                     "%s %s: replication requires an IP network, but node %s has only serial "
+                                     "links; add an address to the node",
                                      kind, copy->name, c->node[g->node[i]].name);
         if (g->node_count == 1 && copy->kind != RESOURCE_DRBD)
                 tree_note(
@@ -70,9 +72,9 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
         if (copy->kind == RESOURCE_MARIADB && g->node_count > MARIADB_SET)
                 tree_note(
                         t, copy->place,
-                        "mariadb %s: a write is acknowledged once two of the %zu nodes have it: the primary and "
-                        "one synchronous replica; the other replicas are asynchronous and one of them becomes "
-                        "synchronous when either of those two nodes fails",
+                        "mariadb %s: a write is acknowledged once two of the %zu nodes have it: the primary "
+                        "and one synchronous replica. The other replicas are asynchronous. If the primary or "
+                        "the synchronous replica fails, an asynchronous replica becomes synchronous",
                         copy->name, g->node_count);
 }
 
@@ -185,7 +187,7 @@ static void judge_services(struct tree *t, const struct config *c, const struct 
                 if (copy)
                         tree_mistake(t, r->place,
                                      "service %s would start the server that %s %s already manages; remove "
-                                     "the service",
+                                     "the service section",
                                      r->name, resource_kind_name(copy->kind), copy->name);
         }
 }

@@ -30,17 +30,18 @@ static void judge_server(struct tree *t, const struct config_virtual *v, const s
         /* the kernel takes another family through a tunnel only (ip_vs_ctl.c) */
         if (r->ip.family != family_of(v) && r->forward != FORWARD_TUNNEL)
                 tree_mistake(t, place,
-                             "real %s and virtual %s use different IP versions; use the same version, or set "
-                             "forward = tunnel",
+                             "real %s and virtual %s use different IP versions; use IPv4 for both or IPv6 "
+                             "for both, or set forward = tunnel",
                              r->name, v->name);
         if (!masq && !v->mark && r->port && r->port != v->port)
                 tree_mistake(t, place,
-                             "real %s: only forward = masq can change the destination port; for virtual %s, "
-                             "use port %u or omit the port",
+                             "real %s: only forward = masq (NAT) can change the destination port; to serve "
+                             "virtual %s, give the real server port %u or no port",
                              r->name, v->name, v->port);
         if (r->lower > r->upper)
                 tree_mistake(t, place,
-                             "real %s: connections-again (%d) must not be greater than connections (%d)",
+                             "real %s: the lower connection threshold 'connections-again' (%d) must not be "
+                             "greater than the upper threshold 'connections' (%d)",
                              r->name, r->lower, r->upper);
         if (r->forward == FORWARD_TUNNEL && (r->tunnel == TUNNEL_GUE) != (r->tunnel_port != 0))
                 tree_mistake(
@@ -58,10 +59,11 @@ static void judge_twice(struct tree *t, const struct config_director *d, const s
                         for (size_t i = 0; p && q && i < p->server_count; i++)
                                 for (size_t j = 0; j < q->server_count; j++)
                                         if (strcmp(p->server[i].name, q->server[j].name) == 0)
-                                                tree_mistake(t, v->place,
-                                                             "virtual %s: real %s is in both pool %s and "
-                                                             "pool %s; remove it from one of them",
-                                                             v->name, p->server[i].name, *one, *two);
+                                                tree_mistake(
+                                                        t, v->place,
+                                                        "virtual %s: real %s is in both pool %s and pool %s; remove the real "
+                                                        "server from one of the two pools",
+                                                        v->name, p->server[i].name, *one, *two);
                 }
 }
 
@@ -82,10 +84,14 @@ static void judge_numbers(struct tree *t, const struct config_virtual *v)
         if (v->one_packet && (v->mark || v->transport != TRANSPORT_UDP))
                 tree_mistake(t, v->place,
                              "virtual %s: one-packet requires protocol = udp and cannot be used with a "
-                             "firewall mark",
+                             "firewall mark; remove 'one-packet', or define the service by UDP address and "
+                             "port",
                              v->name);
         if (v->quorum_down > v->quorum)
-                tree_mistake(t, v->place, "virtual %s: quorum-down (%d) must not be greater than quorum (%d)",
+                tree_mistake(t, v->place,
+                             "virtual %s: quorum-down (%d) must not be greater than quorum (%d); "
+                             "'quorum' is the number of healthy real servers that brings the "
+                             "service up, and the service goes down below 'quorum-down'",
                              v->name, v->quorum_down, v->quorum);
 }
 
@@ -134,7 +140,7 @@ static void judge_nft_size(struct tree *t, const struct config_director *d, cons
                 tree_mistake(t, v->place,
                              "virtual %s has %zu real servers%s, but backend = nft supports at most %zu with "
                              "scheduler = %s; remove servers or use backend = ipvs",
-                             v->name, count, v->has_fallback ? " including the fallback" : "", most,
+                             v->name, count, v->has_fallback ? " including the fallback server" : "", most,
                              v->scheduler);
 }
 
@@ -192,7 +198,8 @@ static void judge_against(struct tree *t, const struct config_director *d, size_
 
         for (size_t i = 0; i < count; i++)
                 if (same_key(&d->virtual[i], v))
-                        tree_mistake(t, v->place, "virtual %s is already defined on %s; remove one of them",
+                        tree_mistake(t, v->place,
+                                     "virtual %s is already defined on %s; remove one of the two definitions",
                                      v->name, tree_place(t, v->place.file, d->virtual[i].place, place));
 }
 
@@ -203,12 +210,13 @@ static void judge_director(struct tree *t, const struct config *c, size_t group,
         if (d->backend == BACKEND_NFT && d->sync_interface[0])
                 tree_mistake(
                         t, c->group[group].resource[resource].place,
-                        "backend = nft cannot synchronize connections to the standby node; remove "
-                        "sync-interface (with scheduler = mh, most connections survive a failover without synchronization)");
+                        "backend = nft cannot synchronize the connection table to the standby node; remove "
+                        "sync-interface (with scheduler = mh, most connections survive a failover without "
+                        "synchronization)");
         if (d->backend == BACKEND_IPVS && d->masquerade)
                 tree_mistake(t, c->group[group].resource[resource].place,
                              "masquerade requires backend = nft, because IPVS does not rewrite the client "
-                             "address; remove masquerade or change the backend");
+                             "address; remove the 'masquerade' setting, or set backend = nft");
         for (size_t i = 0; i < d->pool_count; i++)
                 for (size_t k = 0; k < d->pool[i].check_count; k++) /* all servers' are alike */
                         if (d->pool[i].server_count > 0 && d->pool[i].check[k].check[0])
@@ -240,13 +248,16 @@ static void judge_alone(struct tree *t, const struct config *c)
                         if (first && (sweep || r->director->sweep))
                                 tree_mistake(
                                         t, r->place,
-                                        "'sweep' cannot be used with more than one director, because it would "
-                                        "remove the virtual services of the other director (see %s); remove 'sweep'",
+                                        "'sweep' cannot be used with more than one director, because it "
+                                        "deletes every virtual service that this director did not create, "
+                                        "including those of the director defined on %s; remove 'sweep'",
                                         tree_place(t, r->place.file, first->place, place));
                         if (sync && r->director->sync_interface[0])
-                                tree_mistake(t, r->place,
-                                             "sync-interface can be set in only one director, because it "
-                                             "synchronizes the connections of all directors; remove it here");
+                                tree_mistake(
+                                        t, r->place,
+                                        "sync-interface can be set in only one director, because that one "
+                                        "setting synchronizes the connections of all directors; remove the "
+                                        "setting from this director");
                         first = r;
                         sync |= r->director->sync_interface[0] != '\0';
                         sweep |= r->director->sweep;

@@ -53,8 +53,8 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
                 if (r->link > 1 && (size_t)r->link > n->address_count)
                         tree_mistake(
                                 t, r->place,
-                                "drbd %s: link = %d, but node %s has only %zu address%s; choose a lower link "
-                                "number or add an address to the node",
+                                "drbd %s: link = %d, but the address list of node %s has only %zu address%s; "
+                                "choose a lower link number or add an address to the node",
                                 r->name, r->link, n->name, n->address_count,
                                 n->address_count == 1 ? "" : "es");
                 else if (r->link > 1 && n->address[r->link - 1].family == AF_INET6 &&
@@ -90,8 +90,9 @@ static void judge_filesystem(struct tree *t, const struct config_group *g, const
         else if (g == og && o->guard != DISK_GUARD_CLUSTER)
                 tree_mistake(
                         t, o->place,
-                        "filesystem %s: the 'guard' setting applies only to shared disks, but drbd %s uses a "
-                        "separate disk on each node; remove 'guard'",
+                        "filesystem %s: the 'guard' setting (protection against writes from a failed node) "
+                        "applies only to shared disks, but drbd %s uses a separate disk on each node; remove "
+                        "'guard'",
                         o->name, r->name);
 }
 

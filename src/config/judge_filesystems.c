@@ -29,21 +29,24 @@ static void judge_split(struct tree *t, const struct config *c, const struct con
         if (g->accept_split)
                 tree_mistake(
                         t, judge_place(t, g, "accept-split"),
-                        "group %s: accept-split could mount %s on two nodes at once, which would corrupt the "
-                        "file system; remove accept-split, and add a witness, a node or fence devices instead",
+                        "group %s: accept-split could let haven mount %s on two nodes at once, which would "
+                        "corrupt the file system; remove accept-split, and add a witness, a node or fence "
+                        "devices instead",
                         g->name, r->name);
         else if (weak)
                 tree_mistake(
                         t, r->place,
-                        "filesystem %s: with an even number of nodes and arbiter %s, a network partition could "
-                        "cause both sides to mount the file system (split brain) and corrupt it; add a node, "
-                        "use arbiter witness, disk or etcd, or add fence devices for all nodes of the group",
+                        "filesystem %s: with an even number of nodes and arbiter %s, a network partition "
+                        "could cause both sides to mount the file system (split brain) and corrupt it. Do "
+                        "one of the following: add a node; use arbiter witness, disk or etcd; or add fence "
+                        "devices for all nodes of the group",
                         r->name, arbiter_kind_name(c->arbiter.kind));
         else if (!fenced && !c->watchdog.present && !config_disks_shut_out(c, g))
                 tree_note(t, r->place,
                           "filesystem %s: haven cannot confirm that a failed node has stopped writing, so a "
-                          "failover of group %s waits for 'haven confirm-off'; add watchdog { }, fence "
-                          "devices, or guard = reservation if the disk supports it",
+                          "failover of group %s waits until an operator runs 'haven confirm-off'; for "
+                          "automatic failover, add watchdog { }, add fence devices, or set guard = "
+                          "reservation if the disk supports persistent reservations",
                           r->name, g->name);
 }
 
@@ -67,7 +70,8 @@ static void judge_group(struct tree *t, const struct config *c, const struct con
         else if (g->exclusive != EXCLUSIVE_DATA)
                 tree_mistake(
                         t, judge_place(t, g, "exclusive"),
-                        "group %s: exclusive = address could briefly mount %s on two nodes; remove the 'exclusive' setting",
+                        "group %s: exclusive = address protects only virtual IPs, so %s could briefly be "
+                        "mounted on two nodes; remove the 'exclusive' setting",
                         g->name, r->name);
         else
                 judge_split(t, c, g, r);
@@ -83,7 +87,7 @@ static void judge_words(struct tree *t, const struct config_resource *r)
                                                {"loop", "the device must be a shared disk, not a file"},
                                                {"bind", "the device must be a shared disk, not a directory"},
                                                {"nofail", "haven must detect a failed mount"},
-                                               {"noauto", "it applies only to /etc/fstab"},
+                                               {"noauto", "that option applies only to /etc/fstab"},
                                                {"remount", "haven always creates a new mount"}};
 
         if (r->name[0] == '/' && !r->name[1])
@@ -104,7 +108,8 @@ static void judge_words(struct tree *t, const struct config_resource *r)
         if (r->lease[0] && strcmp(r->lease, r->disk) == 0)
                 tree_mistake(
                         t, r->place,
-                        "filesystem %s: 'lease' and 'device' name the same device; use a separate partition for 'lease'",
+                        "filesystem %s: 'lease' and 'device' name the same device; the disk heartbeat would "
+                        "overwrite the file system, so use a separate partition for 'lease'",
                         r->name);
         if (r->key[0] && r->argv)
                 tree_mistake(t, r->place,
@@ -120,7 +125,7 @@ static void judge_words(struct tree *t, const struct config_resource *r)
                 if (text_has_word(r->mount_options, wrong[i][0]))
                         tree_mistake(t, r->place,
                                      "filesystem %s: the mount option %s is not allowed, because %s; remove "
-                                     "it from options",
+                                     "the option from the 'options' setting",
                                      r->name, wrong[i][0], wrong[i][1]);
 }
 
@@ -140,14 +145,14 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
                              r->name, r->disk, o->name, og->name, place);
         else if (r->lease[0] && (strcmp(o->lease, r->lease) == 0 || strcmp(o->disk, r->lease) == 0))
                 tree_mistake(t, r->place,
-                             "filesystem %s: lease %s is already used by filesystem %s in group %s on %s; "
-                             "choose a different partition",
+                             "filesystem %s: the disk heartbeat partition (lease = %s) is already used by "
+                             "filesystem %s in group %s on %s; choose a different partition",
                              r->name, r->lease, o->name, og->name, place);
         else if (strict() && o->lease[0] && strcmp(o->lease, r->disk) == 0)
-                tree_mistake(
-                        t, r->place,
-                        "filesystem %s: device %s is already the lease partition of %s in group %s, on %s; choose a different device",
-                        r->name, r->disk, o->name, og->name, place);
+                tree_mistake(t, r->place,
+                             "filesystem %s: device %s is already the disk heartbeat partition ('lease') of "
+                             "filesystem %s in group %s, defined on %s; choose a different device",
+                             r->name, r->disk, o->name, og->name, place);
         else if (g != og && config_volume_group(r->disk) &&
                  strncmp(r->disk, "/dev/mapper/", 12) != 0 && /* disks of multipath have such names as well */
                  strncmp(o->disk, r->disk, config_volume_group(r->disk)) == 0)

@@ -18,7 +18,7 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
         if (g->node_count < COPIES)
                 tree_mistake(t, r->place,
                              "gluster %s: three nodes are required to prevent split brain, but group %s has "
-                             "%zu; add a node or use a mirror",
+                             "%zu; add a node, or use a 'mirror' resource instead",
                              r->name, g->name, g->node_count);
         if (strchr(r->name, '.'))
                 tree_mistake(
@@ -27,7 +27,8 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
                         r->name);
         if (strpbrk(r->disk, " ,:") || strpbrk(r->directory, " ,:"))
                 tree_mistake(t, r->place,
-                             "gluster %s: the mount and brick paths cannot contain spaces, commas or colons",
+                             "gluster %s: the mount and brick paths cannot contain spaces, commas or colons; "
+                             "choose different paths",
                              r->name);
         for (size_t i = 0; i < g->node_count; i++) {
                 const struct ip *ip = config_node_ip(&c->node[g->node[i]]);

@@ -28,8 +28,8 @@ const char *address_unusable(const struct ip *ip)
         if (b[0] == 0xff)
                 return "is a multicast address; use the address of a host";
         if (ip_is_link_local(ip))
-                return "is link-local and is ambiguous without an interface; use a global or unique local "
-                       "address";
+                return "is link-local and therefore ambiguous without an interface name; use a global or "
+                       "unique local address";
         return NULL;
 }
 
@@ -91,8 +91,9 @@ static void judge_pairing(struct tree *t, const struct config *c, size_t node, i
         if (ours.count != theirs.count) {
                 tree_mistake(
                         t, n->place,
-                        "node %s has %zu %s%s, but node %s has %zu; addresses are paired by position to form "
-                        "links, so all nodes must have the same number of them",
+                        "node %s has %zu %s%s, but node %s has %zu; the first addresses of all nodes form "
+                        "the first heartbeat link, and so on, so every node must list the same number of "
+                        "addresses",
                         n->name, ours.count, ours.word,
                         ours.count == 1 ? ""
                         : which == 0    ? "es"
@@ -104,16 +105,18 @@ static void judge_pairing(struct tree *t, const struct config *c, size_t node, i
                 if (ours.ip[i].family != theirs.ip[i].family)
                         tree_mistake(
                                 t, n->place,
-                                "node %s: %s number %zu is %s, but that of node %s is %s; the two addresses "
-                                "form one link, so both must be IPv4 or both IPv6",
+                                "node %s: %s number %zu is %s, but the corresponding address of node %s is "
+                                "%s; the two addresses form one heartbeat link, so both must be IPv4 or both "
+                                "IPv6",
                                 n->name, ours.word, i + 1, ip_format(&ours.ip[i], text), first->name,
                                 ip_format(&theirs.ip[i], other));
                 else if (which == 2 && (n->broadcast_bits[i] != first->broadcast_bits[i] ||
                                         !ip_same_network(&ours.ip[i], &theirs.ip[i], n->broadcast_bits[i])))
                         tree_mistake(
                                 t, n->place,
-                                "node %s: broadcast number %zu is %s/%u, but that of node %s is %s/%u; the two "
-                                "addresses form one link, so both must be in the same subnet",
+                                "node %s: entry %zu of 'broadcast' is %s/%u, but the corresponding entry of "
+                                "node %s is %s/%u; the two addresses form one heartbeat link, so both must "
+                                "be in the same subnet",
                                 n->name, i + 1, ip_format(&ours.ip[i], text), n->broadcast_bits[i],
                                 first->name, ip_format(&theirs.ip[i], other), first->broadcast_bits[i]);
 }
@@ -183,8 +186,9 @@ static void judge_speed(struct tree *t, const struct config *c, size_t node, con
         if (2 * takes.us > c->dead.us)
                 tree_mistake(
                         t, c->node[node].place,
-                        "node %s: serial %s is too slow: at %d baud sending a heartbeat takes %s, and two "
-                        "heartbeats must fit into the failure timeout (dead = %s); increase the baud rate or 'dead'",
+                        "node %s: serial %s is too slow: at %d baud, sending a heartbeat takes %s, and two "
+                        "heartbeats must fit into the failure timeout (dead = %s); increase the baud rate or "
+                        "'dead'",
                         c->node[node].name, s->device, s->baud,
                         span_format(span_us(takes.us / 1000 * 1000), text), span_format(c->dead, dead));
 }
@@ -207,20 +211,20 @@ static void judge_line(struct tree *t, const struct config *c, size_t node, size
                              c->node_count == 2
                                      ? "node %s: serial %s has no peer, because the other node has no serial "
                                        "setting; add a 'serial' setting to that node"
-                                     : "node %s: serial %s: cannot determine the node at the "
-                                       "other end; specify it, as in \"%s %d NODE\"",
+                                     : "node %s: serial %s: cannot determine the node at the other end of "
+                                       "the cable; add its name to the setting, as in \"%s %d NODE\"",
                              n->name, s->device, s->device, s->baud);
         } else {
                 const struct config_serial *other = other_end(c, node, line);
                 if (!other)
                         tree_mistake(t, n->place,
                                      "node %s: serial %s connects to node %s, which has no matching serial "
-                                     "line; add one to that node",
+                                     "line; add a 'serial' setting for this cable to that node",
                                      n->name, s->device, c->node[s->peer].name);
                 else if (other->baud != s->baud && s->peer < (int)node)
                         tree_mistake(t, n->place,
-                                     "node %s: serial %s uses %d baud, but its peer %s on node %s uses %d; "
-                                     "both ends must use the same speed",
+                                     "node %s: serial %s uses %d baud, but its peer %s on node %s uses %d "
+                                     "baud; both ends must use the same speed",
                                      n->name, s->device, s->baud, other->device, c->node[s->peer].name,
                                      other->baud);
                 judge_speed(t, c, node, s);
@@ -247,10 +251,12 @@ static void judge_sharing(struct tree *t, const struct config *c)
         for (size_t n = 0; n < c->node_count; n++)
                 for (size_t m = 0; m < n && !has_no_link_word(&c->node[n]); m++)
                         if (!has_no_link_word(&c->node[m]) && !have_a_link(c, n, m))
-                                tree_mistake(t, c->node[n].place,
-                                             "nodes %s and %s have no heartbeat link in common; give both an "
-                                             "address, or another link of the same type",
-                                             c->node[m].name, c->node[n].name);
+                                tree_mistake(
+                                        t, c->node[n].place,
+                                        "nodes %s and %s have no heartbeat link in common; give both nodes "
+                                        "the same type of link: 'address', 'multicast', 'broadcast' or "
+                                        "'serial'",
+                                        c->node[m].name, c->node[n].name);
 }
 
 void judge_links(struct tree *t, const struct config *c)

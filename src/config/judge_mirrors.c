@@ -38,8 +38,8 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
         if (g->everywhere)
                 tree_mistake(
                         t, r->place,
-                        "mirror %s: a mirror is written on only one node at a time, but group %s has everywhere "
-                        "= yes; move the mirror to a separate group",
+                        "mirror %s: a mirrored directory is writable on only one node at a time, but group "
+                        "%s has everywhere = yes; move the mirror to a separate group",
                         r->name, g->name);
         if (r->rate > 0 && r->rate < RATE_LEAST)
                 tree_mistake(t, r->place,
@@ -50,7 +50,8 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
                 if (config_find_host(c, *name) >= 0)
                         tree_mistake(
                                 t, r->place,
-                                "mirror %s: receiver %s is a cluster node; list it in the group's 'nodes' setting instead",
+                                "mirror %s: receiver %s is a cluster node, but receivers must be servers "
+                                "outside the cluster; list the node in the group's 'nodes' setting instead",
                                 r->name, *name);
         if (!travels)
                 tree_note(
@@ -60,8 +61,8 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
         for (size_t i = 0; i < g->node_count && travels; i++)
                 if (config_node_lacks_ip(&c->node[g->node[i]]))
                         tree_mistake(t, r->place,
-                                     "mirror %s: replication requires IP, but node %s has only serial links; "
-                                     "add an address to the node",
+                                     "mirror %s: replication requires an IP network, but node %s has only "
+                                     "serial links; add an address to the node",
                                      r->name, c->node[g->node[i]].name);
 }
 
@@ -82,8 +83,8 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
                 return;
         tree_place(t, r->place.file, o->place, place);
         tree_mistake(t, r->place,
-                     "mirror %s overlaps the mirror that group %s has for %s on %s; mirrors cannot be "
-                     "nested, so remove one of them",
+                     "mirror %s overlaps a mirror of group %s (%s, defined on %s); mirrors cannot be nested, "
+                     "so remove one of the two",
                      r->name, og->name, o->name, place);
 }
 

@@ -143,7 +143,9 @@ static void judge_in_group(struct tree *t, const struct path *outer, const struc
             (r->kind == inner->resource->kind && strcmp(r->name, inner->resource->name) == 0))
                 return;
         tree_place(t, r->place.file, inner->resource->place, place);
-        tree_mistake(t, r->place, "%s %s would hide %s, which is mounted before it, on %s; list %s first",
+        tree_mistake(t, r->place,
+                     "%s %s would hide %s, which is mounted earlier (see %s); list %s first in "
+                     "the group",
                      resource_kind_name(r->kind), r->name, inner->text, place, r->name);
 }
 
@@ -168,7 +170,7 @@ static void judge_between_groups(struct tree *t, const struct config *c, const s
         if (same)
                 tree_mistake(
                         t, r->place,
-                        "%s %s: group %s also mounts %s, on %s, and both groups can run on the same node; "
+                        "%s %s: group %s also mounts %s (see %s), and both groups can run on the same node; "
                         "use different mount points",
                         type, r->name, ig->name, inner->text, place);
         else if (inner->mount)

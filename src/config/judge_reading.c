@@ -16,8 +16,8 @@ static const struct config_group *find_read(struct tree *t, const struct config 
                 return NULL;
         if (!config_copy(&c->group[o])) {
                 tree_mistake(t, judge_place(t, group, "reads"),
-                             "group %s: reads = %s, but that group has no replicated database; specify a "
-                             "group with postgresql or mariadb",
+                             "group %s: reads = %s, but that group has no replicated database; 'reads' must "
+                             "name a group that has a postgresql or mariadb resource",
                              group->name, group->reads);
                 return NULL;
         }
@@ -40,8 +40,8 @@ void judge_reading(struct tree *t, const struct config *c, const struct cluster_
                 if (judge_place(t, group, "lag").line != group->place.line)
                         tree_mistake(
                                 t, judge_place(t, group, "lag"),
-                                "group %s: 'lag' applies only to a group that reads from a database replica; "
-                                "add the 'reads' setting or remove 'lag'",
+                                "group %s: 'lag' (the maximum replication lag) applies only to a group that "
+                                "reads from a database replica; add the 'reads' setting or remove 'lag'",
                                 group->name);
                 return;
         }
@@ -58,13 +58,14 @@ void judge_reading(struct tree *t, const struct config *c, const struct cluster_
         if (group->everywhere)
                 tree_mistake(
                         t, place,
-                        "group %s: the 'reads' setting cannot be combined with everywhere = yes, which runs the "
-                        "group even where no replica is readable; remove one of them",
+                        "group %s: the 'reads' setting cannot be combined with everywhere = yes, which runs "
+                        "the group even where no replica is readable; remove one of the two settings",
                         group->name);
         if (read == group || s->group[g].with >> (read - c->group) & 1)
                 tree_mistake(
                         t, place,
-                        "group %s: reads = %s selects a replica, but the group must also run on the same node "
-                        "as the primary; remove either the 'reads' or the 'with' setting",
+                        "group %s: reads = %s places the group on a node with a replica, but a 'with' "
+                        "constraint places it on the node of the primary; remove either the 'reads' or the "
+                        "'with' setting",
                         group->name, read->name);
 }

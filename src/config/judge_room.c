@@ -29,8 +29,9 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct clu
                 if (s->capacity[i] && left_on(s, i) < 0)
                         tree_mistake(
                                 t, c->node[i].place,
-                                "node %s: capacity %u is less than %lld, the total load of its groups with "
-                                "everywhere = yes; increase the node's 'capacity' or decrease the 'load' of those groups",
+                                "node %s: capacity %u is less than %lld, the total load of the groups that "
+                                "always run on this node (everywhere = yes); increase the node's 'capacity' "
+                                "or decrease the 'load' of those groups",
                                 s->node_name[i], s->capacity[i],
                                 (long long)s->capacity[i] - (long long)left_on(s, i));
 }
@@ -131,8 +132,9 @@ static void judge_addresses(struct tree *t, const struct config *c, const struct
                 if (strict() && most > FLOATING_MAX)
                         tree_mistake(t, c->node[i].place,
                                      "node %s could receive %zu virtual IPs when other nodes fail, but the "
-                                     "maximum per node is %d; remove it from the nodes of some groups, or "
-                                     "limit it with capacity",
+                                     "maximum per node is %d; remove the node from the 'nodes' setting of "
+                                     "some groups, or limit the number of its groups with the node's "
+                                     "'capacity' setting",
                                      s->node_name[i], most, FLOATING_MAX);
         }
 }

@@ -18,8 +18,9 @@ static void judge_depends(struct tree *t, const struct config *c, char *const *d
         for (; depends && *depends; depends++)
                 if (config_find_watched(c, *depends, &watch, &service, &host) < 0)
                         tree_mistake(t, place,
-                                     "%s: 'depends' refers to '%s', which is not a service of any watch", who,
-                                     *depends);
+                                     "%s: 'depends' refers to '%s', which is not a service of any watch "
+                                     "section; correct the name",
+                                     who, *depends);
 }
 
 /* --- circles --- */
@@ -99,12 +100,15 @@ static void judge_watch(struct tree *t, const struct config *c, const struct con
         char who[3 * NAME_SIZE];
 
         if (w->group[0] && config_find_group(c, w->group) < 0 && !t->cut_short)
-                tree_mistake(t, w->place, "watch %s: 'on' refers to the unknown group '%s'", w->name,
-                             w->group);
+                tree_mistake(t, w->place,
+                             "watch %s: the 'on' setting refers to the unknown group '%s'; name a "
+                             "group that is defined in this configuration",
+                             w->name, w->group);
         else if (w->group[0] && !t->cut_short && c->group[config_find_group(c, w->group)].everywhere)
                 tree_mistake(t, w->place,
-                             "watch %s must run on a single node, but group %s has everywhere = yes; use "
-                             "another group or on = leader",
+                             "watch %s must run on a single node, but group %s has everywhere = yes; name "
+                             "another group in the 'on' setting, or set on = leader to run the checks on the "
+                             "cluster leader",
                              w->name, w->group);
         snprintf(who, sizeof(who), "watch %s", w->name);
         judge_depends(t, c, w->depends, w->place, who);
@@ -139,10 +143,11 @@ static void judge_same_command(struct tree *t, const struct config *c, size_t i)
                         continue;
                 char *command = command_join(a->argv), *same = command_join(other->argv);
                 if (strcmp(command, same) == 0)
-                        tree_mistake(
-                                t, a->place,
-                                "alert %s: the alert on %s runs the same command; merge the two alerts and list all events in one section",
-                                alert_kind_name(a->kind), tree_place(t, a->place.file, other->place, place));
+                        tree_mistake(t, a->place,
+                                     "alert %s: the alert defined on %s runs the same command; merge the two "
+                                     "alerts and list all events in one section",
+                                     alert_kind_name(a->kind),
+                                     tree_place(t, a->place.file, other->place, place));
                 free(command);
                 free(same);
         }
@@ -155,8 +160,8 @@ static void judge_alert(struct tree *t, const struct config *c, size_t i)
         for (char **name = a->about; name && *name && !t->cut_short; name++)
                 if (!is_there(c, *name))
                         tree_mistake(t, a->place,
-                                     "alert %s: 'for' refers to '%s', which is not a watch, watched service, "
-                                     "group or node",
+                                     "alert %s: the 'for' setting refers to '%s', which is not a watch, "
+                                     "watched service, group or node; correct or remove the name",
                                      a->name, *name);
         if (a->kind == ALERT_MAIL && (a->user[0] != '\0') != (a->secret_file[0] != '\0'))
                 tree_mistake(t, a->place,
@@ -165,10 +170,12 @@ static void judge_alert(struct tree *t, const struct config *c, size_t i)
         if (a->kind == ALERT_MAIL && a->secret_file[0] && a->tls != MAIL_TLS_REQUIRE &&
             strncmp(a->server, "smtp://", 7) == 0)
                 tree_mistake(t, a->place,
-                             "alert %s: the password could be sent unencrypted; set tls = require", a->name);
+                             "alert %s: the SMTP password could be sent unencrypted; set tls = require",
+                             a->name);
         if (a->kind == ALERT_WEBHOOK && a->secret_file[0] && strncmp(a->url, "http://", 7) == 0)
                 tree_mistake(t, a->place,
-                             "alert %s: the token would be sent unencrypted; use an https:// URL", a->name);
+                             "alert %s: the bearer token would be sent unencrypted; use an https:// URL",
+                             a->name);
         judge_same_command(t, c, i);
 }
 
@@ -183,7 +190,8 @@ void judge_watches(struct tree *t, const struct config *c)
         if (watched > WATCHED_MAX)
                 tree_mistake(
                         t, c->watch[c->watch_count - 1].place,
-                        "the watches monitor %zu combinations of host and service, but the maximum is %d; remove some hosts or services",
+                        "the watch sections monitor %zu combinations of host and service, but the maximum is "
+                        "%d; remove some hosts or services",
                         watched, WATCHED_MAX);
         judge_circles(t, c);
         for (size_t i = 0; i < c->alert_count; i++)

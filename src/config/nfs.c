@@ -60,20 +60,23 @@ static void judge_places(struct tree *t, const struct config_group *g, const str
                 if (!moves)
                         tree_mistake(t, r->place,
                                      "nfs %s: export %s is not on a filesystem that group %s mounts before "
-                                     "it, so its contents would differ between nodes; export a directory on "
-                                     "such a filesystem, and define the filesystem first",
+                                     "it starts the NFS server, so the exported files would differ between "
+                                     "nodes; export a directory of one of the group's filesystem sections, "
+                                     "and put that section before the nfs section",
                                      r->name, *e, g->name);
                 if (is_in(*e, "/run"))
                         tree_mistake(t, r->place,
-                                     "nfs %s: cannot export %s, because the NFS server has a private /run; "
-                                     "choose another directory",
+                                     "nfs %s: cannot export %s, because the NFS server runs with its own "
+                                     "/run directory and does not see that of the host; choose another "
+                                     "directory",
                                      r->name, *e);
         }
         if (!disk && !r->data[0] && g->node_count > 1)
                 tree_mistake(
                         t, r->place,
                         "nfs %s: group %s has no filesystem on which to store the client recovery state; set "
-                        "'state' to a directory that moves with the group, such as /srv/data/.nfs",
+                        "'state' to a directory on storage that fails over with the group, such as "
+                        "/srv/data/.nfs",
                         r->name, g->name);
 }
 

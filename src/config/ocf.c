@@ -84,9 +84,13 @@ void parameter_take(struct tree *t, const struct entry *e, struct config_resourc
         size_t n = count_of(r);
 
         if (e->value_count != 1) {
-                tree_mistake(t, e->place, "%s requires exactly one value, but has %zu%s", e->word,
-                             e->value_count,
-                             e->value_count ? "; pass a list to an agent as one string, as in \"a b\"" : "");
+                tree_mistake(
+                        t, e->place, "%s requires exactly one value, but has %zu values%s", e->word,
+                        e->value_count,
+                        e->value_count
+                                ? "; to pass a list to the agent, write the list as one quoted string, as "
+                                  "in \"a b\""
+                                : "");
                 return;
         }
         if (n == PARAMETERS_MAX) {

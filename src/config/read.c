@@ -126,11 +126,11 @@ static void fail_at_token(struct reader *r)
                 fail(r, r->token_line, "unexpected ','; enclose a list of values in braces, as in {a, b}");
         else if (is_sign(r, '=') || r->token == TOKEN_ADD)
                 fail(r, r->token_line,
-                     "unexpected '%s'; either a value is missing before it, or it is part of a value that "
-                     "must be quoted",
+                     "unexpected '%s'; add the missing value before this character, or put the whole value "
+                     "in quotes if the character is part of the value",
                      word);
         else if (is_sign(r, '{') || is_sign(r, '}'))
-                fail(r, r->token_line, "unexpected '%s'; a value is missing before it", word);
+                fail(r, r->token_line, "unexpected '%s'; a value is missing before this character", word);
         else
                 fail(r, r->token_line,
                      "unexpected '%.200s'; separate list items with commas, and quote a value that contains "

@@ -27,7 +27,7 @@ static void refuse(struct scanner *s, int line, const char *format, ...)
 static void refuse(struct scanner *s, int line, const char *format, ...)
 {
         va_list args;
-        char text[256];
+        char text[512];
 
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
@@ -80,7 +80,8 @@ static void note_unseen(struct scanner *s)
                 s->noted = s->line;
                 tree_note(
                         s->tree, (struct config_place){s->file, s->line},
-                        "%s; this character is part of the quoted value, so remove it unless it is intended",
+                        "%s; this character is part of the quoted value, so remove the character unless you "
+                        "intended it",
                         trap);
         }
 }
@@ -117,7 +118,8 @@ static void scan_quoted(struct scanner *s)
 static void scan_open(struct scanner *s)
 {
         if (s->depth == SCAN_DEPTH_MAX)
-                refuse(s, s->line, "braces are nested more than %d levels deep", SCAN_DEPTH_MAX);
+                refuse(s, s->line, "braces are nested more than %d levels deep; check for a missing '}'",
+                       SCAN_DEPTH_MAX);
         else
                 s->opened[s->depth] = s->line;
         s->depth++;
@@ -127,7 +129,7 @@ static void scan_open(struct scanner *s)
 static void scan_close(struct scanner *s)
 {
         if (s->depth == 0)
-                refuse(s, s->line, "this '}' has no matching '{'");
+                refuse(s, s->line, "this '}' has no matching '{'; remove the '}' or add the missing '{'");
         else
                 s->depth--;
         s->at++;
@@ -158,7 +160,9 @@ static void scan_letter(struct scanner *s)
 
         if (strict() && s->misled != s->line && character_misleads(s->at, trap)) {
                 s->misled = s->line;
-                refuse(s, s->line, "%s; replace it with plain ASCII, or put the whole value in double quotes",
+                refuse(s, s->line,
+                       "%s; replace the character with plain ASCII, or put the whole value in "
+                       "double quotes if the character is intended",
                        trap);
         }
         s->at++;
@@ -208,12 +212,14 @@ static void scan_plain(struct scanner *s)
                 s->line++;
                 s->at++;
         } else if (c == ';') {
-                refuse(s, s->line, "unexpected ';'; remove it, or put the whole value in quotes");
+                refuse(s, s->line,
+                       "unexpected ';'; settings do not end with a semicolon, so remove it; if "
+                       "it is part of a value, put the whole value in quotes");
                 s->at++;
         } else if (strncmp(s->at, "***", 3) == 0) {
                 refuse(s, s->line,
-                       "*** is a placeholder for a hidden secret; enter the real value, which 'haven check "
-                       "--print --secrets' shows");
+                       "*** is a placeholder for a hidden secret; replace *** with the real value, which "
+                       "'haven check --print --secrets' prints from the original configuration");
                 blank_to_line_end(s);
         } else if (c == '*' || (c == '+' && s->at[1] != '=') || (c == '$' && s->at[1] == '{')) {
                 refuse(s, s->line,
@@ -274,7 +280,7 @@ bool scan(char *text, struct tree *t, int file)
                                "before it starts a comment",
                                s.hidden);
                 else
-                        refuse(&s, opened, "this '{' is never closed");
+                        refuse(&s, opened, "this '{' is never closed; add the missing '}'");
         }
         return s.good;
 }

@@ -25,8 +25,8 @@ static bool is_good(const char *path, const struct stat *st, char why[static SOU
                 snprintf(why, SOURCE_WHY, "it is larger than %d MiB", FILE_SIZE_MAX >> 20);
         else if (geteuid() == 0 && (st->st_mode & S_IWOTH))
                 snprintf(why, SOURCE_WHY,
-                         "it is world-writable (mode %04o), so any user could run commands as root; run "
-                         "chown root: %s && chmod 644 %s",
+                         "it is world-writable (mode %04o), so any user could edit it to run commands as "
+                         "root; to fix this, run chown root: %s && chmod 644 %s",
                          st->st_mode & 07777U, path, path);
         else
                 return true;
@@ -38,10 +38,10 @@ static void look_at_owner(const char *path, const struct stat *st, char why[stat
 {
         why[0] = '\0';
         if (geteuid() == 0 && st->st_uid != 0)
-                snprintf(
-                        why, SOURCE_WHY,
-                        "the file is owned by uid %u, who can edit it to run commands as root; unless that is intended, run chown root: %s",
-                        st->st_uid, path);
+                snprintf(why, SOURCE_WHY,
+                         "the file is owned by uid %u, so that user can add commands to the file and have "
+                         "haven run those commands as root; unless that is intended, run chown root: %s",
+                         st->st_uid, path);
         else if (geteuid() == 0 && st->st_mode & S_IWGRP && st->st_gid != 0)
                 snprintf(
                         why, SOURCE_WHY,

@@ -154,7 +154,7 @@ static int compare_mistakes(const void *a, const void *b)
 
 void tree_report(struct tree *t, config_mistake_fn *on_mistake, void *user)
 {
-        char text[64];
+        char text[128];
 
         if (t->mistake_count > 1)
                 qsort(t->mistake, t->mistake_count, sizeof(*t->mistake), compare_mistakes);
@@ -162,7 +162,11 @@ void tree_report(struct tree *t, config_mistake_fn *on_mistake, void *user)
                 on_mistake(user, t->file[t->mistake[i].place.file], t->mistake[i].place.line,
                            t->mistake[i].text);
         if (tree_is_full(t)) {
-                snprintf(text, sizeof(text), "stopped after %d errors; there may be more", MISTAKES_MAX);
+                snprintf(
+                        text, sizeof(text),
+                        "stopped after %d errors; correct them and check the file again, because there might "
+                        "be more",
+                        MISTAKES_MAX);
                 on_mistake(user, t->file[0], 0, text);
         }
 }

@@ -13,7 +13,8 @@ static int label_set(const struct word *w, const struct target *to, const char *
 
         if (colon && colon[1] != '\0' && !strchr(colon + 1, ':')) {
                 snprintf(why, size,
-                         "includes the interface name, which is added automatically; write only %s",
+                         "includes the interface name, which haven adds to the label automatically; write "
+                         "only %s",
                          colon + 1);
                 return -EINVAL;
         }
@@ -79,7 +80,7 @@ static int table_set(const struct word *w, const struct target *to, const char *
         if (table >= TABLE_OWN_FIRST && table <= TABLE_OWN_LAST) {
                 snprintf(why, size,
                          "is a reserved routing table; use another number, such as 100, or remove the "
-                         "setting");
+                         "'table' setting");
                 return -EINVAL;
         }
         return 0;

@@ -190,7 +190,9 @@ static int pattern_set(const struct word *w, const struct target *to, const char
         if (perl_is(text))
                 return perl_set(w, to, text, why, size);
         if (!regex_is_modest(text)) {
-                snprintf(why, size, "has more than 1000 repetitions; use * or + instead of {...}");
+                snprintf(why, size,
+                         "has repetition counts that expand to more than 1000 repetitions; use * "
+                         "or + instead of {...}");
                 return -EINVAL;
         }
         int r = regcomp(&regex, text, REG_EXTENDED | REG_NOSUB);
@@ -275,7 +277,9 @@ static int header_set(const struct word *w, const struct target *to, const char 
         if (strict() && strcmp(w->section, "alert webhook") == 0 &&
             (strncasecmp(text, "Content-Length:", 15) == 0 ||
              strncasecmp(text, "Transfer-Encoding:", 18) == 0)) {
-                snprintf(why, size, "is a header that haven sets automatically; remove it");
+                snprintf(why, size,
+                         "is a header that haven sets automatically; remove the header from the "
+                         "list");
                 return -EINVAL;
         }
         return list_add(FIELD(char **, w, to), text, (size_t)w->most, why, size);
@@ -402,7 +406,7 @@ static int line_set(const struct word *w, const struct target *to, const char *t
 {
         for (const char *c = text; *c; c++)
                 if (iscntrl((unsigned char)*c)) {
-                        snprintf(why, size, "contains a control character; remove it");
+                        snprintf(why, size, "contains a control character; remove that character");
                         return -EINVAL;
                 }
         return string_set(w, to, text, why, size);

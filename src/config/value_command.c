@@ -54,7 +54,8 @@ static int environment_set(const struct word *w, const struct target *to, const 
         }
         for (; *list && (*list)[n]; n++) {
                 if (strncmp((*list)[n], text, name + 1) == 0) {
-                        snprintf(why, size, "sets %.*s a second time", (int)(name < 64 ? name : 64), text);
+                        snprintf(why, size, "sets %.*s a second time; remove one of the two entries",
+                                 (int)(name < 64 ? name : 64), text);
                         return -EINVAL;
                 }
         }

@@ -108,8 +108,8 @@ static int broadcasts_set(const struct word *w, const struct target *to, const c
         if (!strchr(text, '/') || ip_parse_prefix(text, &ip, &bits) < 0 || ip.family != AF_INET ||
             bits == 0 || bits > 30) {
                 snprintf(why, size,
-                         "is not an IPv4 address with a prefix length of 1 to 30; write the node's address "
-                         "as in 192.168.7.1/24");
+                         "is not an IPv4 address with a prefix length of 1 to 30; write the node's own "
+                         "address (not the broadcast address), as in 192.168.7.1/24");
                 return -EINVAL;
         }
         if (n->broadcast_count == (size_t)w->most) {

@@ -29,7 +29,8 @@ static int hosts_set(const struct word *w, const struct target *to, const char *
         if (in_numbers && ip_parse(text, &ip) < 0) {
                 snprintf(why, size,
                          strchr(text, ':') && strchr(text, ':') == strrchr(text, ':')
-                                 ? "includes a port; remove it here and set it in the check, as in port = 80"
+                                 ? "includes a port; remove the port from the host, and set the port in the "
+                                   "check section, as in port = 80"
                                  : "is not a valid IP address; write, for example, 10.0.0.1 or 2001:db8::1");
                 return -EINVAL;
         }
@@ -168,7 +169,8 @@ static int after_set(const struct word *w, const struct target *to, const char *
         if (rate_read(text, &n, &window) == 0) {
                 if (n < 1 || n > AFTER_RATE_MAX) {
                         snprintf(why, size,
-                                 "is out of range; in the form NUMBER in TIME, NUMBER must be 1 to %d",
+                                 "is out of range; in a rate of the form \"NUMBER in TIME\", the number must "
+                                 "be 1 to %d",
                                  AFTER_RATE_MAX);
                         return -EINVAL;
                 }

@@ -11,7 +11,7 @@
 static const char *only_value(struct tree *t, const struct entry *e)
 {
         if (e->value_count != 1)
-                tree_mistake(t, e->place, "%s requires exactly one value, but has %zu", e->word,
+                tree_mistake(t, e->place, "%s requires exactly one value, but has %zu values", e->word,
                              e->value_count);
         return e->value_count == 1 ? e->value[0].text : NULL;
 }
@@ -92,8 +92,8 @@ static void take_cluster(struct tree *t, const struct entry *e, struct witness_c
                 }
         if (!key || key[0] != '/' || !text_copy(to->key_path, sizeof(to->key_path), key)) {
                 tree_mistake(t, e->place,
-                             "cluster %s: key must be set to the absolute path of the cluster's key file "
-                             "(mode 0600)",
+                             "cluster %s: the 'key' setting must be set to the absolute path of the "
+                             "cluster's key file (mode 0600)",
                              name);
                 return;
         }

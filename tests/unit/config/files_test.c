@@ -325,8 +325,9 @@ static void a_node_gets_no_more_addresses_than_the_ledger_holds(void **state)
         assert_null(config_parse(unbounded, "unbounded", mistakes_to, to));
         fclose(to);
 #define TOO_MANY                                                                                             \
-        "could receive 1056 virtual IPs when other nodes fail, but the maximum per node is 1024; remove it " \
-        "from the nodes of some groups, or limit it with capacity\n"
+        "could receive 1056 virtual IPs when other nodes fail, but the maximum per node is 1024; remove "    \
+        "the node from the 'nodes' setting of some groups, or limit the number of its groups with the "      \
+        "node's 'capacity' setting\n"
         assert_string_equal(said, "bad:2: node a " TOO_MANY "bad:3: node b " TOO_MANY
                                   "unbounded:3: node b " TOO_MANY);
         free(said);

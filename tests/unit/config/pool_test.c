@@ -29,9 +29,11 @@ static void an_odd_rhythm_is_told(void **state)
         static const char *const cases[][2] = {
                 {"tcp { interval = 2s  timeout = 5s  fall = 3 }",
                  "f:4: check tcp: timeout 5s is longer than interval 2s, so an unresponsive server is "
-                 "checked only every 5s and stays in the pool for 15s\n"},
+                 "checked only every 5s and stays in the pool for 15s before it is marked down; decrease "
+                 "'timeout' to detect the failure sooner\n"},
                 {"tcp { interval = 2s  quick = 5s }",
-                 "f:4: check tcp: quick 5s has no effect, because it is longer than interval 2s\n"},
+                 "f:4: check tcp: the recheck interval (quick = 5s) has no effect, because it is longer "
+                 "than the normal interval (2s); decrease or remove 'quick'\n"},
                 {"tcp { interval = 5s  timeout = 5s  quick = 1s }", NULL},
         };
 
@@ -55,7 +57,8 @@ static void a_contradiction_is_refused_to_who_writes_it(void **state)
 
         assert_null(config_parse(text, "f", mistakes_to, to));
         fclose(to);
-        assert_string_equal(said, "f:4: check smtp: verify requires TLS; add tls = starttls\n");
+        assert_string_equal(said, "f:4: check smtp: verify requires TLS, because it validates the server's "
+                                  "certificate; add tls = starttls\n");
         free(said);
         strict_set(false);
         struct config *c = parsed(text);

@@ -35,14 +35,14 @@ static void fence_devices_alone_are_not_recommended(void **state)
 {
         const char *errors = errors_with(DEVICES, "");
 
-        assert_non_null(strstr(errors, "; add a node, use arbiter witness, disk, etcd or fence, or set "
+        assert_non_null(strstr(errors, ": add a node; use arbiter witness, disk, etcd or fence; or set "
                                        "accept-split = yes"));
         assert_null(strstr(errors, "fence devices"));
 }
 
 static void arbiter_fence_is_recommended_only_for_two_nodes(void **state)
 {
-        assert_non_null(strstr(errors_with(FOUR_NODES DEVICES, ""), "use arbiter witness, disk or etcd, or"));
+        assert_non_null(strstr(errors_with(FOUR_NODES DEVICES, ""), "use arbiter witness, disk or etcd; or"));
 }
 
 static void each_remedy_is_accepted(void **state)

@@ -65,12 +65,13 @@ static void each_mistake_has_its_line(void **state)
                 {"# one\n# two\n\ncluster shop { key = /etc/haven/shop.key }\ncluster mail { kye = "
                  "/etc/m.key }\n",
                  NAME ":5: unknown setting 'kye'; the cluster section of a witness accepts only 'key'\n" NAME
-                      ":5: cluster mail: key must be set to the absolute path of the cluster's key file "
+                      ":5: cluster mail: the 'key' setting must be set to the absolute path of "
+                      "the cluster's key file "
                       "(mode 0600)\n"},
                 {"port = 010\ncluster a { key = /k }\nport = 1\n",
                  NAME ":1: port: '010' is not a valid port; use a number from 1 to 65535\n" NAME
                       ":3: port is set twice; remove one of the two settings\n"},
-                {"cluster a {\n key = /k\n", NAME ":1: this '{' is never closed\n"},
+                {"cluster a {\n key = /k\n", NAME ":1: this '{' is never closed; add the missing '}'\n"},
                 {"address = {10.0.0.9,\n witness}\ncluster a { key = /k }\ncluster a { key = /k }\n",
                  NAME ":2: address: 'witness' is not a valid IP address; write, for example, 10.0.0.9\n" NAME
                       ":4: cluster a is defined twice; remove one of the sections\n"},
