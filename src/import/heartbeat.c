@@ -100,18 +100,21 @@ static void draft_timing(struct hb *h, struct item *cluster)
         if (heartbeat > 10 * SECOND || heartbeat < 10000) {
                 heartbeat = heartbeat > SECOND ? 10 * SECOND : 10000;
                 remark(im, REMARK_OTHER, at, NULL,
-                       "keepalive was adjusted, because haven's heartbeat interval must be between 10 ms and 10 s");
+                       "the value of keepalive was changed to the nearest allowed value, because haven's "
+                       "heartbeat interval must be between 10 ms and 10 s");
         }
         if (dead < 3 * heartbeat) {
                 dead = 3 * heartbeat;
                 remark(im, REMARK_OTHER, at, NULL,
-                       "deadtime: %s is used instead, because haven requires at least three heartbeat intervals "
-                       "(five are recommended); to get a shorter failure timeout, decrease keepalive",
+                       "deadtime: %s is used instead of the original value, because haven's failure timeout "
+                       "must be at least three heartbeat intervals (five are recommended); to get a shorter "
+                       "failure timeout, decrease keepalive",
                        time_text(im, dead));
         }
         if (dead > 300LL * SECOND) {
                 dead = 300LL * SECOND;
-                remark(im, REMARK_OTHER, at, NULL, "deadtime was reduced to the maximum of 5 minutes");
+                remark(im, REMARK_OTHER, at, NULL,
+                       "deadtime was reduced to haven's maximum failure timeout of 5 minutes");
         }
         keep_comments(item_set(im, cluster, "heartbeat", "%s", time_text(im, heartbeat)), alive);
         keep_comments(item_set(im, cluster, "dead", "%s", time_text(im, dead)), silent);
@@ -119,15 +122,16 @@ static void draft_timing(struct hb *h, struct item *cluster)
                 item_set(im, cluster, "warn", "%s", time_text(im, warn));
         else if (late)
                 remark(im, REMARK_LEFT, late->at, NULL,
-                       "warntime: the value must be between keepalive and deadtime");
+                       "warntime is not imported, because its value is not between keepalive and deadtime");
         if (first)
                 item_set(im, cluster, "start-wait", "%s", time_text(im, time_of(first, dead)));
         if (port && strcmp(directive_word(port, 1), "694") != 0)
                 item_set(im, cluster, "port", "%s", directive_word(port, 1));
         if (alive || silent)
                 remark(im, REMARK_OTHER, at, NULL,
-                       "keepalive and deadtime became 'heartbeat' and 'dead'; if you remove both settings, "
-                       "haven's defaults apply and failover begins after half a second");
+                       "keepalive and deadtime became the settings 'heartbeat' (heartbeat interval) and "
+                       "'dead' (failure timeout); if you remove both settings, haven's defaults apply and "
+                       "failover begins after half a second");
 }
 
 static void collect_nodes(struct hb *h)
@@ -151,7 +155,8 @@ static void collect_nodes(struct hb *h)
                 }
         if (!h->node_count)
                 remark(h->im, REMARK_WRITE, h->conf->at, item_section(h->im, NULL, "node", "NAME"),
-                       "add the nodes: ha.cf defines none, and haven has no equivalent of autojoin");
+                       "add the nodes to the new configuration: ha.cf defines no nodes, and haven has no "
+                       "equivalent of autojoin");
 }
 
 /* Hosts that are asked whether the network is well, by whoever can reach them. */
@@ -169,28 +174,32 @@ static void draft_ping(struct hb *h)
                         continue;
                 }
                 remark(im, REMARK_LEFT, d->at, NULL,
-                       "respawn %.100s: to keep a program running, define it as a 'process' in a group with 'everywhere = yes'%s",
+                       "respawn %.100s is not imported; to keep the program running, define it as a "
+                       "'process' in a group with 'everywhere = yes'%s",
                        directive_word(d, 2),
                        program && strcmp(program, "/dopd") == 0
-                               ? "; however, dopd works only with heartbeat, so configure another handler for DRBD's 'fencing'"
+                               ? "; however, dopd works only with Heartbeat, so configure another handler "
+                                 "for DRBD's 'fencing'"
                                : "");
         }
         const char *gives_away =
-                ipfail ? "; as with ipfail, groups leave a node that cannot reach the target" : "";
+                ipfail ? "; as with ipfail, groups move away from a node that cannot reach the ping target"
+                       : "";
         for (size_t i = 0; i < COUNT(words); i++)
                 for (struct directive *d = directive_use(h->conf, words[i]); d;
                      d = directive_next(d, words[i]))
                         for (size_t w = 1 + (i == 2); w < d->count; w++) {
                                 if (h->node_count % 2)
                                         remark(im, REMARK_OTHER, d->at, NULL,
-                                               "%s: no arbiter is needed, because a majority of %d nodes decides%s",
+                                               "%s: no arbiter (quorum tiebreaker) was added, because a cluster of "
+                                               "%d nodes decides by majority%s",
                                                words[i], h->node_count, gives_away);
                                 else if (!arbiter) {
                                         arbiter = item_section(im, NULL, "arbiter", "ping");
                                         arbiter->comment = d->comment;
                                         remark(im, REMARK_OTHER, d->at, arbiter,
-                                               "%s became 'arbiter ping': a node that can reach the ping target "
-                                               "keeps running groups without the other node%s",
+                                               "%s became 'arbiter ping': when the two nodes lose contact, a node "
+                                               "that can still reach the ping target is allowed to run groups%s",
                                                words[i], gives_away);
                                 }
                                 if (arbiter)
@@ -279,10 +288,12 @@ static const struct reason reasons[] = {
         {"memreserve", NULL},
         {"traditional_compression", NULL},
         {"autojoin",
-         "all nodes must be listed in the configuration; add nodes with 'haven invite' and 'haven join'"},
+         "haven requires every node to be listed in the configuration; add nodes with 'haven invite' and "
+         "'haven join'"},
         {"failfast",
-         "define the program as a 'process' in a group with 'everywhere = yes'; haven restarts the program, but does not reboot the node"},
-        {"use_apphbd", "use a 'check' of a group or of a node to monitor a program"},
+         "define the program as a 'process' in a group with 'everywhere = yes'; if the program fails, haven "
+         "restarts the program but does not reboot the node"},
+        {"use_apphbd", "to monitor a program, add a 'check' section to a group or to a node"},
         {NULL, NULL},
 };
 

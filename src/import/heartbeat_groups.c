@@ -75,11 +75,13 @@ static void draft_address(struct line *l, const char *text)
         const char *broadcast = device && isdigit((unsigned char)*device) ? device : copy;
         if (broadcast && *broadcast)
                 remark(im, REMARK_LEFT, l->d->at, a,
-                       "broadcast address %.60s of %.60s: haven derives it from the prefix length", broadcast,
-                       address);
+                       "broadcast address %.60s of %.60s is not imported, because haven derives the "
+                       "broadcast address from the prefix length",
+                       broadcast, address);
         if (network)
                 remark(im, REMARK_OTHER, l->d->at, a,
-                       "address %s has no prefix length; the prefix length of this machine's network on %s is used: /%d",
+                       "address %s has no prefix length, so the importer used the prefix length of this "
+                       "machine's network on interface %s: /%d",
                        address, network->device, network->bits);
         else if (strcmp(prefix, "PREFIX") == 0)
                 remark(im, REMARK_WRITE, l->d->at, a,
@@ -100,7 +102,9 @@ static void draft_ldirectord(struct line *l, const char *name)
 
         item_add(im, d, "ldirectord", path);
         remark(im, REMARK_OTHER, l->d->at, d,
-               "ldirectord became a 'director' that reads the same file; 'haven import ldirectord' converts that file to haven's syntax");
+               "ldirectord became a 'director' section (haven's load balancer) that reads the existing "
+               "ldirectord configuration file; to convert that file to haven's syntax, run 'haven import "
+               "ldirectord'");
 }
 
 static void draft_script(struct line *l, const char *name, char *const *part, int parts)
@@ -118,7 +122,8 @@ static void draft_script(struct line *l, const char *name, char *const *part, in
         item_set(im, s, "style", "heartbeat");
         l->data |= strncmp(name, "drbd", 4) == 0;
         remark(im, REMARK_OTHER, l->d->at, s,
-               "%.100s: haven calls heartbeat's script as before; keep /etc/ha.d/resource.d when you uninstall heartbeat",
+               "%.100s: haven runs Heartbeat's resource script unchanged, so keep /etc/ha.d/resource.d when "
+               "you uninstall Heartbeat",
                name);
 }
 
@@ -133,10 +138,13 @@ static void draft_agent(struct line *l, const struct wrapper *w, char *const *pa
                         item_set(im, o, w->parameter[i - 1], "%s", part[i]);
                 else
                         remark(im, REMARK_LEFT, l->d->at, o,
-                               "%s: argument %.100s is not used by heartbeat's script", w->name, part[i]);
+                               "%s: argument %.100s is not imported, because Heartbeat's resource script "
+                               "does not use it",
+                               w->name, part[i]);
         l->data |= w->data;
         remark(im, REMARK_OTHER, l->d->at, o,
-               "%s became the OCF agent that heartbeat's script calls; it requires the package resource-agents",
+               "%s became an 'ocf' resource, which runs the OCF agent that Heartbeat's resource script "
+               "calls; install the package resource-agents, which provides the agent",
                w->name);
 }
 
@@ -213,7 +221,9 @@ static bool draft_filesystem(struct line *l, char *const *part, int parts)
                 item_set(im, f, "options", "%s", options.text);
         for (int i = 5; i < parts; i++)
                 remark(im, REMARK_LEFT, l->d->at, f,
-                       "argument %.100s of Filesystem: heartbeat's script does not use it", part[i]);
+                       "argument %.100s of Filesystem is not imported, because Heartbeat's resource script "
+                       "does not use it",
+                       part[i]);
         l->disk = true;
         return true;
 }
@@ -263,7 +273,8 @@ static void draft_resource(struct line *l, const char *word)
         item_section(im, l->group, "service", unit);
         if (unit != copy)
                 remark(im, REMARK_OTHER, l->d->at, NULL,
-                       "apache became the service apache2, as on Debian; on other distributions, change it to httpd");
+                       "apache became the service apache2, which is the unit name on Debian; on other "
+                       "distributions, change the name to httpd");
 }
 
 /* After what it does, or else its address. */
@@ -290,7 +301,9 @@ static void draft_nodes(struct line *l, const char *first)
                         item_add(h->im, l->group, "nodes", h->node[n]);
         if (!found)
                 remark(h->im, REMARK_OTHER, l->d->at, l->group,
-                       "%.60s is not a node in ha.cf; the group prefers the first node listed there", first);
+                       "%.60s is not a node in ha.cf, so the imported group prefers the first node listed in "
+                       "ha.cf",
+                       first);
 }
 
 static void draft_group(struct hb *h, struct directive *d)
@@ -315,8 +328,9 @@ static void draft_group(struct hb *h, struct directive *d)
                 draft_resource(&l, d->word[w]);
         if (l.disk) /* it is exclusive by itself, and must never be twice */
                 remark(h->im, REMARK_WRITE, d->at, l.group,
-                       "group %s mounts a shared disk, and haven does not allow a network partition to result "
-                       "in two nodes mounting it; add a witness or fence devices if 'haven check' requires them",
+                       "group %s mounts a shared disk, which two nodes must never mount at once, even during "
+                       "a network partition; run 'haven check', and add a witness or fence devices if it "
+                       "asks for them",
                        l.group->title);
         else if (l.data) {
                 struct item settings = {.section = true};
@@ -326,8 +340,9 @@ static void draft_group(struct hb *h, struct directive *d)
                 item_insert(l.group, after, &settings);
                 if (!h->protected)
                         remark(h->im, REMARK_OTHER, d->at, l.group,
-                               "group %s has 'accept-split = yes': as with heartbeat, a network partition can "
-                               "cause both nodes to write its data (split brain); add fence devices or a witness to prevent that",
+                               "group %s has 'accept-split = yes': as with Heartbeat, a network partition "
+                               "can cause both nodes to write its data (split brain); add fence devices or a "
+                               "witness to prevent that",
                                l.group->title);
         }
 }
@@ -366,5 +381,6 @@ void hb_groups(struct hb *h, const char *path)
         }
         if (!root->first && !h->im->failed)
                 remark(h->im, REMARK_WRITE, at, item_section(h->im, NULL, "group", "NAME"),
-                       "add a group: haresources is missing or empty");
+                       "add a group to the new configuration: no resources were imported, because "
+                       "haresources is missing or empty");
 }

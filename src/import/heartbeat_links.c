@@ -26,7 +26,9 @@ static struct medium *find_medium(struct media *m, const char *device, struct pl
                         return &m->medium[i];
         if (m->count == LINKS_MAX) {
                 remark(m->h->im, REMARK_LEFT, at, NULL,
-                       "the link over %.50s: haven supports at most %d links", device, LINKS_MAX);
+                       "the heartbeat link over %.50s is not imported, because haven supports at most %d "
+                       "links",
+                       device, LINKS_MAX);
                 return NULL;
         }
         m->medium[m->count] = (struct medium){.device = device, .at = at};
@@ -59,7 +61,9 @@ static void collect(struct media *m)
                         }
                         if (!is_peer)
                                 remark(m->h->im, REMARK_OTHER, d->at, NULL,
-                                       "%s: haven sends heartbeats by unicast; to change that, set 'broadcast' or 'multicast' in the nodes",
+                                       "%s: the new configuration sends heartbeats by unicast instead; to "
+                                       "use broadcast or multicast, set 'broadcast' or 'multicast' in each "
+                                       "node section",
                                        words[i]);
                 }
 }
@@ -144,8 +148,9 @@ void hb_links(struct hb *h)
                         continue;
                 if (!is_complete(h, more)) {
                         remark(h->im, REMARK_LEFT, more->at, NULL,
-                               "the link over %.50s: its addresses are unknown; in each node section, append "
-                               "the node's address on that link to the list, as in address = {10.0.0.1, 192.168.7.1}",
+                               "the link over %.50s is not imported, because the IP addresses of the nodes "
+                               "on that link are unknown; in each node section, append the node's address on "
+                               "that link to the 'address' list, as in address = {10.0.0.1, 192.168.7.1}",
                                more->device);
                         continue;
                 }

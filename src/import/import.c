@@ -276,7 +276,8 @@ struct item *import_node(struct import *im, const char *name, const char *known,
         }
         struct item *i = item_add(im, node, "address", arena_format(&im->arena, "the address of %s", name));
         remark(im, REMARK_WRITE, at, i,
-               "enter the IP address of node %s; it was found neither in the imported files nor in /etc/hosts",
+               "enter the IP address of node %s; the address was found neither in the imported files nor in "
+               "/etc/hosts",
                name);
         return node;
 }

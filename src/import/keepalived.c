@@ -65,11 +65,15 @@ static void read_node(struct ka *k, const char *word)
         struct ka_node *n = &k->node[k->node_count];
 
         if (k->node_count == KA_NODES) {
-                refuse(im, (struct place){word, 0}, "haven supports at most %d nodes", KA_NODES);
+                refuse(im, (struct place){word, 0},
+                       "too many files: specify one file for each node; haven supports at most %d nodes",
+                       KA_NODES);
                 return;
         }
         if (equals == word || (equals && !equals[1])) {
-                refuse(im, (struct place){word, 0}, "expected NODE=FILE, as in web1=keepalived.conf");
+                refuse(im, (struct place){word, 0},
+                       "this argument does not have the form NODE=FILE; write, for example, "
+                       "web1=keepalived.conf");
                 return;
         }
         n->path = equals ? equals + 1 : word;
@@ -116,7 +120,8 @@ static void draft_nodes(struct ka *k)
                                               (struct place){k->node[n].path, 0});
         if (k->node_count == 1)
                 remark(k->im, REMARK_OTHER, (struct place){k->node[0].path, 0}, NULL,
-                       "only one node was imported; specify the file of every node, as in web1=FILE web2=FILE");
+                       "only one node was imported; to import all nodes, repeat the import with the "
+                       "keepalived.conf of every node, as in web1=FILE web2=FILE");
 }
 
 /* After how much silence the next best node takes over: RFC 5798, 6.1. */
@@ -160,8 +165,9 @@ static void draft_timing(struct ka *k, struct item *cluster)
         item_set(k->im, cluster, "dead", "%s",
                  ka_time_text(k->im, dead > 300LL * SECOND ? 300LL * SECOND : dead));
         remark(k->im, REMARK_OTHER, said->at, cluster,
-               "advert_int became 'heartbeat' and 'dead', including VRRP's skew time; if you remove both "
-               "settings, haven's defaults apply and failover begins after half a second");
+               "advert_int became the settings 'heartbeat' (heartbeat interval) and 'dead' (failure timeout, "
+               "which includes VRRP's skew time); if you remove both settings, haven's defaults apply and "
+               "failover begins after half a second");
 }
 
 static bool is_sample(const char *address)
@@ -187,7 +193,8 @@ static void draft_mail(struct ka *k)
                         d->used = true;
                         if (is_sample(address)) {
                                 remark(im, REMARK_LEFT, d->at, NULL,
-                                       "mail address %s: it comes from keepalived's sample configuration",
+                                       "mail address %s is not imported, because it is a placeholder from "
+                                       "keepalived's sample configuration",
                                        address);
                                 continue;
                         }
@@ -196,7 +203,8 @@ static void draft_mail(struct ka *k)
                                 alert->comment = to->comment;
                                 remark(im, REMARK_OTHER, to->at, alert,
                                        "notification_email became 'alert mail', which reports all events; to "
-                                       "report only some events, list them in the 'on' setting");
+                                       "report only some events, list them in the 'on' setting of that "
+                                       "section");
                         }
                         if (!names_find(&told, address))
                                 item_add(im, alert, "to", address);
@@ -216,41 +224,49 @@ static void draft_mail(struct ka *k)
 static const struct reason reasons[] = {
         {"smtp_connect_timeout", NULL},
         {"smtp_alert",
-         "'alert mail' applies to all groups; to limit it to some groups, list them in the 'for' setting"},
+         "'alert mail' applies to all groups; to get mail about only some groups, list those groups in the "
+         "'for' setting of the alert section"},
         {"smtp_helo_name", "haven uses the sender's host name in the SMTP greeting"},
         {"router_id", NULL},
         {"authentication",
          "haven encrypts and authenticates heartbeats with its own key; run 'haven keygen', and copy /etc/haven/key to all nodes"},
-        {"use_vmac", "haven uses the node's own MAC address, and announces it with gratuitous ARP"},
+        {"use_vmac", "haven has no virtual MAC address; it uses the active node's own MAC address, and "
+                     "announces that address with gratuitous ARP"},
         {"vmac_xmit_base", NULL},
         {"virtual_router_id", NULL},
         {"state", NULL},
         {"script_user", NULL},
-        {"enable_script_security", "haven always refuses programs that users other than root can modify"},
+        {"enable_script_security", "this option is not needed, because haven always refuses to run programs "
+                                   "that users other than root can modify"},
         {"vrrp_skip_check_adv_addr", NULL},
         {"vrrp_strict", NULL},
         {"strict_mode", NULL},
         {"vrrp_garp_interval", NULL},
         {"vrrp_gna_interval", NULL},
         {"vrrp_garp_master_refresh",
-         "set 'verify' in an address section to confirm that other hosts have learned which node holds the virtual IP"},
+         "haven has no such setting; to confirm after a failover that other hosts have learned the new "
+         "location of the virtual IP, list those hosts in the 'verify' setting of the address section"},
         {"garp_master_refresh",
-         "set 'verify' in an address section to confirm that other hosts have learned which node holds the virtual IP"},
+         "haven has no such setting; to confirm after a failover that other hosts have learned the new "
+         "location of the virtual IP, list those hosts in the 'verify' setting of the address section"},
         {"garp_master_delay", NULL},
         {"garp_master_repeat", NULL},
         {"garp_lower_prio_repeat", NULL},
         {"vrrp_garp_master_delay", NULL},
         {"vrrp_garp_master_repeat", NULL},
-        {"vrrp_iptables", "it has an effect only together with no_accept"},
+        {"vrrp_iptables", "this option has an effect only together with no_accept, which haven does not "
+                          "support"},
         {"vrrp_mcast_group4",
-         "haven sends heartbeats by unicast; set 'multicast' in the nodes to use a multicast group"},
+         "haven sends heartbeats by unicast; to use a multicast group, set 'multicast' in each node section"},
         {"vrrp_version", NULL},
         {"version", NULL},
         {"accept", NULL},
-        {"no_accept", "the active node accepts packets for the virtual IP; use nftables to filter them"},
+        {"no_accept", "with haven, the active node always accepts packets addressed to the virtual IP; use "
+                      "nftables to block them"},
         {"debug", NULL},
         {"dont_track_primary", "haven always moves a virtual IP away from an interface that has no carrier"},
-        {"lvs_sync_daemon", "set 'sync-interface' in a director instead"},
+        {"lvs_sync_daemon", "set 'sync-interface' in the 'director' section instead, to synchronize IPVS "
+                            "connections between the nodes"},
         {"linkbeat_use_polling", NULL},
         {"preempt", NULL},
         {"nat_mask", NULL},
@@ -261,34 +277,52 @@ static const struct reason reasons[] = {
         {"delay", NULL},
         {"helo_name", NULL},
         {"garp_master_refresh_repeat", NULL},
-        {"alpha", "haven sends connections to a real server until a check reports it down"},
+        {"alpha", "haven assumes at startup that a real server is up, and sends it connections until a "
+                  "health check fails"},
         {"omega",
-         "a director keeps its table after its group has moved, so that established connections continue"},
-        {"quorum_up", "use 'alert exec' to run a program on failure and on recovery"},
-        {"quorum_down", "use 'alert exec' to run a program on failure and on recovery"},
-        {"notify_up", "use 'alert exec' to run a program on failure and on recovery"},
-        {"notify_down", "use 'alert exec' to run a program on failure and on recovery"},
-        {"bindto", "set 'source' in a check to choose its source address"},
-        {"UDP_CHECK", "use a 'dns', 'sip' or 'radius' check, or a 'check command' that uses UDP"},
-        {"BFD_CHECK", "use a 'check icmp' with a short interval instead"},
-        {"FILE_CHECK", "use 'haven drain' and 'haven undrain' to disable and enable a real server manually"},
+         "haven does not clear the IPVS table of a node when the load balancer fails over to another node, "
+         "so that established connections continue"},
+        {"quorum_up", "to run a program on failure and on recovery, add an 'alert exec' section instead"},
+        {"quorum_down", "to run a program on failure and on recovery, add an 'alert exec' section instead"},
+        {"notify_up", "to run a program on failure and on recovery, add an 'alert exec' section instead"},
+        {"notify_down", "to run a program on failure and on recovery, add an 'alert exec' section instead"},
+        {"bindto",
+         "to choose the source address of a health check, set 'source' in the check section instead"},
+        {"UDP_CHECK", "haven has no generic UDP check; use 'check dns', 'check sip' or 'check radius', or a "
+                      "'check command' that runs your own UDP test"},
+        {"BFD_CHECK", "haven does not support BFD; use a 'check icmp' with a short interval instead"},
+        {"FILE_CHECK", "haven cannot control a real server through a file; use 'haven drain' and 'haven "
+                       "undrain' to disable and enable a real server manually"},
         {"linkbeat_interfaces", NULL},
-        {"static_routes", "put static routes in the system's network configuration"},
-        {"static_ipaddress", "put static addresses in the system's network configuration"},
-        {"static_rules", "put static rules in the system's network configuration"},
-        {"enable_snmp_vrrp", "use 'haven status --json' and alerts instead"},
-        {"enable_snmp_keepalived", "use 'haven status --json' and alerts instead"},
-        {"enable_snmp_checker", "use 'haven status --json' and alerts instead"},
-        {"enable_traps", "use an 'alert' section to report changes"},
-        {"enable_dbus", "use 'haven status --json' and alerts instead"},
-        {"vrrp_startup_delay", "the closest equivalent is 'start-wait' in the cluster section"},
-        {"notify_fifo", "use 'haven events -f --json', which prints each event as it occurs"},
-        {"vrrp_notify_fifo", "use 'haven events -f --json', which prints each event as it occurs"},
-        {"track_file", "use a 'check command' that reads the file"},
+        {"static_routes", "haven does not manage static routes; put static routes in the system's network "
+                          "configuration"},
+        {"static_ipaddress", "haven does not manage static addresses; put static addresses in the system's "
+                             "network configuration"},
+        {"static_rules", "haven does not manage static routing rules; put static rules in the system's "
+                         "network configuration"},
+        {"enable_snmp_vrrp", "haven does not support SNMP; for monitoring, use 'haven status --json' and "
+                             "'alert' sections instead"},
+        {"enable_snmp_keepalived", "haven does not support SNMP; for monitoring, use 'haven status --json' "
+                                   "and 'alert' sections instead"},
+        {"enable_snmp_checker", "haven does not support SNMP; for monitoring, use 'haven status --json' and "
+                                "'alert' sections instead"},
+        {"enable_traps", "haven does not send SNMP traps; use an 'alert' section to report state changes"},
+        {"enable_dbus", "haven has no D-Bus interface; for monitoring, use 'haven status --json' and 'alert' "
+                        "sections instead"},
+        {"vrrp_startup_delay", "the closest equivalent is 'start-wait' in the cluster section, which sets "
+                               "how long a starting node waits for the other nodes"},
+        {"notify_fifo", "haven does not write to a FIFO; use 'haven events -f --json', which prints each "
+                        "event as it occurs"},
+        {"vrrp_notify_fifo", "haven does not write to a FIFO; use 'haven events -f --json', which prints "
+                             "each event as it occurs"},
+        {"track_file", "haven does not read a priority from a file; add a 'check command' whose program "
+                       "reads the file"},
         {"bfd_instance",
-         "for fast failure detection, decrease the heartbeat interval (setting 'heartbeat') and the failure timeout (setting 'dead')"},
+         "haven does not support BFD; for fast failure detection, decrease the heartbeat interval (setting "
+         "'heartbeat') and the failure timeout (setting 'dead')"},
         {"track_bfd",
-         "for fast failure detection, decrease the heartbeat interval (setting 'heartbeat') and the failure timeout (setting 'dead')"},
+         "haven does not support BFD; for fast failure detection, decrease the heartbeat interval (setting "
+         "'heartbeat') and the failure timeout (setting 'dead')"},
         {"vrrp_priority", NULL},
         {"checker_priority", NULL},
         {"vrrp_rt_priority", NULL},
@@ -296,7 +330,7 @@ static const struct reason reasons[] = {
         {"max_auto_priority", NULL},
         {"dynamic_interfaces", NULL},
         {"default_interface", NULL},
-        {"SSL", "set 'certificate', 'key' and 'ca' in a 'check http' instead"},
+        {"SSL", "set 'certificate', 'key' and 'ca' in each 'check http' section instead"},
         {NULL, NULL},
 };
 
@@ -323,7 +357,8 @@ void import_keepalived(struct import *im, int count, char *const *word)
         draft_mail(&k);
         if (!k.group)
                 remark(im, REMARK_WRITE, (struct place){k.node[0].path, 0}, NULL,
-                       "add a group: the file has no vrrp_instance and no virtual_server");
+                       "add a group to the new configuration: nothing was imported, because the file has no "
+                       "vrrp_instance and no virtual_server");
         for (int n = 0; n < k.node_count; n++)
                 directive_report(im, k.node[n].conf, reasons);
 }

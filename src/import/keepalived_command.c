@@ -50,6 +50,7 @@ const char *ka_command(struct ka *k, const char *text, struct place at)
         }
         if (special)
                 remark(im, REMARK_OTHER, at, NULL,
-                       "shell operators in this command are passed as ordinary arguments, as in keepalived 2; if they are meant for a shell, use /bin/sh -c");
+                       "shell operators in this command are passed as ordinary arguments, as in keepalived "
+                       "2; if a shell should interpret the operators, run the command with /bin/sh -c '...'");
         return command.text;
 }

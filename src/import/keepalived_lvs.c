@@ -104,7 +104,8 @@ static void set_place(struct lvs *l, struct item *check, struct directive *check
 
         if (ip)
                 remark(l->k->im, REMARK_LEFT, ip->at, NULL,
-                       "connect_ip: a check of a pool always connects to the real server itself");
+                       "connect_ip: in haven, the health check of a real server always connects to the real "
+                       "server itself");
         if (port && has_port)
                 item_set(l->k->im, check, "port", "%s", directive_word(port, 1));
 }
@@ -136,7 +137,8 @@ static void draft_url(struct lvs *l, struct item *in, struct directive *real, st
                 item_set(im, check, "expect", "(*PERL)%s", directive_text(im, regex));
         if (digest)
                 remark(im, REMARK_LEFT, digest->at, check,
-                       "digest: haven does not compare checksums; use 'expect' to require some text in the response");
+                       "digest: haven does not compare checksums of HTTP responses; set 'expect' in the "
+                       "check to require specific text in the response");
         set_place(l, check, checker, false);
         draft_rhythm(l, check, real, checker, 1, 3000000);
 }
@@ -204,11 +206,13 @@ static void draft_misc(struct lvs *l, struct item *in, struct directive *real, s
                 item_set(im, check, "timeout", "%s", ka_time_text(im, ka_time(timeout, 5000000)));
         directive_use(checker, "user");
         remark(im, REMARK_OTHER, checker->at, check,
-               "MISC_CHECK: haven runs the command as the unprivileged user haven (or nobody)");
+               "MISC_CHECK: haven runs the command as the unprivileged user haven (or as the user nobody if "
+               "the user haven does not exist)");
         if (dynamic)
                 remark(im, REMARK_LEFT, dynamic->at, check,
-                       "misc_dynamic: haven treats an exit status of 2 or more as a failure; with 'weight = "
-                       "yes', the first line of output sets the weight, such as 75%%");
+                       "misc_dynamic: haven treats an exit status of 2 or more as a failure, not as a "
+                       "weight; to adjust the weight, set 'weight = yes' in the check and make the script "
+                       "print a percentage, such as 75%%, on its first line");
 }
 
 static const struct {
@@ -237,8 +241,9 @@ static struct item *draft_pool(struct lvs *l, struct directive *real)
                 return pool;
         if (l->pool_count == sizeof(l->pool) / sizeof(l->pool[0])) {
                 remark(im, REMARK_LEFT, real->at, NULL,
-                       "the checks of this real server: a virtual server can have at most %zu different sets of "
-                       "checks, so the checks of the first real server are used instead",
+                       "the checks of this real server are not imported, because a virtual server can have "
+                       "at most %zu different sets of checks; haven uses the checks of the first real server "
+                       "instead",
                        l->pool_count);
                 return l->pool[0];
         }
@@ -248,7 +253,8 @@ static struct item *draft_pool(struct lvs *l, struct directive *real)
                 draft_forward(im, pool, l->method);
         if (!checks.first)
                 remark(im, REMARK_OTHER, real->at, pool,
-                       "real servers without a checker are not monitored and always receive connections");
+                       "this real server has no health check in the keepalived configuration, so haven does "
+                       "not monitor it and always sends it connections");
         item_adopt(pool, &checks);
         names_put(&l->pools, key, pool);
         l->pool[l->pool_count++] = pool;
@@ -278,7 +284,8 @@ static void draft_real(struct lvs *l, struct directive *real)
 
         if (!masq && l->port && strcmp(directive_word(real, 2), l->port) != 0)
                 remark(im, REMARK_OTHER, real->at, NULL,
-                       "real_server: the port of the virtual server is used, because direct routing and tunneling do not rewrite packets");
+                       "real_server: the port of the virtual server is used instead of the real server's "
+                       "port, because direct routing and tunneling cannot change the destination port");
         struct item *r =
                 item_section(im, pool, "real", endpoint(im, directive_word(real, 1), real_port(l, real)));
         r->comment = real->comment;
@@ -302,7 +309,8 @@ static void draft_scheduler(struct lvs *l, struct item *v)
                 return;
         if (!text_has_word("rr,wrr,lc,wlc,lblc,lblcr,sh,mh,dh,fo,ovf,sed,nq,twos", directive_word(d, 1))) {
                 remark(im, REMARK_LEFT, d->at, v,
-                       "scheduler %.50s: keepalived ignores an unknown scheduler, so the default is used",
+                       "scheduler %.50s is unknown; keepalived ignores an unknown scheduler, so the new "
+                       "configuration uses the default scheduler",
                        directive_word(d, 1));
                 return;
         }
@@ -350,7 +358,8 @@ static void draft_quorum(struct lvs *l, struct item *v)
                 item_set(im, v, "quorum-down", "%d", need - slack);
         if (quorum)
                 remark(im, REMARK_OTHER, quorum->at, v,
-                       "quorum: haven counts healthy real servers, not the sum of their weights");
+                       "quorum: haven compares this value with the number of healthy real servers, whereas "
+                       "keepalived compares it with the sum of their weights; check the imported value");
         if (sorry) {
                 const char *port = directive_word(sorry, 2);
                 const char *forward = method ? forward_word(directive_word(method, 1)) : l->forward;
@@ -420,7 +429,8 @@ static struct item *director_of(struct ka *k, struct directive *server, const ch
         if (!g) {
                 g = (struct ka_group *)first;
                 remark(k->im, REMARK_OTHER, server->at, g->item,
-                       "%.100s is not a virtual_ipaddress of any instance; its virtual server was put into group %s",
+                       "%.100s is not a virtual_ipaddress of any vrrp_instance, so the importer put the "
+                       "virtual server with that address into group %s",
                        address, g->item->title);
         }
         struct item *d = item_find(g->item, "director");
@@ -479,7 +489,8 @@ static void draft_server(struct lvs *l)
                 entries = g ? g->first : NULL;
                 if (!entries) {
                         remark(k->im, REMARK_LEFT, l->server->at, NULL,
-                               "this virtual_server: virtual_server_group %.100s is not defined or is empty",
+                               "this virtual_server is not imported, because virtual_server_group %.100s is "
+                               "not defined or is empty",
                                directive_word(l->server, 2));
                         return;
                 }
@@ -530,8 +541,9 @@ void ka_lvs(struct ka *k)
                         if (before) {
                                 if (!same(before->first, d->first))
                                         remark(k->im, REMARK_LEFT, d->at, NULL,
-                                               "this definition of virtual_server %.100s: it differs from the "
-                                               "definition at %.200s:%d, which is used instead",
+                                               "this definition of virtual_server %.100s is not imported, because "
+                                               "it differs from the definition at %.200s:%d; haven uses that other "
+                                               "definition on all nodes",
                                                directive_text(k->im, d), before->at.file, before->at.line);
                                 directive_use_all(d);
                                 continue;

@@ -138,7 +138,8 @@ static void draft_steps(struct ka *k, const struct ka_group *g, const struct ste
         item_set(im, script, "command", "/bin/sh -c %s %s", shell_quote(im, text), title);
         item_set(im, script, "style", "heartbeat");
         remark(im, REMARK_OTHER, s->at, script,
-               "virtual_routes and virtual_rules became a 'script' of the group, which adds and removes them");
+               "virtual_routes and virtual_rules became a 'script' resource, which adds the routes and rules "
+               "when the group starts and removes them when the group stops");
 }
 
 static void compare(struct ka *k, const struct steps *a, const struct steps *b, const char *name)
@@ -148,8 +149,9 @@ static void compare(struct ka *k, const struct steps *a, const struct steps *b, 
         for (int i = 0; i < 4; i += 2)
                 if (b->at.file && strcmp(at[i] ? at[i] : "", at[i + 1] ? at[i + 1] : "") != 0) {
                         remark(k->im, REMARK_LEFT, b->at, NULL,
-                               "the routes or rules of %.100s on this node: they differ from those on the first "
-                               "node, and haven uses the first node's version on all nodes",
+                               "the routes or rules of %.100s in this file are not imported, because they "
+                               "differ from those of the first node; haven uses the first node's routes and "
+                               "rules on all nodes",
                                name);
                         return;
                 }
@@ -212,7 +214,8 @@ static void draft_work(struct ka *k, const struct ka_group *g, const struct told
         item_set(im, script, "command", "/bin/sh -c %s %s", shell_quote(im, text), title);
         item_set(im, script, "style", "heartbeat");
         remark(im, REMARK_OTHER, told->at, script,
-               "the instance has no virtual IP, so its notify scripts became the resource of the group");
+               "this vrrp_instance has no virtual IP, so its notify scripts became a 'script' resource, "
+               "which haven runs when the group starts and stops");
 }
 
 static void draft_told(struct ka *k, struct ka_group *g)
@@ -225,8 +228,9 @@ static void draft_told(struct ka *k, struct ka_group *g)
                         first = t;
                 else if (t.at.file && strcmp(first.text.text, t.text.text) != 0)
                         remark(k->im, REMARK_LEFT, t.at, NULL,
-                               "the notify scripts of %.100s on this node: they differ from those on the first "
-                               "node, and haven uses the first node's scripts on all nodes",
+                               "the notify scripts of %.100s in this file are not imported, because they "
+                               "differ from those of the first node; haven uses the first node's scripts on "
+                               "all nodes",
                                g->name);
         }
         if (!first.at.file)
@@ -242,8 +246,8 @@ static void draft_told(struct ka *k, struct ka_group *g)
                 item_set(k->im, g->item, "notify", "/bin/sh -c %s notify",
                          shell_quote(k->im, first.text.text));
         remark(k->im, REMARK_OTHER, first.at, g->item,
-               "notify scripts are called as in keepalived; if a script starts a service, define a 'service' in "
-               "the group instead, so that haven detects when the service fails");
+               "haven calls the notify scripts in the same way as keepalived; if a script starts a service, "
+               "define a 'service' in the group instead, so that haven detects when the service fails");
 }
 
 void ka_notify(struct ka *k)
@@ -260,8 +264,9 @@ void ka_prefer(struct ka *k)
                 const struct item *failback = g->item ? item_find(g->item, "failback") : NULL;
                 if (g->weighs && failback && strcmp(failback->value->text, "manual") == 0)
                         remark(k->im, REMARK_OTHER, g->at, g->item,
-                               "nopreempt with weight: as in keepalived, a failing script does not move the "
-                               "group while the master is running; set 'failback = auto' to change that");
+                               "nopreempt with weight: as in keepalived, a failing track script with a "
+                               "weight causes no failover while the master is running; to fail over in that "
+                               "case, set 'failback = auto' in the group");
                 for (int at = 0; g->counts && at < g->node_count; at++) {
                         int n = g->order[at];
                         item_add(k->im, g->item, "preference",

@@ -182,14 +182,16 @@ static void include(struct reader *r, const struct directive *d, struct place at
         }
         if (glob(pattern, GLOB_BRACE, NULL, &found) != 0) {
                 remark(r->im, may_find_nothing(r, pattern) ? REMARK_LEFT : REMARK_WRITE, at, NULL,
-                       "%.40s %.200s: no such file on this machine; copy it from the node and repeat the import",
+                       "%.40s %.200s: no such file on this machine; copy the included file from the "
+                       "keepalived node to this machine and repeat the import",
                        directive_word(d, 0), pattern);
                 return;
         }
         size_t top = strcspn(pattern + 1, "/") + 1;
         if (pattern[0] == '/' && strncmp(pattern, at.file, top) != 0) /* copied from another node? */
                 remark(r->im, REMARK_OTHER, at, NULL,
-                       "%.40s %.200s was read from this machine; verify that the node has the same files",
+                       "%.40s %.200s was read from this machine; verify that the included files are the same "
+                       "as those on the keepalived node",
                        directive_word(d, 0), pattern);
         r->include_depth++;
         for (size_t i = 0; i < found.gl_pathc && !r->im->failed; i++)
@@ -313,7 +315,8 @@ static void read_line(struct reader *r, char *line, struct place at)
         if (strncmp(line + strspn(line, " \t"), "~SEQ", 4) == 0 ||
             strncmp(line + strspn(line, " \t"), "~LST", 4) == 0) {
                 remark(r->im, REMARK_UNSAFE, at, NULL,
-                       "lines with ~SEQ or ~LST are not imported, and may define virtual IPs or servers; expand them by hand and repeat the import");
+                       "lines with ~SEQ or ~LST are not imported, so any virtual IPs or servers that they "
+                       "define are missing; expand those lines by hand and repeat the import");
                 return;
         }
         read_words(r, expand(r, line, at), at, beside && *beside ? beside : NULL);
@@ -350,6 +353,7 @@ struct directive *keepalived_read(struct import *im, const char *path, const cha
         free(r.word);
         if (r.in != root && !im->failed)
                 remark(im, REMARK_OTHER, r.in->at, NULL,
-                       "this block has no closing brace; it is assumed to end with the file");
+                       "this block has no closing brace; the importer assumes that the block ends at the end "
+                       "of the file");
         return im->failed ? NULL : root;
 }

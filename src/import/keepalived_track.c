@@ -104,12 +104,13 @@ static void draft_script(struct ka *k, struct item *in, struct directive *d)
         draft_rhythm(k, check, d);
         if (!program && !is_port)
                 remark(k->im, REMARK_OTHER, script ? script->at : d->at, check,
-                       "script: haven runs checks as the unprivileged user haven (or nobody)%s%.50s; test this "
-                       "check with 'haven checks --try'",
+                       "script: haven runs checks as the unprivileged user haven (or as the user nobody if "
+                       "the user haven does not exist)%s%.50s; test this check with 'haven checks --try'",
                        user ? ", not as " : "", user ? directive_word(user, 1) : "");
         if (init_fail)
                 remark(k->im, REMARK_LEFT, init_fail->at, NULL,
-                       "init_fail: a check has no effect until it has produced its first result");
+                       "init_fail: haven does not start a check in the failed state; a check has no effect "
+                       "until it has produced its first result");
 }
 
 static void draft_process(struct ka *k, struct item *in, struct directive *d)
@@ -122,7 +123,8 @@ static void draft_process(struct ka *k, struct item *in, struct directive *d)
         item_set(k->im, check, "program", "%s", process ? directive_word(process, 1) : directive_word(d, 1));
         if (process && process->count > 2)
                 remark(k->im, REMARK_LEFT, process->at, NULL,
-                       "arguments of 'process': haven compares only the program name");
+                       "the arguments in 'process' are not imported, because haven finds the process by its "
+                       "program name only");
         int quorum = ka_number(directive_use(d, "quorum"), 1);
         if (quorum > 1)
                 item_set(k->im, check, "least", "%d", quorum);
@@ -214,8 +216,8 @@ static void collect(struct tracking *t, struct ka_group *g, int node, struct dir
                                 continue; /* haven moves an address that has no carrier */
                         if (!of) {
                                 remark(t->k->im, REMARK_LEFT, line->at, NULL,
-                                       "%s: no %s named %.100s is defined", kinds[kind].track,
-                                       kinds[kind].define, name);
+                                       "%s: no %s named %.100s is defined, so this entry is not imported",
+                                       kinds[kind].track, kinds[kind].define, name);
                                 continue;
                         }
                         struct tracked *what = find_tracked(t, kinds[kind].track, name);
@@ -247,8 +249,8 @@ static void draft(struct ka *k, struct tracked *what)
                         item_set(k->im, k->node[n].item->last, "penalty", "%d", what->penalty[n]);
                 if (what->groups[n] < k->group_count[n])
                         remark(k->im, REMARK_OTHER, what->of[n]->at, NULL,
-                               "%.100s is tracked by only some instances on node %s; in haven, the check "
-                               "applies to all groups of that node",
+                               "%.100s is tracked by only some vrrp_instances on node %s, but in haven a "
+                               "failure of this check applies to all groups of that node",
                                what->name, k->node[n].name);
         }
 }
@@ -260,7 +262,8 @@ static void report_idle(struct ka *k, int node, const char *word)
                 if (!d->first || d->first->used)
                         continue;
                 directive_use_all(d);
-                remark(k->im, REMARK_LEFT, d->at, NULL, "%s %.100s: no instance tracks it", word,
+                remark(k->im, REMARK_LEFT, d->at, NULL,
+                       "%s %.100s is not imported, because no instance tracks it", word,
                        directive_word(d, 1));
         }
 }

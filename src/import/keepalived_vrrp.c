@@ -51,7 +51,8 @@ static void collect_instances(struct ka *k)
                                         names_put(&by_number, number, i);
                         } else if (strcmp(i->name, name) != 0) {
                                 remark(k->im, REMARK_OTHER, d->at, NULL,
-                                       "vrrp_instance %.100s was merged with %.100s of another node, which has the same virtual_router_id",
+                                       "vrrp_instance %.100s was merged with vrrp_instance %.100s of another "
+                                       "node, because both have the same virtual_router_id",
                                        name, i->name);
                                 names_put(&by_name, name, i);
                         }
@@ -83,7 +84,8 @@ static void join_members(struct ka *k, struct ka_group *g, const struct names *b
                                 i->group = g;
                         else if (!i)
                                 remark(k->im, REMARK_LEFT, d->at, NULL,
-                                       "member %.100s of the sync group: no vrrp_instance has that name",
+                                       "member %.100s of the sync group is not imported, because no "
+                                       "vrrp_instance has that name",
                                        d->word[w]);
                 }
         }
@@ -142,7 +144,8 @@ static void order_nodes(struct ka *k, const struct ka_instance *i)
         if (g->node_count > 1 && g->priority[g->order[0]] == g->priority[g->order[1]])
                 remark(k->im, REMARK_OTHER, i->of[g->order[0]]->at, NULL,
                        "%.100s has the same priority on %s and %s; keepalived then prefers the higher IP "
-                       "address, whereas haven follows the order of 'nodes'",
+                       "address, whereas haven prefers the node that is listed first in the group's 'nodes' "
+                       "setting",
                        i->name, k->node[g->order[0]].name, k->node[g->order[1]].name);
 }
 
@@ -154,7 +157,8 @@ static const struct directive *find_nopreempt(struct ka *k, const struct ka_inst
         if (!d || !is_master(i, node))
                 return d;
         remark(k->im, REMARK_LEFT, d->at, NULL,
-               "nopreempt: keepalived ignores it with 'state MASTER'; set 'failback = manual' to prevent failback");
+               "nopreempt: keepalived ignores this option with 'state MASTER', so the importer ignores it "
+               "too; set 'failback = manual' to prevent failback");
         return NULL;
 }
 
@@ -172,7 +176,8 @@ static void draft_failback(struct ka *k, const struct ka_instance *i, int best)
                 directive_use(i->of[n], "preempt_delay");
                 if (d && n != best && !find_nopreempt(k, i, best))
                         remark(k->im, REMARK_LEFT, d->at, NULL,
-                               "nopreempt on node %s only: node %s has the higher priority and takes the virtual IP back",
+                               "nopreempt on node %s has no effect, because node %s has a higher priority "
+                               "and no nopreempt; that node takes the virtual IP back when it recovers",
                                k->node[n].name, k->node[best].name);
         }
 }
@@ -188,8 +193,9 @@ static void join_failback(struct ka *k, const struct ka_instance *i)
                 directive_use(i->of[n], "preempt_delay");
                 if (d && !stays)
                         remark(k->im, REMARK_LEFT, d->at, NULL,
-                               "nopreempt of instance %.100s only: all instances of %.100s fail back together, "
-                               "as configured for the first instance",
+                               "the nopreempt setting of instance %.100s is not imported, because all "
+                               "instances of sync group %.100s fail back together; the setting of the first "
+                               "instance applies",
                                i->name, i->group->name);
         }
 }
@@ -245,8 +251,9 @@ static const char *device_of(struct ka *k, const struct ka_instance *i)
                 const struct directive *d = directive_use(i->of[n], "interface");
                 if (d && device && strcmp(device, directive_word(d, 1)) != 0) {
                         remark(k->im, REMARK_OTHER, d->at, NULL,
-                               "interface %.50s is called %.50s on another node, so 'device' is not set; each "
-                               "node uses the interface that has an address in the same network",
+                               "interface %.50s is called %.50s on another node, so 'device' is not set; "
+                               "each node uses the interface that has an address in the subnet of the "
+                               "virtual IP",
                                directive_word(d, 1), device);
                         return NULL;
                 }
@@ -269,10 +276,12 @@ static const char *take_address_words(struct ka *k, const struct directive *d, c
                 } else if (strcmp(word, "scope") == 0) {
                         if (strcmp(value, "global") != 0)
                                 remark(k->im, REMARK_LEFT, d->at, NULL,
-                                       "scope %.50s: haven adds addresses with global scope", value);
+                                       "scope %.50s is not imported, because haven always adds virtual IPs "
+                                       "with global scope",
+                                       value);
                 } else if (strcmp(word, "brd") != 0 && strcmp(word, "broadcast") != 0) {
                         remark(k->im, REMARK_LEFT, d->at, NULL,
-                               "address option %.50s: haven has no equivalent", word);
+                               "address option %.50s is not imported, because haven has no equivalent", word);
                         continue;
                 }
                 w++;
@@ -304,7 +313,9 @@ static void draft_address(struct ka *k, const struct ka_instance *i, int node, s
 
         if (ip_parse_prefix(directive_word(d, 0), &ip, &bits) != 0) {
                 struct item *odd = item_section(k->im, i->group->item, "address", directive_word(d, 0));
-                remark(k->im, REMARK_WRITE, d->at, odd, "%.100s is not a valid IP address; replace it",
+                remark(k->im, REMARK_WRITE, d->at, odd,
+                       "%.100s is not a valid IP address; replace it with the intended address in the new "
+                       "configuration",
                        directive_word(d, 0));
                 return;
         }
@@ -322,7 +333,9 @@ static void draft_address(struct ka *k, const struct ka_instance *i, int node, s
                 item_set(k->im, a, "label", "%s", label);
         if (!has_prefix && device)
                 remark(k->im, REMARK_OTHER, d->at, a,
-                       "an address without a prefix length was given /%d, as in keepalived", bits);
+                       "this address has no prefix length, so the importer added /%d, which is also "
+                       "keepalived's default",
+                       bits);
         else if (!has_prefix)
                 remark(k->im, REMARK_WRITE, d->at, a,
                        "replace PREFIX with the prefix length of the network of %s, such as 24", name);
@@ -366,7 +379,8 @@ static void audit_block(struct ka *k, const struct directive *in, const struct n
                         if (address && !names_find(drafted, address) &&
                             !(w && text_has_word("brd,broadcast,peer", d->word[w - 1])))
                                 remark(k->im, REMARK_UNSAFE, d->at, NULL,
-                                       "virtual IP %s is missing from the new configuration; add it to a group",
+                                       "virtual IP %s is missing from the new configuration; add an "
+                                       "'address' section for it to a group",
                                        address);
                 }
                 audit_block(k, d, drafted);

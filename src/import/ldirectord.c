@@ -55,7 +55,9 @@ static bool keep_password(struct ld *l, struct item *check, const struct word *w
         struct item *i = item_set(l->im, check, "password-file", "/etc/haven/%s-%s.password",
                                   l->director->title, check->title);
         remark(l->im, REMARK_WRITE, (struct place){l->path, l->service->line}, i,
-               "the password that %s defines for this service was not copied; write it to the password file, readable only by user haven",
+               "the password that %s defines for this service was not copied; write the password to the file "
+               "named by 'password-file' in the new configuration, and make that file readable only by user "
+               "haven",
                l->path);
         return false;
 }
@@ -175,13 +177,15 @@ static void tell_manners(struct ld *l)
 
         if (f->common.fallbackcommand)
                 remark(l->im, REMARK_LEFT, at, NULL,
-                       "fallbackcommand: use 'alert exec' to run a program on failure");
+                       "fallbackcommand: to run a program on failure, add an 'alert exec' section instead");
         if (f->common.emailalert)
                 remark(l->im, REMARK_LEFT, at, NULL,
-                       "emailalert: to get mail about each real server, define a 'watch' for the servers and an 'alert mail'");
+                       "emailalert: to get mail about each real server, add a 'watch' section that monitors "
+                       "the real servers, and an 'alert mail' section");
         if (f->monitorfile)
                 remark(l->im, REMARK_LEFT, at, NULL,
-                       "monitorfile: programs can read the same information with 'haven lvs --json'");
+                       "monitorfile: haven writes no such file; programs can read the state of the real "
+                       "servers with 'haven lvs --json'");
         if (ldirectord_check_lack(f)[0])
                 remark(l->im, REMARK_OTHER, at, NULL, "service %s: %s", f->service, ldirectord_check_lack(f));
 }
@@ -248,8 +252,9 @@ static void draft_addresses(struct ld *l, struct item *group, struct names *done
                                  "device", "%s", network->device);
                 else
                         remark(l->im, REMARK_OTHER, (struct place){l->path, f->line}, group,
-                               "the file does not say which node holds %s; to make that address a virtual IP, "
-                               "add this line to the group: address %s/24 { }",
+                               "the ldirectord configuration does not say how the address %s is assigned to "
+                               "a node; to let haven manage that address as a virtual IP, add this line to "
+                               "the group: address %s/24 { }",
                                name, name);
         }
 }
@@ -280,13 +285,16 @@ static void read_file(struct import *im, const char *path, struct item *group, s
                 draft_addresses(&l, group, done);
                 if (file.maintenancedir)
                         remark(im, REMARK_LEFT, (struct place){path, 0}, NULL,
-                               "maintenancedir: use 'haven drain SERVER' instead");
+                               "maintenancedir: to take a real server out of service, use 'haven drain "
+                               "SERVER' instead");
                 if (file.execute_count)
                         remark(im, REMARK_LEFT, (struct place){path, 0}, NULL,
-                               "execute: specify those files as further arguments of the import");
+                               "execute: the configurations that this line starts are not imported; repeat "
+                               "the import with their files as additional arguments");
                 if (file.callback)
                         remark(im, REMARK_LEFT, (struct place){path, 0}, NULL,
-                               "callback: haven.conf is the same on all nodes; copy it with scp after a change");
+                               "callback: haven runs no command when its configuration changes; haven.conf "
+                               "must be the same on all nodes, so copy it with scp after a change");
         }
         ldirectord_free(&file);
 }
@@ -303,9 +311,10 @@ void import_ldirectord(struct import *im, int count, char *const *word)
         for (int i = 0; i < count && !im->failed; i++)
                 read_file(im, word[i], group, &done);
         remark(im, REMARK_OTHER, (struct place){word[0], 0}, NULL,
-               "haven sends connections to a real server until a check reports it down, whereas ldirectord "
-               "waits until a check reports it up");
+               "at startup, haven sends connections to a real server until a check reports it down, whereas "
+               "ldirectord sends no connections until a check reports the server up");
         remark(im, REMARK_OTHER, (struct place){word[0], 0}, NULL,
-               "this machine is the only node of the group; add the other load balancer to 'nodes', or copy the "
-               "group into your haven.conf");
+               "this machine is the only node of the imported group; for failover, add the second load "
+               "balancer to the group's 'nodes' setting, or copy the group into the haven.conf of an "
+               "existing cluster");
 }

@@ -22,7 +22,9 @@ static void add_host(struct mon *m, struct item *watch, const char *host, struct
 {
         if (host[0] == '*')
                 remark(m->im, REMARK_LEFT, at, NULL,
-                       "disabled host %.100s: add it to 'hosts' and run 'haven disable @HOST' instead", host);
+                       "disabled host %.100s is not imported; to keep it as a disabled host, add it to the "
+                       "'hosts' setting of the watch and run 'haven disable @HOST'",
+                       host);
         else if (is_host(host))
                 item_add(m->im, watch, "hosts", host);
         if (host[0] != '*')
@@ -43,8 +45,8 @@ static const char *draft_hosts(struct mon *m, struct item *watch, const struct d
         group->used = true;
         if (mon_is_local(d)) {
                 remark(m->im, REMARK_OTHER, d->at, watch,
-                       "watch %.100s: no monitor receives the hosts of the hostgroup as arguments, so the only "
-                       "host of the watch is localhost",
+                       "watch %.100s: none of its monitors is passed the hosts of the hostgroup as "
+                       "arguments, so the imported watch lists only localhost",
                        directive_word(d, 1));
                 item_add(m->im, watch, "hosts", "localhost");
                 return NULL;
@@ -72,7 +74,8 @@ static void draft_depends(struct mon *m, struct item *service, struct directive 
                 char *copy = arena_text(&m->im->arena, text, strlen(text)), *save = NULL;
                 if (strpbrk(text, "|!")) {
                         remark(m->im, REMARK_LEFT, depend->at, NULL,
-                               "%s with 'or' or 'not': 'depends' supports only a list of services that must all be up",
+                               "%s with 'or' or 'not' is not imported, because haven's 'depends' setting "
+                               "supports only a list of services that must all be up",
                                words[i]);
                         continue;
                 }
@@ -80,8 +83,9 @@ static void draft_depends(struct mon *m, struct item *service, struct directive 
                         char *colon = strchr(w, ':');
                         if (!colon) {
                                 remark(m->im, REMARK_LEFT, depend->at, NULL,
-                                       "%s %.100s: a dependency must have the form WATCH:SERVICE", words[i],
-                                       w);
+                                       "%s %.100s is not imported, because a dependency must have the form "
+                                       "WATCH:SERVICE",
+                                       words[i], w);
                                 continue;
                         }
                         *colon = '\0';
@@ -131,20 +135,27 @@ static const struct reason reasons[] = {
         {"serverport", NULL},
         {"allow_empty_group", NULL},
         {"comp_alerts", NULL},
-        {"trapport", "set 'port' in a 'check trap' instead"},
-        {"hostgroup", "no watch uses it, or a later hostgroup has the same name"},
-        {"numalerts", "with 'every', haven repeats an alert until it is acknowledged with 'haven ack'"},
-        {"startupalert", "'haven events' shows when a node has started"},
-        {"disablealert", "'haven disable' sends no alert"},
-        {"exclude_hosts", "put these hosts into a separate watch instead"},
-        {"exclude_period", "use 'period' in an alert to choose when it is sent"},
+        {"trapport", "set 'port' in each 'check trap' section instead"},
+        {"hostgroup", "no watch uses this hostgroup, or a later hostgroup has the same name"},
+        {"numalerts", "haven does not limit the number of alerts; if the alert section sets 'every', haven "
+                      "repeats the alert until the failure is acknowledged with 'haven ack'"},
+        {"startupalert", "haven sends no alert at startup; 'haven events' shows when a node has started"},
+        {"disablealert", "haven sends no alert when you disable a check with 'haven disable'"},
+        {"exclude_hosts", "haven checks every host of a watch; put the excluded hosts into a separate watch "
+                          "section that lacks this service"},
+        {"exclude_period", "haven does not pause checks; set 'period' in an alert section to choose the "
+                           "times at which alerts are sent"},
         {"failure_interval",
-         "the closest equivalent is 'quick' in a check, the interval that applies while a state change is being confirmed"},
-        {"redistribute", "programs can read the results with 'haven checks --json'"},
-        {"upalertafter", "haven sends a recovery alert to every recipient of the failure alert"},
+         "the closest equivalent is the 'quick' setting of a check, which is the check interval while haven "
+         "confirms a failure or a recovery"},
+        {"redistribute", "haven runs no program after every check; programs can read the check results with "
+                         "'haven checks --json'"},
+        {"upalertafter", "regardless of how long the failure lasted, haven sends a recovery alert to every "
+                         "recipient of the failure alert"},
         {"dep_behavior",
-         "haven continues to check a service whose dependency is down, but sends no alert for it"},
-        {"view", "'haven checks' always lists all services"},
+         "haven's behavior is fixed: while a dependency is down, haven continues to check the dependent "
+         "service but sends no alert for that service"},
+        {"view", "haven has no views; 'haven checks' always lists all services"},
         {"alias", NULL},
         {NULL, NULL},
 };
@@ -173,10 +184,11 @@ void import_mon(struct import *im, int count, char *const *word)
         struct directive *first = directive_use(m.conf, "watch");
         if (!first)
                 remark(im, REMARK_WRITE, m.conf->at, item_section(im, NULL, "watch", "NAME"),
-                       "add a watch: the file defines none");
+                       "add a watch section to the new configuration: the mon configuration defines no watch");
         for (struct directive *d = first; d; d = directive_next(d, "watch"))
                 draft_watch(&m, d);
         directive_report(im, m.conf, reasons);
         remark(im, REMARK_OTHER, m.conf->at, NULL,
-               "you can also copy the watches and alerts into the haven.conf of a cluster; the cluster leader then runs them");
+               "the new configuration runs on this machine alone; if you copy its watch and alert sections "
+               "into the haven.conf of a cluster, the cluster leader runs them instead");
 }

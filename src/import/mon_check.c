@@ -120,7 +120,8 @@ static void draft_command(struct mon *m, struct item *service, const struct dire
                          arena_format(&im->arena, "%s%s%s", directive_word(v, 0), *rest ? " " : "", rest));
         }
         remark(im, REMARK_OTHER, d->at, check,
-               "mon's monitor programs are used unchanged, but run as the unprivileged user haven (or nobody)");
+               "haven uses mon's monitor programs unchanged, but runs them as the unprivileged user haven "
+               "(or as the user nobody if the user haven does not exist)");
 }
 
 bool mon_is_local(const struct directive *watch)

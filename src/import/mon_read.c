@@ -49,7 +49,9 @@ static char *run_m4(struct import *im, const char *path)
         if (pid == -1 || (WIFEXITED(status) && WEXITSTATUS(status) == 127))
                 refuse(im, at, "the file uses m4 macros, but m4 could not be run; install the package m4");
         else if (status != 0)
-                refuse(im, at, "m4 failed on this file, or exceeded its time or memory limit");
+                refuse(im, at,
+                       "m4 failed on this file, or exceeded its time or memory limit; expand the "
+                       "macros with m4 yourself, and import the result");
         return im->failed ? NULL : text;
 }
 

@@ -98,7 +98,8 @@ static void collect_nodes(struct pcm *p)
                 return;
         add_node(p, "NAME", NULL, p->at);
         remark(p->im, REMARK_WRITE, p->at, p->node_item[0],
-               "add the nodes: the file defines none; to read them from corosync.conf, run 'haven import pacemaker %.200s corosync.conf'",
+               "add the nodes to the new configuration: the Pacemaker configuration defines no nodes; to "
+               "read the nodes from corosync.conf, run 'haven import pacemaker %.200s corosync.conf'",
                p->at.file);
 }
 
@@ -127,8 +128,8 @@ static void add_member(struct pcm *p, struct pcm_unit *u, struct directive *e,
                         remark(p->im, REMARK_UNSAFE, c->at, NULL,
                                "member %.100s of %.100s is not imported: %s", id, element_get(e, "id"),
                                !member               ? "no resource has that name"
-                               : depth < NESTING_MAX ? "it is listed more than once"
-                                                     : "it is nested too deeply");
+                               : depth < NESTING_MAX ? "the resource is listed more than once"
+                                                     : "the resource is nested too deeply");
         }
 }
 
@@ -175,8 +176,9 @@ static void draft_ping(struct pcm *p, struct directive *e)
         for (char *host = strtok_r(copy, " ,", &save); host; host = strtok_r(NULL, " ,", &save), count++) {
                 if (count >= CHECKS_MAX)
                         remark(p->im, REMARK_LEFT, e->at, NULL,
-                               "host %.100s of resource %s: a node can have at most %d checks", host, id,
-                               CHECKS_MAX);
+                               "host %.100s of resource %s is not imported, because a node can have at most "
+                               "%d checks",
+                               host, id, CHECKS_MAX);
                 for (int n = 0; n < p->node_count && count < CHECKS_MAX; n++) {
                         struct item *check = item_section(p->im, p->node_item[n], "check", "icmp");
                         check->origin = e;
@@ -186,11 +188,12 @@ static void draft_ping(struct pcm *p, struct directive *e)
         }
         if (count)
                 remark(p->im, REMARK_OTHER, e->at, NULL,
-                       "resource %s became a 'check icmp' of each node for each host; all groups leave a node "
-                       "that cannot reach one of the hosts",
+                       "resource %s became 'check icmp' sections in every node section, one for each host in "
+                       "host_list; all groups move away from a node that fails to reach any one of those "
+                       "hosts",
                        id);
         else
-                pcm_explain(p, e, "it has no host_list");
+                pcm_explain(p, e, "the ping resource has no host_list parameter");
 }
 
 static void draft_promoted(struct pcm *p, const struct pcm_unit *u)
@@ -201,8 +204,9 @@ static void draft_promoted(struct pcm *p, const struct pcm_unit *u)
                 return;
         item_set(p->im, agent, "promotable", "yes");
         remark(p->im, REMARK_OTHER, u->e->at, agent,
-               "resource %s is promoted on the active node of its group, with an unpromoted instance on each other node. For "
-               "PostgreSQL and MariaDB, haven's own 'postgresql' and 'mariadb' resources give stronger guarantees",
+               "resource %s is promoted on the active node of its group, and runs unpromoted on the other "
+               "nodes. For PostgreSQL and MariaDB, haven's own 'postgresql' and 'mariadb' resources give "
+               "stronger guarantees",
                u->id);
 }
 
@@ -237,7 +241,8 @@ static void draft_protection(struct pcm *p, const struct pcm_unit *u, bool data)
                        u->item->title);
         }
         remark(p->im, REMARK_OTHER, u->e->at, u->item,
-               "group %s holds data and there is no fence device: if its node stops responding, failover %s for 'haven confirm-off'",
+               "group %s stores data, but the configuration has no fence device; if the active node stops "
+               "responding, failover %s for an operator to run 'haven confirm-off'",
                u->item->title, majority ? "waits" : "may have to wait");
 }
 
@@ -271,7 +276,7 @@ static const char *obstacle(const struct pcm_unit *u)
                 return "bundles are not supported; run the container as a 'process' or 'service' of a group";
         if (u->promoted && u->member &&
             (u->member->next || strcmp(element_get(u->member->e, "class"), "ocf") != 0))
-                return "haven can promote only a single OCF resource";
+                return "haven supports a promotable clone only if the clone consists of a single OCF resource";
         return NULL;
 }
 
@@ -301,14 +306,16 @@ static void draft_units(struct pcm *p)
 }
 
 static const struct reason reasons[] = {
-        {"op_defaults", "set 'start-timeout' and 'stop-timeout' in each resource instead"},
+        {"op_defaults", "haven has no operation defaults; set 'start-timeout' and 'stop-timeout' in each "
+                        "resource instead"},
         {"template", "resource templates are not supported; define each resource in full"},
         {"rsc_template", "resource templates are not supported; define each resource in full"},
         {"tags", NULL},
         {"tag", NULL},
-        {"acls", "every user who can write to /run/haven/haven.sock can control the cluster"},
-        {"alerts", "use 'alert exec' to run a program on events"},
-        {"alert", "use 'alert exec' to run a program on events"},
+        {"acls", "haven has no Pacemaker-style ACLs; root and the users in the 'operators' setting of the "
+                 "cluster section can control the whole cluster"},
+        {"alerts", "to run a program on cluster events, add an 'alert exec' section instead"},
+        {"alert", "to run a program on cluster events, add an 'alert exec' section instead"},
         {"user", NULL},
         {"commit", NULL},
         {"verify", NULL},
@@ -316,7 +323,8 @@ static const struct reason reasons[] = {
         {"exit", NULL},
         {"end", NULL},
         {"role", NULL},
-        {"utilization", "use 'load' in a group and 'capacity' in a node instead"},
+        {"utilization", "to limit how many groups run on a node, set 'load' in each group section and "
+                        "'capacity' in each node section instead"},
         {NULL, NULL},
 };
 
@@ -332,7 +340,8 @@ static const char *take_words(struct pcm *p, int count, char *const *word)
                         drbd[p->drbd_files++] = word[i];
                 else if (corosync)
                         refuse(p->im, (struct place){word[i], 0},
-                               "too many files: specify one cib.xml and one corosync.conf, because all nodes have the same ones");
+                               "too many files: specify one cib.xml and one corosync.conf, because these "
+                               "files are the same on all nodes");
                 else
                         corosync = word[i];
         }
@@ -406,12 +415,13 @@ void import_pacemaker(struct import *im, int count, char *const *word)
         pcm_constraints(&p);
         if (!p.unit)
                 remark(im, REMARK_WRITE, p.at, item_section(im, NULL, "group", "NAME"),
-                       "add a group: the file defines no resources");
+                       "add a group to the new configuration: the Pacemaker configuration defines no "
+                       "resources");
         pcm_report_options(&p);
         use_known_elements(&p);
         directive_report(im, p.root, reasons);
         pcm_audit(&p);
         remark(im, REMARK_OTHER, (struct place){path, 0}, NULL,
                "the timeouts of corosync.conf are not imported; haven declares a node offline after half a "
-               "second without heartbeats (see the setting 'dead')");
+               "second without heartbeats (to change this failure timeout, set 'dead' in the cluster section)");
 }

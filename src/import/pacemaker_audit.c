@@ -138,12 +138,14 @@ static void audit_parameters(const struct audit *a, struct directive *e, const s
                         conditional |= element_is(pair, "rule") || *element_get(pair, "id-ref");
                         if (parameters && *name && !is_kept(place, name, element_parameter(e, name)))
                                 remark(a->im, REMARK_UNSAFE, pair->at, NULL,
-                                       "parameter %.60s of resource %.200s is not imported: haven's configuration cannot express its name or value",
+                                       "parameter %.60s of resource %.200s is not imported: the name or the "
+                                       "value of the parameter is not valid in haven.conf",
                                        name, id);
                 }
                 if (conditional)
                         remark(a->im, parameters ? REMARK_UNSAFE : REMARK_LEFT, set->at, NULL,
-                               "rules and references in the %s of resource %.200s are not evaluated; check the imported values",
+                               "rules and references in the %s of resource %.200s are not evaluated by the "
+                               "importer; check that the imported values are the ones that you need",
                                parameters ? "parameters" : "meta attributes", id);
         }
 }
@@ -172,8 +174,9 @@ void pcm_audit(const struct pcm *p)
                         audit_resource(&a, e);
                 else if (element_is(e, "unreadable"))
                         remark(a.im, REMARK_UNSAFE, e->at, NULL,
-                               "lines that begin with '%s' are not read and may define resources or constraints; import the output of "
-                               "'cibadmin -Q' or 'pcs cluster cib' instead",
+                               "lines that begin with '%s' are not read, so any resources or constraints "
+                               "that they define are missing; import the output of 'cibadmin -Q' or 'pcs "
+                               "cluster cib' instead",
                                element_get(e, "keyword"));
         audit_constraints(&a);
         audit_fencing(&a);

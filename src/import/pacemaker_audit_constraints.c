@@ -116,8 +116,9 @@ static bool together_holds(struct audit *a, const struct directive *e, const str
             !starts_before(a, with->place, rsc->place))
                 return false;
         remark(a->im, REMARK_OTHER, e->at, NULL,
-               "colocation %.200s: group %s starts on a node only after group %s runs there, but the first "
-               "group is not stopped if the second group fails later",
+               "colocation %.200s: group %s starts on a node only after group %s runs there; unlike "
+               "Pacemaker, haven does not stop the dependent group if the group that it depends on fails "
+               "later",
                element_get(e, "id"), g->item->title, other->item->title);
         return true;
 }
@@ -197,7 +198,8 @@ static enum loss audit_pair(struct audit *a, const struct directive *e, const st
         if (!x->place->group || !y->place->group) {
                 *ret_why = arena_format(
                         &a->im->arena,
-                        "%.200s is a fence device or a ping resource, which haven neither starts nor places",
+                        "%.200s is a fence device or a ping resource, which haven does not run as a resource "
+                        "on a particular node",
                         (x->place->group ? y : x)->id);
                 return LOSS_HARMLESS;
         }
@@ -217,7 +219,7 @@ static void audit_relation(struct audit *a, const struct directive *e)
         size_t count = collect_terms(a, e, term);
         bool readable = count > 0 && count <= TERMS_MAX;
         enum loss worst = readable ? LOSS_NONE : LOSS_UNSAFE;
-        const char *why = "it names no resources, or too many to verify";
+        const char *why = "the constraint names no resources, or more resources than the importer can verify";
 
         for (size_t i = 0; readable && i < count; i++)
                 for (size_t k = i + 1; k < count && worst != LOSS_UNSAFE; k++) {
@@ -228,7 +230,7 @@ static void audit_relation(struct audit *a, const struct directive *e)
                 }
         if (readable && count == 1 &&
             term[0].place->missing) { /* a tag or a template, which stands for several resources */
-                why = "it names a tag, a template or an unknown resource";
+                why = "the constraint names a tag, a template or an unknown resource";
                 worst = isinf(score_of(e)) ? LOSS_UNSAFE : LOSS_HARMLESS;
         }
         if (worst != LOSS_NONE)
@@ -285,10 +287,13 @@ static void audit_location(struct audit *a, const struct directive *e)
                 worst = loss > worst ? loss : worst;
         }
         if (worst != LOSS_NONE || pcm_explanation(a->p, e))
-                audit_report(a, worst == LOSS_UNSAFE, "location", e,
-                             place->missing ? "its resource is not in the new configuration"
-                             : place->group ? "the new configuration does not enforce this constraint"
-                                            : "haven uses fence devices and ping checks on every node");
+                audit_report(
+                        a, worst == LOSS_UNSAFE, "location", e,
+                        place->missing
+                                ? "the resource that the constraint names is not in the new configuration"
+                        : place->group ? "the new configuration does not enforce this constraint"
+                                       : "haven uses fence devices and ping checks on every node, so their "
+                                         "location cannot be restricted");
 }
 
 void audit_constraints(struct audit *a)
@@ -302,5 +307,6 @@ void audit_constraints(struct audit *a)
                 else if (element_is(e, "rsc_ticket"))
                         audit_report(
                                 a, true, "ticket constraint", e,
-                                "haven has no tickets, so the resources of this constraint can run at several sites at once");
+                                "haven does not support Pacemaker's multi-site tickets, so the resources of "
+                                "this constraint can run at several sites at once");
 }

@@ -48,8 +48,8 @@ static void audit_device(const struct audit *a, const struct directive *e, bool 
         else if (strcmp(type, "fence_scsi") == 0 || strcmp(type, "fence_mpath") == 0)
                 remark(a->im, REMARK_UNSAFE, e->at, NULL,
                        "fence device %.200s: %s protects a disk only if each node has registered its key by "
-                       "unfencing, which haven does not do; "
-                       "use a 'filesystem' section with 'guard = reservation' (see haven-filesystem(5)), or a power fence device",
+                       "unfencing, and haven does not unfence nodes; use a 'filesystem' section with 'guard "
+                       "= reservation' (see haven-filesystem(5)), or a power fence device",
                        element_get(e, "id"), type);
 }
 
@@ -82,7 +82,9 @@ static void audit_level(const struct audit *a, const struct directive *level)
                 for (char *id = strtok_r(copy, ", ", &save); id; id = strtok_r(NULL, ", ", &save))
                         if (!is_fenced(a, n, id, index))
                                 remark(a->im, REMARK_UNSAFE, level->at, NULL,
-                                       "fencing level %.10s of node %s lacks fence device %.200s in the new configuration",
+                                       "fencing level %.10s of node %s lacks fence device %.200s in the new "
+                                       "configuration; check the 'fence' sections for that node and their "
+                                       "'level' settings",
                                        index, a->p->node[n], id);
         }
 }
@@ -100,7 +102,9 @@ static void audit_on_fail(struct audit *a, const struct directive *op)
                        element_get(resource, "id"), element_get(op, "name"));
         else if (!item_has(place->group->item, "on-stop-failure", "reset"))
                 remark(a->im, REMARK_LEFT, op->at, NULL,
-                       "on-fail = fence of resource %.200s: a failed stop blocks the group instead; see 'on-stop-failure'",
+                       "on-fail = fence of resource %.200s is not imported: if the resource fails to stop, "
+                       "haven blocks the group (starts it on no other node) instead of fencing the node; the "
+                       "group's 'on-stop-failure' setting changes this behavior",
                        element_get(resource, "id"));
 }
 
@@ -127,14 +131,16 @@ static void audit_coverage(const struct audit *a)
                                "the original configuration uses fencing, but no fence device of the new configuration can fence node %s%s",
                                p->node[n],
                                p->node_count == 2 && !arbiter
-                                       ? "; add 'fence' sections for both nodes, and 'arbiter fence'"
+                                       ? "; add 'fence' sections for both nodes, and an 'arbiter fence' "
+                                         "section"
                                        : "");
                         covered = false;
                 }
         for (const struct item *g = a->im->root.first; g && covered && !arbiter; g = g->next)
                 if (is_section(g, "group") && starts_unfenced(a, g))
                         remark(a->im, REMARK_UNSAFE, p->at, NULL,
-                               "group %s can fail over before its node has been fenced; set 'exclusive = data'",
+                               "group %s can fail over before the failed node has been fenced; to make "
+                               "failover wait for fencing, set 'exclusive = data' in the group",
                                g->title);
 }
 
@@ -172,7 +178,8 @@ void audit_fencing(struct audit *a)
                         audit_level(a, e);
                 } else if (element_is(e, "fencing-level")) {
                         remark(a->im, REMARK_LEFT, e->at, NULL,
-                               "fencing topology: fencing is disabled in the original configuration");
+                               "the fencing topology is not imported, because fencing is disabled in the "
+                               "original configuration");
                 } else if (element_is(e, "op") && enabled) {
                         audit_on_fail(a, e);
                 }
@@ -188,12 +195,13 @@ void audit_fencing(struct audit *a)
                 audit_coverage(a);
                 if (p->quorum_device.file)
                         remark(a->im, REMARK_LEFT, p->quorum_device, NULL,
-                               "quorum device: haven's equivalent is 'arbiter witness'");
+                               "the quorum device is not imported; haven's equivalent is an 'arbiter "
+                               "witness' section");
                 return;
         }
         if (enabled)
                 remark(a->im, REMARK_OTHER, p->at, NULL,
-                       "the file has no fence device and does not disable fencing, so Pacemaker would start no "
-                       "resources; haven runs them without fencing");
+                       "the file has no fence device and does not disable fencing, so Pacemaker would start "
+                       "no resources; haven will run the resources without fencing");
         audit_quorum(a);
 }

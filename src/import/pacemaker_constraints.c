@@ -86,16 +86,18 @@ static const char *order_obstacle(const struct directive *e, struct side a, stru
         if (pcm_action_stops(a.qualifier) != pcm_action_stops(b.qualifier))
                 return "haven cannot order the start of one group relative to the stop of another";
         if (pcm_action_stops(a.qualifier) && pcm_is_false(element_get(e, "symmetrical")))
-                return "haven always stops groups in the reverse order of their start";
+                return "haven always stops groups in the reverse of their start order";
         return NULL;
 }
 
 static const char *colocation_obstacle(const struct directive *e, double score, struct side a, struct side b)
 {
         if (!isinf(score))
-                return "this constraint has a finite score, but haven's 'with' and 'apart' are always mandatory";
+                return "this constraint has a finite score, which makes it a preference, but haven's "
+                       "placement settings 'with' and 'apart' are always mandatory";
         if (pcm_role_is_unpromoted(a.qualifier) || pcm_role_is_unpromoted(b.qualifier))
-                return "haven cannot place a group relative to an unpromoted instance";
+                return "haven cannot place a group relative to an unpromoted instance (a replica) of a "
+                       "promotable resource";
         if (a.unit->everywhere || (score < 0 && b.unit->everywhere))
                 return "a group that runs on every node cannot be placed relative to another group";
         if (score < 0 && *element_get(e, "node-attribute"))
@@ -158,12 +160,14 @@ static void take_order(struct pcm *p, const struct directive *e, const struct di
         add_name(p, then, "after", first->title);
         if (*kind ? strcasecmp(kind, "Mandatory") != 0 : score_of(e) <= 0)
                 remark(p->im, REMARK_OTHER, e->at, then,
-                       "order %.100s is optional, but it became 'after', so group %s always waits for group %s",
+                       "order %.100s is optional, but it became the mandatory setting 'after', so group %s "
+                       "always waits for group %s to start",
                        element_get(e, "id"), then->title, first->title);
         else
                 remark(p->im, REMARK_OTHER, e->at, NULL,
-                       "mandatory orders became 'after', which controls only the order in which groups start "
-                       "and stop; unlike Pacemaker, haven does not restart the later group when the earlier group is restarted");
+                       "mandatory order constraints became 'after' settings, which control only the order in "
+                       "which groups start and stop; unlike Pacemaker, haven does not restart a group when "
+                       "the group that it starts after is restarted");
 }
 
 static void take_colocation(struct pcm *p, const struct directive *e, const struct directive *scored,

@@ -112,11 +112,14 @@ static void tell(struct pcm *p, const struct item *r, struct place at, const cha
 
         if (!f->disk)
                 remark(im, REMARK_WRITE, at, item_find(r, "disk"),
-                       "replace DISK with the backing disk of DRBD resource %.60s and set its 'device' and 'port', or repeat the import with its .res file as a further argument",
+                       "replace DISK with the backing disk of DRBD resource %.60s, and set 'device' and "
+                       "'port' in the drbd section; alternatively, repeat the import with the resource's "
+                       ".res file as an additional argument",
                        resource);
         if (f->differs)
                 remark(im, REMARK_WRITE, at, item_find(r, "disk"),
-                       "DRBD resource %.60s has a different backing disk on each node; enter a path that is the same on both, such as one in /dev/disk/by-partlabel",
+                       "DRBD resource %.60s has a different backing disk on each node; enter a path that is "
+                       "the same on both nodes, such as a link in /dev/disk/by-partlabel",
                        resource);
         if (f->meta && strcmp(f->meta, "internal") != 0)
                 remark(im, REMARK_UNSAFE, at, r,
@@ -127,8 +130,9 @@ static void tell(struct pcm *p, const struct item *r, struct place at, const cha
                        "only the first volume of DRBD resource %.60s is imported; each further volume needs a 'drbd' section in a group of its own",
                        resource);
         remark(im, REMARK_OTHER, at, r,
-               "DRBD resource %.60s: haven generates its own resource file, with handlers that call haven instead of Pacemaker; move the old file "
-               "out of /etc/drbd.d on both nodes. The data on the disk is kept",
+               "DRBD resource %.60s: haven generates its own resource file, with handlers that call haven "
+               "instead of Pacemaker; move the existing .res file out of /etc/drbd.d on both nodes. The data "
+               "on the disk is kept",
                resource);
 }
 

@@ -43,15 +43,17 @@ static const char *find_agent(struct pcm *p, const struct directive *e)
                         p, e,
                         "sbd does not work without Pacemaker; write a 'watchdog' section, and a 'fence' section with 'agent = disk'");
         else if (strcmp(type, "fence_rcd_serial") == 0)
-                pcm_explain(p, e, "fence_rcd_serial can only reset a node, and haven needs the action 'off'");
+                pcm_explain(p, e,
+                            "fence_rcd_serial can only reset a node, but haven requires a fence agent "
+                            "that can power a node off");
         else if (strncmp(type, "fence_", 6) == 0 && strcmp(type, "fence_legacy") != 0)
                 return type;
         else if (strcmp(type, "external/ipmi") == 0)
                 return "fence_ipmilan";
         else
-                pcm_explain(
-                        p, e,
-                        "it is a cluster-glue plug-in; write a 'fence' section with an agent of the package fence-agents");
+                pcm_explain(p, e,
+                            "the device uses a cluster-glue STONITH plug-in, which haven cannot run; write a "
+                            "'fence' section with an agent of the package fence-agents");
         return NULL;
 }
 
@@ -71,10 +73,10 @@ static void take_hosts(struct pcm *p, struct device *d, const char *text, bool m
                 if (n >= 0 && (!map || (plug && *plug)))
                         d->plug[n] = map ? plug : p->uname[n];
                 else
-                        remark(p->im, REMARK_LEFT, d->e->at, NULL, "host %.100s of fence device %s: %s", w,
-                               d->id,
-                               n < 0 ? "it is not a node of the cluster"
-                                     : "its entry in pcmk_host_map has no plug");
+                        remark(p->im, REMARK_LEFT, d->e->at, NULL,
+                               "host %.100s of fence device %s is not imported: %s", w, d->id,
+                               n < 0 ? "the host is not a node of the cluster"
+                                     : "the host's entry in pcmk_host_map has no plug (outlet or port)");
         }
 }
 
@@ -139,8 +141,9 @@ static bool find_targets(struct pcm *p, struct device *d, const struct pcm_unit 
                 if (u->score[n] < 0) {
                         d->plug[n] = p->uname[n];
                         remark(p->im, REMARK_OTHER, d->e->at, NULL,
-                               "fence device %s has no host list; it is assumed to fence node %s, because a "
-                               "location constraint keeps the device away from that node",
+                               "fence device %s has no host list; the importer assumes that the device "
+                               "fences node %s, because a location constraint keeps the device away from "
+                               "that node",
                                d->id, p->node[n]);
                         return true;
                 }
@@ -158,9 +161,9 @@ static void assign_levels(struct pcm *p, struct device *d, int last_level[static
                 else if (d->plug[n] && last_level[n] < LEVEL_MAX)
                         d->levels[n] = 1U << ++last_level[n];
                 if (d->plug[n] && !d->levels[n])
-                        remark(p->im, REMARK_LEFT, d->e->at, NULL, "fence device %s for node %s: %s", d->id,
-                               p->node[n],
-                               defined ? "the fencing topology of that node does not use it"
+                        remark(p->im, REMARK_LEFT, d->e->at, NULL,
+                               "fence device %s is not used for node %s: %s", d->id, p->node[n],
+                               defined ? "the fencing topology of that node does not list the device"
                                        : "the node already has nine fence devices, which is the maximum");
         }
 }
@@ -210,13 +213,15 @@ static void draft_option(struct pcm *p, struct item *f, const struct device *d, 
         if (is_listed(name, "passwd,password")) {
                 struct item *i = item_set(im, f, "password-file", "/etc/haven/%s.password", f->title);
                 remark(im, REMARK_WRITE, at, i,
-                       "the password of fence device %s was not copied; write it to %s, readable only by root",
+                       "the password of fence device %s was not copied; write the password to %s, and make "
+                       "that file readable only by root",
                        d->id, i->value->text);
                 return;
         }
         if (is_secret(name, value) && !im->to_file) {
                 remark(im, REMARK_WRITE, at, f,
-                       "parameter %.60s of fence device %s is a secret and is not printed; repeat the import with -o, which creates a file "
+                       "parameter %.60s of fence device %s is a secret and is not printed; to copy the "
+                       "secret, repeat the import with -o FILE, which writes the configuration to a file "
                        "that only its owner can read",
                        name, d->id);
                 return;
@@ -267,10 +272,11 @@ static void draft_parameter(struct pcm *p, struct item *f, const struct device *
                 remark(p->im, REMARK_LEFT, pair->at, NULL, "parameter %.60s of fence device %s: %s", name,
                        d->id,
                        strstr(name, "delay")
-                               ? "haven automatically delays fencing so that two nodes do not fence each other "
-                                 "at once; see 'delay' in a 'fence' section"
+                               ? "haven automatically delays fencing so that two nodes do not fence each "
+                                 "other at once; to change the delay, set 'delay' in the 'fence' section"
                        : action || ends_with(name, "_action")
-                               ? "haven always calls the agent with 'off' and 'status', and for a reboot with 'on'"
+                               ? "the actions cannot be changed; haven always calls the agent with the "
+                                 "actions 'off' and 'status', followed by 'on' for a reboot"
                                : "haven has no equivalent");
         else if (d->plugin)
                 draft_plugin_option(p, f, d, pair->at, name, value);
@@ -290,8 +296,9 @@ static void draft_action(struct pcm *p, struct item *f, const struct device *d, 
 
         if (off && strcmp(d->agent, "fence_kdump") != 0)
                 remark(p->im, REMARK_LEFT, d->e->at, f,
-                       "%s of fence device %s: haven does not unfence nodes. The device has 'action = off', so a fenced node keeps running "
-                       "but stays cut off; reboot the node, and then restore its access by hand",
+                       "%s of fence device %s: haven does not unfence nodes. The device has 'action = off', "
+                       "so a fenced node keeps running but stays cut off from its storage or network; after "
+                       "fencing, reboot the node, and then restore its access by hand",
                        unfences ? "provides=unfencing" : "automatic unfencing", d->id);
         for (size_t i = 0; i < COUNT(actions); i++)
                 off |= actions[i] && is_listed(actions[i], "off,poweroff");
@@ -323,7 +330,8 @@ static void draft_section(struct pcm *p, const struct device *d, const struct pc
                 }
         if (!nodes)
                 remark(im, REMARK_WRITE, d->e->at, item_add(im, f, "node", "the nodes that it fences"),
-                       "fence device %s has no host list; enter the nodes that it fences, and a 'plug' for each",
+                       "fence device %s has no host list; in its 'fence' section, list the nodes that the "
+                       "device fences in 'node', and the outlet of each node in 'plug'",
                        d->id);
         if (level > 1)
                 item_set(im, f, "level", "%d", level);
@@ -363,14 +371,18 @@ static void draft_device(struct pcm *p, const struct pcm_unit *u, const struct p
         for (int n = 0; n < p->node_count; n++)
                 usable |= u->score[n] != -INFINITY;
         if (pcm_is_false(pcm_fencing_property(p, "enabled"))) {
-                pcm_explain(p, d.e, "fencing is disabled in the original (stonith-enabled = false)");
+                pcm_explain(p, d.e,
+                            "fencing is disabled in the original configuration (stonith-enabled = "
+                            "false)");
         } else if (role && strcasecmp(role, "stopped") == 0) {
-                pcm_explain(p, d.e, "it is disabled in the original (target-role = Stopped)");
+                pcm_explain(p, d.e,
+                            "the device is disabled in the original configuration (target-role = "
+                            "Stopped)");
         } else if (!usable) {
-                pcm_explain(p, d.e, "location constraints prevent every node from using it");
+                pcm_explain(p, d.e, "location constraints prevent every node from using the device");
         } else if ((d.agent = find_agent(p, d.e))) {
                 d.plugin = strcmp(d.agent, element_get(d.e, "type")) != 0;
-                pcm_explain(p, d.e, "it is not used for any node of the cluster");
+                pcm_explain(p, d.e, "the device is not used for any node of the cluster");
                 if (!find_targets(p, &d, u))
                         draft_section(p, &d, m, 1, 0);
                 assign_levels(p, &d, last_level);
@@ -391,8 +403,8 @@ void pcm_fences(struct pcm *p)
                 return;
         if (p->node_count == 2)
                 remark(p->im, REMARK_OTHER, p->at, item_section(p->im, NULL, "arbiter", "fence"),
-                       "fencing of a two-node cluster became 'arbiter fence': when a node stops responding, all "
-                       "groups stop until it has been fenced");
+                       "fencing of a two-node cluster became 'arbiter fence': when a node stops responding, "
+                       "all groups stop until that node has been fenced");
         else if (p->node_count > 2)
                 remark(p->im, REMARK_OTHER, p->at, NULL,
                        "haven fences a failed node only if that node might still be running a group with "
@@ -400,6 +412,6 @@ void pcm_fences(struct pcm *p)
                        p->node_count % 2 ? ", except those that contain only virtual IPs"
                                          : "; with an even number of nodes, also add a witness");
         remark(p->im, REMARK_OTHER, p->at, NULL,
-               "Pacemaker fences a node on which a resource fails to stop; haven blocks the group instead, "
-               "unless the group has 'on-stop-failure = reset'");
+               "Pacemaker fences a node on which a resource fails to stop; haven instead blocks the group "
+               "(starts it on no other node), unless the group has 'on-stop-failure = reset'");
 }

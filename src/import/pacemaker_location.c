@@ -22,7 +22,8 @@ static void apply(struct pcm *p, const struct directive *e, struct pcm_unit *u, 
 
         if (u->promoted && score == -INFINITY && pcm_role_is_promoted(role))
                 remark(p->im, REMARK_OTHER, e->at, NULL,
-                       "location %.100s bans only the promoted role, but haven runs no unpromoted instance of %s on the banned nodes either",
+                       "location %.100s bans only the promoted role, but haven excludes %s from the banned "
+                       "nodes entirely, including its unpromoted instances",
                        element_get(e, "id"), u->id);
         add_score(u, node, score);
         u->placed[node] = true;
@@ -36,7 +37,9 @@ static void take_rules(struct pcm *p, const struct directive *e, struct pcm_unit
                         if (matches < 0)
                                 pcm_explain(
                                         p, e,
-                                        "only rules on the node name are supported; use the 'nodes' list of the group, or a check of the node");
+                                        "the importer supports only rules that test the node name; restrict "
+                                        "the group with its 'nodes' setting, or add a check to the node "
+                                        "section");
                         else if (matches)
                                 apply(p, e, u, n, rule);
                 }
@@ -48,11 +51,14 @@ static void take_location(struct pcm *p, const struct directive *e)
         const char *node = element_get(e, "node");
 
         if (strncmp(element_get(e, "id"), "cli-", 4) == 0)
-                pcm_explain(p, e, "it was left behind by a manual move or ban; use 'haven move' instead");
+                pcm_explain(p, e,
+                            "the constraint was left behind by a manual move or ban in Pacemaker; to "
+                            "move a group, use 'haven move' instead");
         else if (!u)
                 pcm_explain(
                         p, e,
-                        "it does not name a single known resource; patterns, sets and tags are not supported");
+                        "the constraint does not name exactly one known resource; patterns, sets and tags "
+                        "are not supported");
         else if (!*node)
                 take_rules(p, e, u);
         else if (pcm_find_node(p, node) < 0)

@@ -120,16 +120,20 @@ static const char *property_advice(const struct pcm *p, const char *name, const 
         if (strcmp(name, "no-quorum-policy") == 0)
                 return strcmp(value, "stop") == 0 || (strcmp(value, "ignore") == 0 && p->node_count <= 2)
                                ? NULL
-                               : "haven stops the groups on nodes that have lost quorum";
+                               : "haven always stops the groups on nodes that have lost quorum";
         if (strcmp(name, "have-watchdog") == 0)
                 return pcm_is_true(value) ? "sbd does not work without Pacemaker; add a 'watchdog' section"
                                           : NULL;
         if (strcmp(name, "maintenance-mode") == 0)
-                return pcm_is_true(value) ? "run 'haven maintenance on' instead" : NULL;
+                return pcm_is_true(value)
+                               ? "maintenance mode is not a setting in haven; run 'haven maintenance "
+                                 "on' instead"
+                               : NULL;
         if (strcmp(name, "default-action-timeout") == 0)
                 return "set 'start-timeout' and 'stop-timeout' in each resource instead";
         if (is_listed(name, "migration-threshold failure-timeout"))
-                return "this is not a cluster property; set 'restart' and 'forgive' in each group instead";
+                return "this is not a cluster property; in each group, set 'restart' (local restarts before "
+                       "a failover) and 'forgive' (time until a failure is cleared) instead";
         return "haven has no equivalent";
 }
 
@@ -140,17 +144,22 @@ static const char *clone_advice(const struct pcm *p, const struct pcm_unit *u, c
         int count = 0;
 
         if (is_listed(name, "master-max promoted-max master-node-max promoted-node-max"))
-                return atoi(value) == 1 ? NULL : "haven promotes exactly one instance";
+                return atoi(value) == 1 ? NULL
+                                        : "haven promotes exactly one instance of a promotable resource";
         if (strcmp(name, "clone-node-max") == 0)
-                return atoi(value) == 1 ? NULL : "haven runs one instance on each node";
+                return atoi(value) == 1 ? NULL
+                                        : "haven runs exactly one instance of a cloned resource on each node";
         if (strcmp(name, "globally-unique") == 0)
-                return pcm_is_true(value) ? "all instances of a resource are identical in haven" : NULL;
+                return pcm_is_true(value) ? "haven does not support unique clones; all instances of a cloned "
+                                            "resource are identical"
+                                          : NULL;
         for (const struct item_value *v = nodes ? nodes->value : NULL; v; v = v->next)
                 count++;
         if (atoi(value) >= (nodes ? count : p->node_count) ||
             (u && !u->everywhere && !u->promoted && atoi(value) == 1))
                 return NULL;
-        return "haven runs an instance on every node of the group; remove nodes from its 'nodes' list to run fewer";
+        return "haven runs an instance on every node of the group; to run fewer instances, remove nodes from "
+               "the group's 'nodes' setting";
 }
 
 static const char *meta_advice(const struct pcm *p, const struct directive *resource, const char *name,
@@ -175,12 +184,17 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
                 if (strcasecmp(value, "stopped") == 0)
                         return arena_format(
                                 &p->im->arena,
-                                "haven starts every group; run 'haven stop %s' after the first start", group);
-                return pcm_role_is_unpromoted(value) ? "haven always promotes one instance" : NULL;
+                                "haven starts every group in its configuration; to keep this group stopped, "
+                                "run 'haven stop %s' after haven has started",
+                                group);
+                return pcm_role_is_unpromoted(value)
+                               ? "haven always promotes one instance of a promotable resource"
+                               : NULL;
         }
         if (is_listed(name, "is-managed is_managed maintenance"))
                 return (name[0] == 'm' ? pcm_is_true(value) : pcm_is_false(value))
-                               ? "haven manages every resource; 'haven maintenance on' suspends resource management for the whole cluster"
+                               ? "haven cannot leave a single resource unmanaged; 'haven maintenance on' "
+                                 "suspends resource management for the whole cluster"
                                : NULL;
         if (is_listed(name, "allow-migrate allow_migrate"))
                 return pcm_is_true(value)
@@ -189,7 +203,8 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
         if (strcmp(name, "requires") == 0)
                 return strcmp(value, "unfencing") == 0
                                ? "haven does not unfence nodes"
-                               : "use 'exclusive' to choose whether a group waits for fencing";
+                               : "use the 'exclusive' setting of a group to choose whether its failover "
+                                 "waits for fencing";
         return "haven has no equivalent";
 }
 
@@ -212,18 +227,22 @@ static void report_pair(struct pcm *p, const struct directive *pair)
         } else if (element_is(owner, "node")) {
                 of = arena_format(&p->im->arena, " of node %.100s", element_get(owner, "uname"));
                 if (element_is(set, "instance_attributes"))
-                        advice = strcmp(name, "standby") != 0 ? "haven has no node attributes"
-                                 : pcm_is_false(value)        ? NULL
-                                                              : "run 'haven standby NODE' instead";
+                        advice =
+                                strcmp(name, "standby") != 0 ? "haven has no node attributes"
+                                : pcm_is_false(value)
+                                        ? NULL
+                                        : "standby is not a setting in haven; run 'haven standby NODE' instead";
         } else {
                 of = arena_format(&p->im->arena, " of resource %.100s", element_get(owner, "id"));
                 if (element_is(set, "utilization"))
-                        advice = "use 'load' in a group and 'capacity' in a node instead";
+                        advice = "to limit how many groups run on a node, set 'load' in each group section "
+                                 "and 'capacity' in each node section instead";
                 else if (element_is(set, "meta_attributes") || pcm_is_legacy_meta(name))
                         advice = meta_advice(p, owner, name, value);
                 else if (element_is_set(owner)) /* the value may be a secret */
                         remark(p->im, REMARK_LEFT, pair->at, NULL,
-                               "parameter %.60s%s: the member resources do not inherit the parameter; set it in each resource",
+                               "parameter %.60s%s: in haven, the resources of a group or clone do not "
+                               "inherit parameters; set the parameter in each resource",
                                name, of);
         }
         if (advice)

@@ -19,8 +19,9 @@ static void report_parameters(struct pcm *p, const struct item *r, struct direct
                                 k++;
                         if (*name && !*k && !pcm_is_legacy_meta(name))
                                 remark(p->im, REMARK_LEFT, pair->at, r,
-                                       "parameter %.60s of resource %.100s: haven's '%s' has no such setting; "
-                                       "if you need it, use ocf { agent = heartbeat:%s } instead",
+                                       "parameter %.60s of resource %.100s: haven's '%s' resource has no "
+                                       "such setting; if you need the parameter, use ocf { agent = "
+                                       "heartbeat:%s } instead",
                                        name, element_get(e, "id"), r->word, element_get(e, "type"));
                 }
 }
@@ -69,9 +70,9 @@ static void draft_on_fail(struct pcm *p, struct item *group, const struct direct
                 pcm_group_set(p, group, "on-stop-failure", "reset", false);
         else
                 remark(p->im, REMARK_LEFT, op->at, NULL,
-                       "on-fail = %.30s of resource %.100s: haven restarts a failed resource (see 'restart') "
-                       "and then fails the group over; "
-                       "'on-stop-failure' sets the action after a failed stop",
+                       "on-fail = %.30s of resource %.100s is not imported. haven restarts a failed resource "
+                       "as often as the group's 'restart' setting allows, and then fails the group over. The "
+                       "group's 'on-stop-failure' setting selects the action after a failed stop",
                        action, element_get(e, "id"));
 }
 
@@ -93,7 +94,8 @@ static void draft_operations(struct pcm *p, struct item *r, struct directive *e,
                            *interval = pcm_time(p->im, element_get(op, "interval"));
                 if (pcm_is_false(element_get(op, "enabled"))) {
                         remark(p->im, REMARK_LEFT, op->at, r,
-                               "enabled = false of operation %.30s of resource %.100s: operations cannot be disabled in haven",
+                               "enabled = false of operation %.30s of resource %.100s is not imported, "
+                               "because operations cannot be disabled in haven",
                                name, element_get(e, "id"));
                         continue;
                 }
@@ -179,7 +181,7 @@ static void draft_resource(struct pcm *p, const struct pcm_unit *u, struct direc
         static const char *const addresses[] = {"IPaddr", "IPaddr2", "IPv6addr"};
 
         if (*element_get(e, "template")) {
-                pcm_explain(p, e, "it is based on template %.100s, and templates are not supported",
+                pcm_explain(p, e, "the resource is based on template %.100s, and templates are not supported",
                             element_get(e, "template"));
                 return;
         }

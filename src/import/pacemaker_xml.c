@@ -91,7 +91,8 @@ static void on_doctype(void *user, const char *name, const char *system, const c
 {
         struct xml *x = user;
 
-        x->why = "the file has a DOCTYPE declaration, which is not allowed in a CIB";
+        x->why = "the file has a DOCTYPE declaration, which is not allowed in a Pacemaker CIB; import the "
+                 "output of 'cibadmin -Q' instead";
         x->expat->stop(x->parser, XML_FALSE);
 }
 

@@ -41,7 +41,8 @@ static char *to_utf8(struct import *im, const char *path, char *text)
         if (!first)
                 return text;
         remark(im, REMARK_OTHER, (struct place){path, line_of(text, first)}, NULL,
-               "the file is not valid UTF-8 and was read as Latin-1");
+               "the file is not valid UTF-8 and was read as Latin-1; check any non-ASCII characters in the "
+               "new configuration");
         char *result = arena_new(&im->arena, strlen(text) + strange + 1), *to = result;
         for (char *c = text; *c; c += n ? n : 1) {
                 n = character_read(c, &code);

@@ -84,7 +84,7 @@ def test_heartbeat_on_three_nodes(tmp_path):
     (tmp_path / "ha.cf").write_text("node a-x b-x c-x\nping 10.9.0.254\nrespawn hacluster /usr/lib/heartbeat/ipfail\n", encoding="utf-8")
     (tmp_path / "haresources").write_text("a-x 10.9.0.120/24\n", encoding="utf-8")
     text, report = imported(tmp_path, "heartbeat", tmp_path)
-    assert "arbiter" not in text and text.count("check icmp") == 3 and "a majority of 3 nodes decides" in report
+    assert "arbiter" not in text and text.count("check icmp") == 3 and "a cluster of 3 nodes decides by majority" in report
 
 
 def test_a_sync_group_goes_back_as_one(tmp_path):
@@ -99,7 +99,8 @@ def test_a_sync_group_goes_back_as_one(tmp_path):
     instances = instance % ("one", 1, 111, "") + instance % ("two", 2, 112, "nopreempt")
     conf.write_text("vrrp_sync_group both { group { one two } }\n" + instances, encoding="utf-8")
     text, report = imported(tmp_path, "keepalived", "web1=%s" % conf)
-    assert "failback" not in text and "nopreempt of instance two only" in report and "unknown keyword" not in report
+    assert "failback" not in text and "nopreempt setting of instance two is not imported" in report
+    assert "does not know this keyword" not in report
 
 
 def test_mon(tmp_path):
@@ -232,7 +233,7 @@ def test_a_file_that_another_includes_is_read_or_missed(tmp_path):
     path = tmp_path / "k.conf"
     path.write_text("include conf.d/*.conf\n", encoding="utf-8")
     done = haven("import", "keepalived", "a=%s" % path)
-    assert "k.conf: add a group: the file has no vrrp_instance" in done.stderr
+    assert "k.conf: add a group to the new configuration: nothing was imported, because the file has no vrrp_instance" in done.stderr
     assert done.stderr.index("Not imported") < done.stderr.index("k.conf:1: include"), "an empty directory is as it was"
     (tmp_path / "conf.d" / "a.conf").write_text("vrrp_instance V {\n virtual_ipaddress { 10.0.0.1/24 }\n}\n", encoding="utf-8")
     assert "address 10.0.0.1/24" in haven("import", "keepalived", "a=%s" % path).stdout
@@ -245,7 +246,7 @@ def test_a_file_that_another_includes_is_read_or_missed(tmp_path):
 @pytest.mark.parametrize("word", ["web1=", "=/dev/null"])
 def test_a_word_without_a_node_or_a_file_is_refused(word):
     done = haven("import", "keepalived", word)
-    assert done.returncode == 1 and done.stderr.startswith("haven: %s: expected NODE=FILE" % word)
+    assert done.returncode == 1 and done.stderr.startswith("haven: %s: this argument does not have the form NODE=FILE" % word)
 
 
 def test_a_file_that_is_there_is_never_written_over(tmp_path):

@@ -142,7 +142,7 @@ def test_disabled_fencing_stays_disabled(crm, text):
 @pytest.mark.parametrize("stop", ["meta target-role=Stopped", "\nclone all old meta target-role=Stopped"])
 def test_a_stopped_fence_device_is_left_out(crm, stop):
     done = crm(PAIR + VIP + FENCE % "" + FENCE.replace("power", "old") % stop)
-    assert list(sections(done, "fence")) == ["power"] and "fence device old: it is disabled" in done.stderr
+    assert list(sections(done, "fence")) == ["power"] and "fence device old: the device is disabled" in done.stderr
 
 
 @pytest.mark.parametrize("topology, expected", [
