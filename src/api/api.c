@@ -51,14 +51,14 @@ static json_t *wrapped(const char *key, json_t *value)
         return json;
 }
 
-/* Leaves the unused groups untouched: they are still zero, and occupy no memory. */
+/* Leaves the unused groups and the problems untouched, so that they occupy no memory. */
 static void clear_view(struct view *v)
 {
         size_t used = offsetof(struct view, group) + (size_t)v->group_count * sizeof(v->group[0]);
         size_t rest = offsetof(struct view, group) + sizeof(v->group);
 
         memset(v, 0, used);
-        memset((char *)v + rest, 0, sizeof(*v) - rest);
+        memset((char *)v + rest, 0, offsetof(struct view, problem) - rest);
 }
 
 static json_t *present_view(struct api *api)

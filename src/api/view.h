@@ -6,6 +6,7 @@
 #include "base/instant.h"
 #include "base/protection.h"
 #include "config/config.h"
+#include "problem/problem.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -161,6 +162,7 @@ struct view_unavailable {
 };
 
 #define VIEW_UNAVAILABLE_MAX 16
+#define VIEW_PROBLEMS_MAX    256
 
 #define VIEW_SPLIT_WARNING "split brain is possible: a network partition can start a group on both sides"
 
@@ -206,6 +208,10 @@ struct view {
         struct view_refusal refusal[VIEW_REFUSALS_MAX];
         int unavailable_count;
         struct view_unavailable unavailable[VIEW_UNAVAILABLE_MAX];
+        char health[12]; /* ok warning critical unknown; "" from a release without a list of problems */
+        int problem_count, problems_omitted;
+        struct problem
+                problem[VIEW_PROBLEMS_MAX]; /* confirmed ones first, by severity; must be the last member */
 };
 
 /* NULL: there is none of that name. */

@@ -1,5 +1,6 @@
 #include "api/view_json.h"
 
+#include "api/view_problems.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -220,6 +221,7 @@ json_t *view_to_json(const struct view *v)
         assert(json && quorum && gate && maintenance);
         set_text(json, "cluster", v->cluster);
         set_text(json, "self", v->self);
+        view_problems_to_json(v, json);
         set_text(json, "leader", v->leader);
         set(json, "term", json_integer(v->term));
         set_text(json, "document", v->document);
@@ -505,6 +507,7 @@ int view_from_json(const json_t *json, struct view *v)
         GET_STRING(gate, "state", v->gate);
         GET_STRING(gate, "text", v->gate_text);
         read_unavailable(json, v);
+        view_problems_from_json(json, v);
         v->maintenance = get_bool(maintenance, "on");
         GET_STRING(maintenance, "text", v->maintenance_text);
         GET_STRING(maintenance, "who", v->maintenance_who);

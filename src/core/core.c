@@ -5,6 +5,7 @@
 #include "base/privilege.h"
 #include "base/text.h"
 #include "core/held.h"
+#include "core/problems.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -293,6 +294,8 @@ static int open_rooms(struct core *core)
                 core_copies_recall(core);
         if (!error)
                 error = engine_new(&setup, &core->engine);
+        if (!error)
+                error = core_problems_open(core);
         core_page_open(core);
         return error;
 }
@@ -370,6 +373,7 @@ static void close_rooms(struct core *core, int status)
         core_locks_close(core);
         core_reload_close(core);
         core_door_close(core);
+        core_problems_close(core);
         fencer_free(core->fencer);
         if (core->engine)
                 engine_free(core->engine);

@@ -68,6 +68,7 @@ struct core {
         char data_secret[KEY_FOR_DATA];  /* by which they know each other */
         struct watching *watching;
         struct gather *gather;
+        struct problems *problems;
         struct drill *drill;          /* NULL: none is under way */
         struct cluster_promise found; /* what the core before this one had left running */
         bool looked;                  /* `found` is filled */

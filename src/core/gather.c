@@ -12,6 +12,7 @@
 #include "api/view_json.h"
 #include "base/bytes.h"
 #include "base/text.h"
+#include "core/problems.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -24,7 +25,7 @@
 #define LOOK_MS    50
 #define PATIENCE   span_s(2) /* without a word from a node; at least, and 20 heartbeats */
 
-enum { POST_ASK = 1, POST_ANSWER };
+enum { POST_ASK = 1, POST_ANSWER, POST_PROBLEMS };
 
 /* What one node has answered. */
 struct heard {
@@ -328,6 +329,12 @@ static bool answer(struct gather *g, int node, struct writer *w)
         return true;
 }
 
+static bool report_problems(struct core *core, int node, struct writer *w)
+{
+        put_u8(w, POST_PROBLEMS);
+        return core_problems_write(core, node, w);
+}
+
 size_t core_post(void *user, int node, uint8_t *bytes, size_t size)
 {
         struct core *core = user;
@@ -336,8 +343,8 @@ size_t core_post(void *user, int node, uint8_t *bytes, size_t size)
         size_t n = 0;
 
         /* each in its turn, so that none waits for the end of another */
-        for (int i = 0; i < 3 && n == 0; i++) {
-                enum { BOARD, QUESTION, ANSWER } turn = g->turn[node]++ % 3;
+        for (int i = 0; i < 4 && n == 0; i++) {
+                enum { BOARD, QUESTION, ANSWER, PROBLEMS } turn = g->turn[node]++ % 4;
 
                 if (turn == BOARD) {
                         n = core_watch_post(core, node, bytes, size);
@@ -345,7 +352,10 @@ size_t core_post(void *user, int node, uint8_t *bytes, size_t size)
                 }
                 writer_init(&w, bytes, size);
                 put_u64(&w, 0);
-                if ((turn == QUESTION ? ask(g, node, &w) : answer(g, node, &w)) && !w.failed)
+                bool written = turn == QUESTION ? ask(g, node, &w)
+                               : turn == ANSWER ? answer(g, node, &w)
+                                                : report_problems(core, node, &w);
+                if (written && !w.failed)
                         n = (size_t)(w.at - bytes);
         }
         return n;
@@ -364,6 +374,7 @@ void core_post_heard(void *user, int node, const uint8_t *bytes, size_t n)
         switch (get_u8(&r)) {
         case POST_ASK: take_question(core, node, &r); break;
         case POST_ANSWER: take_answer(core, node, &r); break;
+        case POST_PROBLEMS: core_problems_read(core, node, &r); break;
         default: break; /* of a later release */
         }
 }

@@ -6,6 +6,7 @@
 #include "config/difference.h"
 #include "core/fresh.h"
 #include "core/held.h"
+#include "core/problems.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -151,6 +152,7 @@ struct config *core_put_in_place(struct core *core, struct config *fresh, const 
         core_door_reload(core);
         core_checks_reload(core, old);
         core_health_open(core, old);
+        core_problems_recheck(core);
         if (core_watch_reload(core) < 0)
                 abort(); /* out of memory: the next core reads the new file from the start */
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_TIME});

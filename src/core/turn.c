@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "core/problems.h"
 #include "resource/cgroup.h"
 
 #include <assert.h>
@@ -250,6 +251,7 @@ void core_event(struct core *core, const struct cluster_event *event)
                 core_since_turn(core);
                 fence_turn(core);
                 core_takeovers_turn(core);
+                core_problems_turn(core);
                 core_view_turn(core);
                 core_drill_turn(core);
         }

@@ -5,6 +5,7 @@
 #include "base/revision.h"
 #include "base/text.h"
 #include "core/held.h"
+#include "core/problems.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -394,6 +395,7 @@ void core_view(void *user, struct view *v)
         v->term = cluster_term(core->brain);
         snprintf(v->document, sizeof(v->document), "%u.%u.%u", d->version.term, d->version.author,
                  d->version.n);
+        core_problems_view(core, v);
         view_quorum(core, now, v);
         view_timing(core, v);
         view_speed(core, &v->speed);

@@ -403,6 +403,15 @@ bool engine_lacks_files(const struct engine *e, int group)
         return false;
 }
 
+void engine_problems(struct engine *e, const struct problem_sink *to)
+{
+        for (size_t g = 0; g < e->group_count; g++) {
+                const struct config_group *group = &e->world.setup.config->group[g];
+                if (memchr(group->node, e->world.setup.self, group->node_count))
+                        group_run_problems(e->group[g], to);
+        }
+}
+
 struct address *engine_address(const struct engine *e, int group, size_t i)
 {
         const struct group_run *g = group_at(e, group);

@@ -16,6 +16,7 @@
 struct engine;
 struct director;
 struct copy_view;
+struct problem_sink;
 struct cluster_copies; /* cluster/cluster.h */
 
 struct engine_epoch {
@@ -150,6 +151,8 @@ bool engine_withdraw(struct engine *e, void (*on_ended)(void *user), void *user)
 void engine_announce(struct engine *e, int group);
 /* Whether a tree of files, or one of ldirectord's, is what keeps this node from serving the group. */
 bool engine_lacks_files(const struct engine *e, int group);
+/* Raises the problems of all resources that can run on this node. */
+void engine_problems(struct engine *e, const struct problem_sink *to);
 /* A new generation of the configuration (reload). Groups absent from it must have been stopped; groups that
  * are equal go on untouched; resources that differ are stopped and started where the group runs, after those of the
  * reload before. 0, or a negative errno: only some have it, and only another engine helps. */

@@ -4,6 +4,7 @@
  * group_each.c   what all its resources are told alike, and what is asked of it
  * group_life.c   creating and freeing it
  * group_probe.c  instances that were started outside of haven, and the end of maintenance
+ * group_problems.c its entries in the cluster's list of problems
  * group_reload.c another generation of its configuration takes the place of this one
  */
 #pragma once

@@ -50,6 +50,7 @@ enum resource_event {
 
 struct resource;
 struct bus;
+struct problem_sink;
 
 /* What all resources of an engine share. */
 struct resource_world {
@@ -113,6 +114,10 @@ struct kind {
         /* The state as people see it where it differs from resource_state_name(); may be NULL, return NULL.
          */
         const char *(*shown)(const struct resource *r);
+        /* Raises the problems that the resource has on this node now, and starts its readiness checks when they are due
+         * (problem/readiness.h). Called at least once a second on every node of the group, in any state. Must not block,
+         * and must not call resource_say(). May be NULL. */
+        void (*readiness)(struct resource *r, const struct problem_sink *to);
 };
 
 struct resource {

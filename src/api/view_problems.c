@@ -1,0 +1,71 @@
+/* Converts the list of problems to and from JSON. */
+#include "api/view_problems.h"
+
+#include "api/view_json.h"
+#include "base/text.h"
+
+#include <assert.h>
+
+static json_t *problem_to_json(const struct problem *p)
+{
+        json_t *json = json_pack("{s:o, s:s, s:o, s:o, s:o, s:I, s:o, s:o}", "code", text_to_json(p->code),
+                                 "severity", problem_severity_name(p->severity), "object",
+                                 text_to_json(p->object), "group", text_to_json(p->group), "node",
+                                 text_to_json(p->node), "since_us", (json_int_t)p->since_us, "cause",
+                                 text_to_json(p->cause), "remedy", text_to_json(p->remedy));
+
+        assert(json);
+        return json;
+}
+
+void view_problems_to_json(const struct view *v, json_t *json)
+{
+        if (!v->health[0])
+                return;
+        json_t *confirmed = json_array(), *unconfirmed = json_array();
+        assert(confirmed && unconfirmed);
+        for (int i = 0; i < v->problem_count; i++)
+                json_array_append_new(v->problem[i].confirmed ? confirmed : unconfirmed,
+                                      problem_to_json(&v->problem[i]));
+        json_object_set_new(json, "health", json_string(v->health));
+        json_object_set_new(json, "problems", confirmed);
+        json_object_set_new(json, "unconfirmed", unconfirmed);
+        json_object_set_new(json, "problems_omitted", json_integer(v->problems_omitted));
+}
+
+static const char *string_of(const json_t *object, const char *key)
+{
+        const char *value = json_string_value(json_object_get(object, key));
+
+        return value ? value : "";
+}
+
+static void read_problems(const json_t *array, bool confirmed, struct view *v)
+{
+        for (size_t i = 0; i < json_array_size(array); i++) {
+                const json_t *json = json_array_get(array, i);
+                if (v->problem_count == VIEW_PROBLEMS_MAX) {
+                        v->problems_omitted++;
+                        continue;
+                }
+                struct problem *p = &v->problem[v->problem_count++];
+                *p = (struct problem){.severity = problem_severity_of(string_of(json, "severity")),
+                                      .confirmed = confirmed,
+                                      .since_us = json_integer_value(json_object_get(json, "since_us"))};
+                text_copy(p->code, sizeof(p->code), string_of(json, "code"));
+                text_copy(p->object, sizeof(p->object), string_of(json, "object"));
+                text_copy(p->group, sizeof(p->group), string_of(json, "group"));
+                text_copy(p->node, sizeof(p->node), string_of(json, "node"));
+                text_copy(p->cause, sizeof(p->cause), string_of(json, "cause"));
+                text_copy(p->remedy, sizeof(p->remedy), string_of(json, "remedy"));
+        }
+}
+
+void view_problems_from_json(const json_t *json, struct view *v)
+{
+        text_copy(v->health, sizeof(v->health), string_of(json, "health"));
+        v->problem_count = 0;
+        v->problems_omitted = (int)json_integer_value(json_object_get(json, "problems_omitted"));
+        read_problems(json_object_get(json, "problems"), true, v);
+        read_problems(json_object_get(json, "unconfirmed"), false, v);
+}

@@ -1,0 +1,199 @@
+/* Collects the problems of this node, exchanges them with the other nodes, and merges all reports into one list. */
+#include "core/problems.h"
+
+#include "base/log.h"
+#include "base/text.h"
+#include "problem/exchange.h"
+#include "problem/table.h"
+
+#include <errno.h>
+#include <sodium.h>
+#include <stdlib.h>
+
+#define COLLECT_EVERY  span_s(1)
+#define REPORT_MAX_AGE span_s(20) /* and at least 20 heartbeats */
+
+_Static_assert(NODES_MAX <= PROBLEM_PEERS_MAX && NAME_SIZE <= PROBLEM_NAME_SIZE,
+               "a problem can name every node");
+
+struct problems {
+        struct problem_table *table;
+        struct problem_exchange *exchange;
+        struct problem_list own, cluster;
+        struct incarnation incarnation[NODES_MAX]; /* of each node, when its report was last examined */
+        instant due;
+        uint32_t recheck;
+        bool incomplete; /* memory ran out in the last collection */
+};
+
+static const struct problem_type report_missing = {
+        .code = "report-missing",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 15,
+        .unknown = true,
+        .remedy =
+                "upgrade haven on that node, or repair its network links; a serial link does not carry problem reports",
+};
+
+int core_problems_open(struct core *core)
+{
+        struct problems *p = calloc(1, sizeof(*p));
+
+        if (!p)
+                return -ENOMEM;
+        core->problems = p;
+        p->table = problem_table_new();
+        p->exchange = problem_exchange_new(randombytes_random());
+        return p->table && p->exchange ? 0 : -ENOMEM;
+}
+
+void core_problems_close(struct core *core)
+{
+        struct problems *p = core->problems;
+
+        if (!p)
+                return;
+        core->problems = NULL;
+        problem_table_free(p->table);
+        problem_exchange_free(p->exchange);
+        problem_list_free(&p->own);
+        problem_list_free(&p->cluster);
+        free(p);
+}
+
+static bool is_online_peer(const struct core *core, int node, instant now)
+{
+        char text[NOTE_TEXT];
+
+        return node != core->self && core->config->node[node].name[0] &&
+               cluster_node(core->brain, (uint8_t)node, now, text, sizeof(text)) != NODE_OFFLINE;
+}
+
+static const struct problem_list *report_of(const struct core *core, int node, instant now)
+{
+        span max_age = span_max(REPORT_MAX_AGE, span_times(cluster_timing(core->brain).heartbeat, 20));
+
+        if (node == core->self)
+                return &core->problems->own;
+        return problem_exchange_report(core->problems->exchange, node, now, max_age);
+}
+
+/* A report describes one run of haven-core on a node that is online. Any other report is discarded. */
+static void examine_reports(struct core *core, const struct problem_sink *to)
+{
+        struct problems *p = core->problems;
+
+        for (int i = 0; i < (int)core->config->node_count; i++) {
+                struct incarnation now = cluster_incarnation(core->brain, (uint8_t)i),
+                                   before = p->incarnation[i];
+                bool online = is_online_peer(core, i, to->now);
+                char object[PROBLEM_OBJECT_SIZE];
+
+                p->incarnation[i] = online ? now : (struct incarnation){0};
+                if (!online || (before.boot && (before.boot != now.boot || before.core != now.core)))
+                        problem_exchange_forget(p->exchange, i);
+                if (!online || report_of(core, i, to->now))
+                        continue;
+                struct problem_sink about = *to;
+                about.node = core->config->node[i].name;
+                about.object = object;
+                text_format(object, sizeof(object), "node %s", about.node);
+                problem_raise(&about, &report_missing,
+                              "%s is online but has not reported the results of its readiness checks",
+                              about.node);
+        }
+}
+
+static void ask_sources(struct core *core, const struct problem_sink *to)
+{
+        engine_problems(core->engine, to);
+}
+
+static int merge_reports(struct core *core, instant now)
+{
+        struct problems *p = core->problems;
+        int error = 0;
+
+        p->cluster.count = 0;
+        for (int i = 0; !error && i < (int)core->config->node_count; i++) {
+                const struct problem_list *report = report_of(core, i, now);
+                if (report)
+                        error = problem_list_merge(&p->cluster, report, core->config->node[i].name);
+        }
+        problem_list_rank(&p->cluster);
+        return error;
+}
+
+static void collect(struct core *core)
+{
+        struct problems *p = core->problems;
+        char object[PROBLEM_OBJECT_SIZE];
+        const struct problem_sink to = {.table = p->table,
+                                        .group = "",
+                                        .object = object,
+                                        .node = core->config->node[core->self].name,
+                                        .now = instant_now(),
+                                        .wall_us = wall_now_us(),
+                                        .recheck = p->recheck};
+
+        p->due = INSTANT_NEVER; /* a probe may complete at once and cause a turn */
+        text_format(object, sizeof(object), "node %s", to.node);
+        examine_reports(core, &to);
+        ask_sources(core, &to);
+        bool failed = problem_table_finish(&to, &p->own) < 0 ||
+                      problem_exchange_publish(p->exchange, &p->own, to.now) < 0 ||
+                      merge_reports(core, to.now) < 0;
+        if (failed && !p->incomplete)
+                log_error("the list of problems is incomplete: out of memory");
+        p->incomplete = failed;
+        p->due = instant_add(to.now, COLLECT_EVERY);
+}
+
+void core_problems_turn(struct core *core)
+{
+        if (core->problems && instant_reached(instant_now(), core->problems->due))
+                collect(core);
+}
+
+void core_problems_recheck(struct core *core)
+{
+        core->problems->recheck++;
+}
+
+const struct problem_list *core_problems(const struct core *core)
+{
+        return &core->problems->cluster;
+}
+
+static const char *health_of(const struct problems *p)
+{
+        if (p->cluster.count == 0)
+                return p->incomplete ? "unknown" : "ok";
+        if (!p->cluster.item[0].confirmed)
+                return "unknown";
+        return p->cluster.item[0].severity == SEVERITY_SERVICE_DOWN ? "critical" : "warning";
+}
+
+void core_problems_view(struct core *core, struct view *v)
+{
+        const struct problem_list *list = core_problems(core);
+
+        if (!core->exiting && !core->turning && core->problems->due.us != INSTANT_NEVER.us)
+                collect(core);
+        text_copy(v->health, sizeof(v->health), health_of(core->problems));
+        v->problem_count = list->count < VIEW_PROBLEMS_MAX ? (int)list->count : VIEW_PROBLEMS_MAX;
+        v->problems_omitted = (int)list->count - v->problem_count;
+        for (int i = 0; i < v->problem_count; i++)
+                v->problem[i] = list->item[i];
+}
+
+bool core_problems_write(struct core *core, int node, struct writer *w)
+{
+        return core->problems && problem_exchange_write(core->problems->exchange, node, instant_now(), w);
+}
+
+void core_problems_read(struct core *core, int node, struct reader *r)
+{
+        if (core->problems && problem_exchange_read(core->problems->exchange, node, instant_now(), r))
+                core->problems->due = INSTANT_LONG_AGO;
+}

@@ -1,0 +1,46 @@
+/* Names and order of problems. */
+#include "problem/problem.h"
+
+#include "base/text.h"
+
+#include <stdarg.h>
+#include <string.h>
+
+static const char *const severity_names[] = {[SEVERITY_WARNING] = "warning",
+                                             [SEVERITY_REDUNDANCY_LOST] = "redundancy-lost",
+                                             [SEVERITY_SERVICE_DOWN] = "service-down"};
+
+const char *problem_severity_name(enum problem_severity severity)
+{
+        return severity_names[severity];
+}
+
+enum problem_severity problem_severity_of(const char *name)
+{
+        for (size_t i = 0; i < COUNT(severity_names); i++)
+                if (strcmp(name, severity_names[i]) == 0)
+                        return (enum problem_severity)i;
+        return SEVERITY_SERVICE_DOWN;
+}
+
+int problem_compare(const struct problem *a, const struct problem *b)
+{
+        int order = strcmp(a->group, b->group);
+
+        if (order == 0)
+                order = strcmp(a->object, b->object);
+        if (order == 0)
+                order = strcmp(a->node, b->node);
+        return order == 0 ? strcmp(a->code, b->code) : order;
+}
+
+void problem_set_remedy(struct problem *p, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(p->remedy, sizeof(p->remedy), format, args);
+        va_end(args);
+        text_cut(p->remedy);
+        text_clean(p->remedy);
+}

@@ -1,0 +1,70 @@
+/* problem.h - conditions that need an administrator's attention, and how a module reports them.
+ *
+ * About once a second, haven-core asks every source for the conditions that hold at that moment. A source calls
+ * problem_raise() for each one. A condition that is no longer raised has ended, so no source ever clears a problem.
+ * The module is pure: time comes from the caller. docs/problems.md describes every code. */
+#pragma once
+
+#include "base/instant.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define PROBLEM_CODE_SIZE   48
+#define PROBLEM_NAME_SIZE   32
+#define PROBLEM_OBJECT_SIZE 128
+#define PROBLEM_TEXT_SIZE   256
+
+/* The values are sent to other nodes. */
+enum problem_severity { SEVERITY_WARNING, SEVERITY_REDUNDANCY_LOST, SEVERITY_SERVICE_DOWN };
+
+/* A kind of problem. Define it as a constant in the file that raises it. A released code keeps its meaning. */
+struct problem_type {
+        const char *code;
+        enum problem_severity severity;
+        int delay_s; /* the problem is unconfirmed until the condition has lasted this long */
+        /* The node cannot be expected to start the group, or any group if the problem names none. */
+        bool disqualifies;
+        bool unknown; /* the condition is a lack of information, and the cluster must not count as healthy meanwhile */
+        const char *remedy;
+};
+
+/* The code, group, object and node together identify a problem. */
+struct problem {
+        char code[PROBLEM_CODE_SIZE];
+        char group[PROBLEM_NAME_SIZE];    /* "" if the problem does not belong to one group */
+        char object[PROBLEM_OBJECT_SIZE]; /* a type and a name: "group web", "service nginx", "fence ipmi1" */
+        char node[PROBLEM_NAME_SIZE];     /* the affected node; "" for the whole cluster */
+        enum problem_severity severity;
+        bool confirmed;
+        bool disqualifies;
+        int64_t since_us; /* when the condition was first observed, UTC */
+        char cause[PROBLEM_TEXT_SIZE];
+        char remedy[PROBLEM_TEXT_SIZE];
+};
+
+/* Receives problems and names their subject. To report on another subject, copy the struct and change the copy. */
+struct problem_sink {
+        struct problem_table *table;
+        const char *group;
+        const char *object;
+        const char *node;
+        instant now;
+        int64_t wall_us;
+        uint32_t recheck; /* changes when all readiness checks are to be repeated at once */
+};
+
+/* Reports a condition that holds now; `format` gives the cause. If a problem is raised twice in one pass, the first cause
+ * is kept. The result is never NULL and is valid until the next call. The caller may change its severity, `confirmed`
+ * and `disqualifies`. */
+struct problem *problem_raise(const struct problem_sink *to, const struct problem_type *type,
+                              const char *format, ...) __attribute__((format(printf, 3, 4)));
+/* Replaces the remedy of the problem's type with a more specific one. */
+void problem_set_remedy(struct problem *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Orders problems by identity; 0 means that both are the same problem. */
+int problem_compare(const struct problem *a, const struct problem *b);
+/* "warning", "redundancy-lost" or "service-down". */
+const char *problem_severity_name(enum problem_severity severity);
+/* A name that this release does not know counts as the highest severity. */
+enum problem_severity problem_severity_of(const char *name);

@@ -1,0 +1,90 @@
+/* When a readiness check runs, and when its result counts. */
+#include "problem/readiness.h"
+
+#include "base/text.h"
+
+#include <stdarg.h>
+
+#define FAILURES_TO_CONFIRM 2
+#define CONFIRM_AFTER       span_s(2)
+#define DEFAULT_RETRY       span_s(5)
+#define OVERDUE_AFTER       span_s(10) /* a probe that runs longer no longer supports the previous result */
+#define UNKNOWN_AFTER       span_s(30) /* and after this long, its lack of a result is a problem */
+
+static const struct problem_type readiness_unknown = {
+        .code = "readiness-unknown",
+        .severity = SEVERITY_WARNING,
+        .unknown = true,
+        .remedy = "look for a hung disk, device or program on that node",
+};
+
+static span pause_of(const struct readiness *c)
+{
+        if (c->failures == 0)
+                return c->interval;
+        if (c->failures < FAILURES_TO_CONFIRM)
+                return CONFIRM_AFTER;
+        return c->retry.us ? c->retry : DEFAULT_RETRY;
+}
+
+bool readiness_due(struct readiness *c, const struct problem_sink *to)
+{
+        if (c->running || (c->has_result && c->recheck == to->recheck &&
+                           !instant_reached(to->now, instant_add(c->answered, pause_of(c)))))
+                return false;
+        c->running = true;
+        c->started = to->now;
+        c->recheck = to->recheck;
+        return true;
+}
+
+static void record(struct readiness *c, instant now, unsigned failures)
+{
+        c->running = false;
+        c->has_result = true;
+        c->answered = now;
+        c->failures = failures;
+}
+
+void readiness_passed(struct readiness *c, instant now)
+{
+        record(c, now, 0);
+}
+
+void readiness_failed(struct readiness *c, instant now, const struct problem_type *type, const char *format,
+                      ...)
+{
+        va_list args;
+
+        record(c, now, c->failures < FAILURES_TO_CONFIRM ? c->failures + 1 : c->failures);
+        c->type = type;
+        va_start(args, format);
+        vsnprintf(c->cause, sizeof(c->cause), format, args);
+        va_end(args);
+        text_cut(c->cause);
+}
+
+void readiness_reset(struct readiness *c)
+{
+        *c = (struct readiness){.what = c->what, .interval = c->interval, .retry = c->retry};
+}
+
+struct problem *readiness_report(const struct readiness *c, const struct problem_sink *to)
+{
+        /* An owner that skips a probe which is due lets the result age, like a probe that hangs. */
+        instant expected = c->running      ? c->started
+                           : c->has_result ? instant_add(c->answered, pause_of(c))
+                                           : to->now;
+        bool hangs = instant_reached(to->now, instant_add(expected, UNKNOWN_AFTER));
+
+        if (c->failures > 0 && (c->failures >= FAILURES_TO_CONFIRM || !hangs)) {
+                struct problem *p = problem_raise(to, c->type, "%s", c->cause);
+                p->confirmed &= c->failures >= FAILURES_TO_CONFIRM;
+                return p;
+        }
+        if (!c->has_result || instant_reached(to->now, instant_add(expected, OVERDUE_AFTER)))
+                problem_raise(to, &readiness_unknown, "the readiness check of %s has %s", c->what,
+                              hangs ? "returned no result for more than 30 s" : "not returned a result yet")
+                        ->confirmed = hangs;
+        return NULL;
+}

@@ -1,0 +1,24 @@
+/* Asks the resources of a group for their problems on this node. */
+#include "resource/group_inside.h"
+
+#include "base/text.h"
+#include "problem/problem.h"
+
+static void resource_problems(struct resource *r, const struct problem_sink *to)
+{
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink about = *to;
+
+        if (!r->kind->readiness)
+                return;
+        text_format(object, sizeof(object), "%s %s", resource_kind_name(r->config.kind), r->config.name);
+        about.group = r->group;
+        about.object = object;
+        r->kind->readiness(r, &about);
+}
+
+void group_run_problems(struct group_run *g, const struct problem_sink *to)
+{
+        for (size_t i = 0; i < g->count; i++)
+                resource_problems(g->resource[i], to);
+}
