@@ -89,6 +89,17 @@ struct view_eligibility {
         char code[VIEW_CODE];
 };
 
+/* Whether a group would continue if its active node failed now. */
+struct view_survival {
+        enum {
+                SURVIVES_UNKNOWN,
+                SURVIVES_YES,
+                SURVIVES_NO
+        } answer;                     /* unknown also if the group is not running */
+        char node[NAME_SIZE];         /* the node that would take over, or "" */
+        char text[PROBLEM_TEXT_SIZE]; /* why the answer is not yes, or "" */
+};
+
 struct view_group {
         char name[NAME_SIZE];
         char state[16]; /* started starting stopping stopped failed blocked */
@@ -102,6 +113,7 @@ struct view_group {
         char failure[352];    /* the cause on this node, if it is among them; or "" */
         int eligibility_count;
         struct view_eligibility eligibility[NODES_MAX];
+        struct view_survival survival;
         struct view_drill drill;
         struct view_takeovers takeovers; /* not read back from JSON */
         bool everywhere;                 /* it has no owner, but places */
