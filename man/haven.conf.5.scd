@@ -476,6 +476,12 @@ address for each interface.
 	Other hosts on the same network, such as the router. After the virtual IP has moved, haven probes these hosts to verify that they send
 	its traffic to the new node. At most 8 addresses. Default: none.
 
+*probe* = *yes*|*no*
+	Whether a node checks by ARP or neighbor solicitation that no other host answers for the virtual IP before it takes over from a failed
+	node. While another host answers, the node does not add the address. Set this to *no* where the network itself answers for every
+	address, as some cloud networks and ARP proxies do; otherwise a switchover works there, but a failover does not. Without the probe, haven
+	does not notice a host that uses the address by mistake. Default: *yes*.
+
 *label* = _NAME_
 	For IPv4, the label that *ip address* shows after the interface name, as in eth0:web. The interface name and the label together are
 	limited to 15 characters. If you change the label, the change takes effect the next time the virtual IP is started on a node.

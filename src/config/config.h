@@ -138,6 +138,7 @@ struct config_resource {
         char device[16]; /* empty: found by the prefix */
         struct ip verify[TARGETS_MAX];
         size_t verify_count;
+        bool skip_probe;                /* probe = no: do not check for a duplicate address */
         char label[16];                 /* IPv4: what stands behind "eth0:"; empty: none */
         struct route route[ROUTES_MAX]; /* ways that go with it, and have it for their source */
         size_t route_count;

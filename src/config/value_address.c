@@ -93,3 +93,22 @@ static void table_put(const struct word *w, const struct target *from, struct te
 }
 
 const struct value_type type_table = {"a routing table", table_set, table_put};
+
+static int probe_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        bool *skip = FIELD(bool, w, to);
+        int error = type_bool.set(w, to, text, why, size);
+
+        if (!error)
+                *skip = !*skip;
+        return error;
+}
+
+/* The default is not printed, so that the canonical text of a file without the setting stays the same in all releases. */
+static void probe_put(const struct word *w, const struct target *from, struct texts *to)
+{
+        if (*FIELD(bool, w, from))
+                texts_add(to, "no");
+}
+
+const struct value_type type_probe = {"yes or no", probe_set, probe_put};

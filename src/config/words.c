@@ -224,6 +224,8 @@ static const struct word words[] = {
         {"address", "verify", &type_ips, .list = true, .offset = RESOURCE(verify),
          .count_offset = RESOURCE(verify_count), .most = TARGETS_MAX,
          .help = "hosts used to verify that the network has learned of a move"},
+        {"address", "probe", &type_probe, .offset = RESOURCE(skip_probe), .fallback = "", .at_first = "",
+         .help = "whether to check that no other host uses the address before a failover"},
         {"address", "label", &type_label, .offset = RESOURCE(label), .most = 16, .fallback = "",
          .at_first = "", .help = "IPv4 address label, appended to the interface name"},
         {"address", "route", &type_routes, .list = true, .offset = RESOURCE(route),

@@ -76,12 +76,13 @@ static void done(struct resource *r)
 
 static void start(struct resource *r)
 {
-        address_take(of(r)->address, r->probe, r->world->lease_end);
+        address_take(of(r)->address, r->probe && !r->config.skip_probe, r->world->lease_end);
 }
 
 static void prepare(struct resource *r)
 {
-        address_ask(of(r)->address);
+        if (!r->config.skip_probe)
+                address_ask(of(r)->address);
 }
 
 static void stop(struct resource *r)
@@ -127,6 +128,7 @@ static int renew(struct resource *r, const struct config_resource *config)
         memcpy(r->config.route, config->route, sizeof(r->config.route));
         r->config.route_count = config->route_count;
         r->config.table = config->table;
+        r->config.skip_probe = config->skip_probe;
         address_set_routes(of(r)->address, &routes);
         return 0;
 }
