@@ -137,7 +137,7 @@ you must stop and start havend on the node instead.
 Unlike *haven restart*, *systemctl restart havend* stops havend completely before starting it again, so the node's groups move to other
 nodes. For this reason, the haven packages run *haven restart* when they are upgraded.
 
-# THE LEASE GATE
+# THE LEASE FILTER
 
 A node is allowed to use its virtual IPs only while it has a lease from the cluster. With the default timing, the lease is valid for less
 than half a second, and the cluster renews it continuously. If the lease expires, havend removes the virtual IPs and stops the node's other
@@ -228,7 +228,7 @@ capability fail.
 :  The OOM killer may choose the supervisor.
 |  CAP_BPF with CAP_PERFMON, or CAP_SYS_ADMIN
 :  the line *gate*
-:  There is no eBPF lease filter; see THE LEASE GATE. With *gate = require*, no virtual IP starts.
+:  There is no eBPF lease filter; see THE LEASE FILTER. With *gate = require*, no virtual IP starts.
 |  CAP_SYS_ADMIN
 :  pid-namespace
 :  A *process* resource has no PID namespace. If its *haven-guard* is killed, the command ends, but its children might keep running.

@@ -73,9 +73,9 @@ static const struct word words[] = {
          .fallback = "10s", .help = "how long a starting node waits for the others"},
         {"cluster", "port", &type_port, .offset = CONFIG(port), .fallback = "694", .help = "UDP port"},
         {"cluster", "gate", &type_choice, .choices = gate_wishes, .offset = CONFIG(gate), .fallback = "try",
-         .help = "whether the lease gate blocks virtual IPs when the lease expires"},
+         .help = "whether the lease filter blocks virtual IPs when the lease expires"},
         {"cluster", "ungated-wait", &type_span, .offset = CONFIG(ungated_wait), .most = 60 * SECOND,
-         .fallback = "0s", .help = "extra failover delay if nodes may lack the lease gate"},
+         .fallback = "0s", .help = "extra failover delay if nodes may lack the lease filter"},
 
         {"cluster", "multicast-group", &type_ips, .list = true, .offset = CONFIG(multicast_group),
          .count_offset = CONFIG(multicast_group_count), .most = 2, .fallback = "<239.255.6.94 and ff12::694>",
