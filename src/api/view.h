@@ -80,7 +80,8 @@ struct view_copy {
         uint64_t position;      /* grows with each write; 0: not known */
         int64_t behind;         /* the one that leads, in the group's copies_unit; -1: not known */
         int64_t behind_seconds; /* -1: not known; the owner knows it */
-        char text[512];         /* what its database says, on its own node; or "" */
+        int64_t lag_us; /* how old the data read from a replica can be; -1: unknown, or not this node */
+        char text[512]; /* what its database says, on its own node; or "" */
 };
 
 /* Whether a node can run a group. */

@@ -115,6 +115,7 @@ static void write_copies(json_t *group, const struct view_group *g)
                 set(copy, "behind", json_integer(c->behind));
                 set_text(copy, "unit", g->copies_unit);
                 set(copy, "behind_seconds", json_integer(c->behind_seconds));
+                set(copy, "lag_us", json_integer(c->lag_us));
                 set_text(copy, "text", c->text);
         }
 }
@@ -394,6 +395,7 @@ static void read_copies(const json_t *group, struct view_group *g)
                 c->position = (uint64_t)get_integer(copy, "position", 0);
                 c->behind = get_integer(copy, "behind", -1);
                 c->behind_seconds = get_integer(copy, "behind_seconds", -1);
+                c->lag_us = get_integer(copy, "lag_us", -1);
         }
 }
 

@@ -184,6 +184,17 @@ static void view_distance(const struct core *core, int group, int node, uint64_t
         c->behind_seconds = told ? (int64_t)own->is.follower[node].behind_seconds : -1;
 }
 
+/* An upper bound on the age of the data on this node's replica, or -1. The bound grows while haven-data is silent. */
+static int64_t local_lag_us(const struct config_group *g, const struct copy_view *own, bool synchronous)
+{
+        if (!own || !own->heard || own->is.role != DATA_ROLE_FOLLOWER)
+                return -1;
+        span age = span_between(own->heard_at, instant_now());
+        if (config_copy(g)->kind == RESOURCE_DRBD) /* applies each write before it confirms the write */
+                return synchronous ? age.us : -1;
+        return own->is.lag == DATA_LAG_UNKNOWN ? -1 : span_add(span_ms(own->is.lag), age).us;
+}
+
 void core_copies_view(const struct core *core, int group, struct view_group *v)
 {
         const struct config_group *g = &core->config->group[group];
@@ -200,6 +211,7 @@ void core_copies_view(const struct core *core, int group, struct view_group *v)
                 text_copy(c->role, sizeof(c->role), role_on(core, group, g->node[i]));
                 c->counts = current >> g->node[i] & 1;
                 c->position = cluster_copy_on(core->brain, (uint8_t)group, g->node[i]).position;
+                c->lag_us = g->node[i] == core->self ? local_lag_us(g, own, c->counts) : -1;
                 if (strcmp(c->role, "leads") == 0)
                         most = c->position;
                 if (g->node[i] == core->self && own && own->heard)

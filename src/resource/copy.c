@@ -279,6 +279,7 @@ static void on_is(void *user, const struct data_is *is)
         struct database *c = user;
 
         c->view.heard = true;
+        c->view.heard_at = instant_now();
         c->view.revision = revision_of(c, is->order);
         c->view.is = *is;
         judge(c);
