@@ -54,6 +54,21 @@ The conditions above apply only to watched services. Events that concern the clu
 occur. Their notification types are *down*, *up*, *moved*, *split*, *blocked*, *fenced* and *quorum*. An escalation alert (an alert with the
 *unacknowledged* setting) does not report node and group events.
 
+# PROBLEMS
+
+An alert with *on = {problem, resolved}* reports the list that *haven health* prints (see *haven*(8)). The list includes failed readiness
+checks, such as a fence device that rejects its password, which no other notification type reports. It also includes most failures that the
+other types report, so an alert that combines both receives two notifications for such a failure.
+
+A *problem* notification is sent once for the whole cluster when a problem is confirmed, and again if the problem becomes more severe. A
+restart of havend or a change of the leader does not repeat it. The text begins with the problem's code and severity, and includes the remedy
+if the text then has at most 255 bytes. The subject is the watch or the group that the problem belongs to, or else the affected node.
+
+A *resolved* notification is sent when the problem has been absent from the list for 5 seconds, or for 40 seconds if it was a warning. It is
+postponed while the affected node is offline or its readiness checks have no result, because the problem might still exist.
+
+Like node and group events, problems are not affected by the settings *period*, *after* and *every*, and escalation alerts do not report them.
+
 # BATCHING AND RATE LIMITS
 
 One mail or webhook request contains all notifications that arrive within the batching window (the *gather* setting). If a network switch
@@ -61,8 +76,8 @@ fails and many hosts become unreachable, you therefore receive one message, even
 batch: an alert program is called once for each notification, and the system log receives one entry for each notification.
 
 When an alert has sent as many messages as its rate limit (the *most* setting) allows, further notifications wait and are then combined into
-one message. Informational notifications (*up*, *moved* and *acknowledged*) can use at most three quarters of the messages that the limit
-allows. The remaining quarter is reserved for failures, which are also sent first. As a result, the many notifications at the startup of a
+one message. Informational notifications (*up*, *moved*, *acknowledged* and *resolved*) can use at most three quarters of the messages
+that the limit allows. The remaining quarter is reserved for failures, which are also sent first. As a result, the many notifications at the startup of a
 large cluster cannot delay the report of a later failure.
 
 # DELIVERY, RETRIES AND FAILOVER
@@ -184,8 +199,10 @@ notifications, and delivery is retried until it succeeds; see *DELIVERY, RETRIES
 	- *quorum*: quorum was lost.
 	- *acknowledged*: an operator has acknowledged a failure.
 	- *unknown*: a watched service cannot be checked.
+	- *problem*: an entry of the cluster's list of problems was confirmed; see *PROBLEMS*.
+	- *resolved*: that problem has cleared.
 
-	Default: all types.
+	Default: all types except *problem* and *resolved*.
 
 *for* = _LIST_
 	Restricts the alert to notifications about the listed subjects. Each entry names a watch, a watched service (_WATCH_:_SERVICE_), a group

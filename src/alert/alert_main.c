@@ -214,8 +214,8 @@ static const char *member(const json_t *object, const char *name)
 static int log_one(const struct message *m, const json_t *one)
 {
         const char *alert = member(one, "alert");
-        bool good =
-                strcmp(alert, "up") == 0 || strcmp(alert, "moved") == 0 || strcmp(alert, "acknowledged") == 0;
+        bool good = strcmp(alert, "up") == 0 || strcmp(alert, "moved") == 0 ||
+                    strcmp(alert, "acknowledged") == 0 || strcmp(alert, "resolved") == 0;
         const char *fields[] = {"HAVEN_CLUSTER",
                                 text_of(m, "cluster"),
                                 "HAVEN_ALERT",

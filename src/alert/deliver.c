@@ -161,7 +161,8 @@ static int make_mon(const struct delivery_setup *s, struct call *c, char **ret_h
         const struct notice *n = s->notice;
         bool down = n->on == ALERT_DOWN || n->on == ALERT_FAILING || n->on == ALERT_FLAPPING ||
                     n->on == ALERT_ACKNOWLEDGED || n->on == ALERT_UNKNOWN || n->on == ALERT_BLOCKED ||
-                    n->on == ALERT_QUORUM;
+                    n->on == ALERT_QUORUM || n->on == ALERT_PROBLEM;
+        bool up = n->on == ALERT_UP || n->on == ALERT_RESOLVED;
         struct notice_parts parts;
         char text[NOTICE_TEXT + 160];
         notice_split(n, &parts);
@@ -176,16 +177,13 @@ static int make_mon(const struct delivery_setup *s, struct call *c, char **ret_h
                                                              *ret_hosts, "-t", c->when, NULL};
              *word != NULL; word++)
                 add_argument(c, *word);
-        if (n->on == ALERT_UP)
+        if (up)
                 add_argument(c, "-u");
         if (n->on == ALERT_ACKNOWLEDGED)
                 add_argument(c, "-a");
         for (char **word = s->alert->argv + 1; *word != NULL; word++)
                 add_argument(c, *word);
-        add_variable(c, "MON_ALERTTYPE",
-                     n->on == ALERT_UP             ? "up"
-                     : n->on == ALERT_ACKNOWLEDGED ? "ack"
-                                                   : "failure");
+        add_variable(c, "MON_ALERTTYPE", up ? "up" : n->on == ALERT_ACKNOWLEDGED ? "ack" : "failure");
         add_variable(c, "MON_GROUP", c->group);
         add_variable(c, "MON_SERVICE", c->service);
         add_variable(c, "MON_DESCRIPTION", "");

@@ -6,7 +6,8 @@
 
 bool notice_is_news(const struct notice *n)
 {
-        return n->on == ALERT_UP || n->on == ALERT_MOVED || n->on == ALERT_ACKNOWLEDGED;
+        return n->on == ALERT_UP || n->on == ALERT_MOVED || n->on == ALERT_ACKNOWLEDGED ||
+               n->on == ALERT_RESOLVED;
 }
 
 bool notice_matters_less(const struct notice *n, const struct notice *than)

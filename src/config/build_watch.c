@@ -301,7 +301,7 @@ void build_alert(struct tree *t, const struct entry *e, struct config *c)
         a->place = e->place;
         set_words(t, e, "alert", e->title, &to);
         if (!entry_find(e, "on"))
-                a->on = (1U << ALERT_EVENTS) - 1;
+                a->on = ALERT_DEFAULT;
         for (size_t i = 0; a->name[0] && i < c->alert_count; i++)
                 if (strcmp(c->alert[i].name, a->name) == 0)
                         tree_mistake(t, e->place,

@@ -311,8 +311,12 @@ enum alert_on {
         ALERT_QUORUM = 1U << 8,       /* the quorum was lost */
         ALERT_ACKNOWLEDGED = 1U << 9, /* somebody takes care of it */
         ALERT_UNKNOWN = 1U << 10,     /* nobody can look at it any more */
+        ALERT_PROBLEM = 1U << 11,     /* an entry of the list of problems was confirmed */
+        ALERT_RESOLVED = 1U << 12,    /* that entry has cleared */
 };
-#define ALERT_EVENTS 11
+#define ALERT_EVENTS 13
+/* Most problems are also reported by one of the other types, so the list is not part of the default. */
+#define ALERT_DEFAULT (ALERT_PROBLEM - 1U)
 
 enum mail_tls { MAIL_TLS_TRY, MAIL_TLS_REQUIRE, MAIL_TLS_OFF };
 

@@ -15,12 +15,12 @@ static uint64_t fnv64(uint64_t hash, const char *text, size_t n)
         return hash;
 }
 
-/* Whether the value is the row's default. That of a list of all choices is "{a, b}". */
+/* Whether the value is the row's default. That of the alert types is "{a, b}", with those of ALERT_DEFAULT. */
 static bool is_default(const struct word *w, const char *value, size_t n)
 {
-        if (strcmp(w->fallback, "<all>") != 0)
+        if (w->choices != alert_events)
                 return strlen(w->fallback) == n && memcmp(w->fallback, value, n) == 0;
-        for (size_t i = 0; w->choices[i]; i++) {
+        for (size_t i = 0; ALERT_DEFAULT & 1U << i; i++) {
                 size_t length = strlen(w->choices[i]);
                 value += i ? 2 : 1; /* "{" or ", " */
                 if (strncmp(value, w->choices[i], length) != 0)

@@ -22,8 +22,9 @@ const char *const disk_guards[] = {"cluster", "reservation", "lease", NULL};
 const char *const nfs_squashes[] = {"root", "all", "none", NULL};
 const char *const exclusive_kinds[] = {"address", "data", NULL};
 const char *const gate_wishes[] = {"try", "require", "off", NULL};
-const char *const alert_events[] = {"down",     "up",     "moved",  "split",        "blocked", "failing",
-                                    "flapping", "fenced", "quorum", "acknowledged", "unknown", NULL};
+const char *const alert_events[] = {"down",    "up",       "moved",    "split",  "blocked",
+                                    "failing", "flapping", "fenced",   "quorum", "acknowledged",
+                                    "unknown", "problem",  "resolved", NULL};
 const char *const mail_tls[] = {"try", "require", "off", NULL};
 static const char *const webhook_styles[] = {"haven",   "slack",       "mattermost", "teams",
                                              "discord", "google-chat", NULL};
@@ -515,7 +516,7 @@ static const struct word words[] = {
         {"alert", "name", &type_name, .offset = ALERT(name), .most = NAME_SIZE, .fallback = "<its type>",
          .help = "unique name of the alert"},
         {"alert", "on", &type_events, .list = true, .offset = ALERT(on), .choices = alert_events,
-         .fallback = "<all>", .help = "events to report",
+         .fallback = "<all except problem and resolved>", .help = "events to report",
          .at_first = "{down, up, moved, split, blocked, failing, flapping, fenced, quorum, acknowledged}"},
         {"alert", "for", &type_texts, .list = true, .offset = ALERT(about), .most = 128,
          .help = "watches, services, groups and nodes to report on"},

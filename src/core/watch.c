@@ -280,6 +280,7 @@ static void on_board(void *user, const struct board_record *r)
         case BOARD_PLACE:
         case BOARD_REASON:
         case BOARD_DRILL: break;
+        case BOARD_PROBLEM:
         case BOARD_NOTE: return; /* nobody is told of these */
         }
         soon(w);
@@ -339,6 +340,8 @@ static void on_notice(void *user, const struct watch_notice *n)
         case ALERT_SPLIT:
         case ALERT_BLOCKED:
         case ALERT_FENCED:
+        case ALERT_PROBLEM:
+        case ALERT_RESOLVED:
         case ALERT_QUORUM: text_copy(text, sizeof(text), t->text); break;
         }
         desk_take(w->desk, n->alert, n->on, "watch", watched_name(w->watches, t, name), text, n->id);
@@ -659,6 +662,7 @@ void core_watch_close(struct core *core)
         keeper_free(w->keeper);
         watches_free(w->watches);
         board_free(w->board);
+        problem_list_free(&w->absent);
         free(w->id);
         free(w->key);
         w->handles = 2;

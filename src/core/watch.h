@@ -5,6 +5,7 @@
 #include "alert/desk.h"
 #include "core/core.h"
 #include "core/keeper.h"
+#include "problem/list.h"
 #include "watch/board.h"
 #include "watch/watch.h"
 
@@ -33,6 +34,8 @@ struct watching {
         instant leader_seen;
         instant marks_counted; /* when what is left of silences was written last, here */
         int64_t wall_at_zero_us; /* what the clock on the wall said when instants began, if it is right now; 0: not asked */
+        struct problem_list
+                absent; /* announced problems that have left the list; since_us is the instant of that */
 };
 
 struct watch_time watching_time(void);
@@ -45,6 +48,8 @@ void watching_note_told(struct watching *w, const struct watch_check_id *k,
                         const struct check_result *result);
 void watching_remember(struct watching *w, const struct watch_check_id *k);
 void watching_forget_strangers(struct watching *w);
+/* watch_problems.c: once a second. Records events and queues alerts for the changes in the list of problems. */
+void watching_announce_problems(struct watching *w, enum desk_role role);
 
 /* A watch as its runner has said. False: nobody has. */
 struct watch_summary {

@@ -44,3 +44,22 @@ void problem_set_remedy(struct problem *p, const char *format, ...)
         text_cut(p->remedy);
         text_clean(p->remedy);
 }
+
+/* Whether the object is "TYPE NAME". */
+static bool object_is(const struct problem *p, const char *type, const char *name)
+{
+        size_t n = strlen(type);
+
+        return strncmp(p->object, type, n) == 0 && p->object[n] == ' ' &&
+               strcmp(p->object + n + 1, name) == 0;
+}
+
+const char *problem_place(const struct problem *p, char text[static PROBLEM_PLACE_SIZE])
+{
+        const char *group = object_is(p, "group", p->group) ? "" : p->group;
+        const char *node = object_is(p, "node", p->node) ? "" : p->node;
+
+        text_format(text, PROBLEM_PLACE_SIZE, "%s%s%s%s%s", p->object, group[0] ? " of group " : "", group,
+                    node[0] ? " on " : "", node);
+        return text;
+}

@@ -64,6 +64,10 @@ void problem_set_remedy(struct problem *p, const char *format, ...) __attribute_
 
 /* Orders problems by identity; 0 means that both are the same problem. */
 int problem_compare(const struct problem *a, const struct problem *b);
+/* The object with its group and node, as far as the object does not name them: "service nginx of group web on beta". Returns
+ * `text`. */
+#define PROBLEM_PLACE_SIZE (PROBLEM_OBJECT_SIZE + 2 * PROBLEM_NAME_SIZE + 16)
+const char *problem_place(const struct problem *p, char text[static PROBLEM_PLACE_SIZE]);
 /* "warning", "redundancy-lost" or "service-down". */
 const char *problem_severity_name(enum problem_severity severity);
 /* A name that this release does not know counts as the highest severity. */

@@ -31,6 +31,7 @@ enum board_kind {
         BOARD_REASON,     /* why maintenance is on */
         BOARD_DRILL,      /* the last failover on purpose of a group */
         BOARD_NOTE,       /* what the copies of a promotable agent know of each other */
+        BOARD_PROBLEM,    /* a problem that has been announced and has not cleared */
 };
 
 struct board_record {
