@@ -106,6 +106,8 @@ static void examine_reports(struct core *core, const struct problem_sink *to)
 
 static void ask_sources(struct core *core, const struct problem_sink *to)
 {
+        core_node_problems(core, to);
+        core_group_problems(core, to);
         engine_problems(core->engine, to);
 }
 

@@ -1,0 +1,297 @@
+/* Problems of the groups: their state in the cluster, and their resources and health checks on this node. */
+#include "core/problems.h"
+
+#include "base/text.h"
+#include "cluster/placement.h"
+#include "resource/copy.h"
+
+#include <string.h>
+
+static const struct problem_type group_failed = {
+        .code = "group-failed",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .remedy = "fix the cause, then run 'haven clear GROUP'",
+};
+
+static const struct problem_type group_blocked = {
+        .code = "group-blocked",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .delay_s = 15,
+        .remedy = "see 'haven explain GROUP'",
+};
+
+static const struct problem_type group_not_running = {
+        .code = "group-not-running",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .delay_s = 15,
+        .remedy = "see 'haven explain GROUP'",
+};
+
+static const struct problem_type failure_recorded = {
+        .code = "failure-recorded",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy = "fix the cause, then run 'haven clear GROUP'",
+};
+
+static const struct problem_type group_check_down = {
+        .code = "group-check-down",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .delay_s = 3,
+        .remedy = "repair the service that the check tests; 'haven events' shows what haven has tried",
+};
+
+static const struct problem_type resource_failed = {
+        .code = "resource-failed",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .delay_s = 10,
+        .remedy = "repair the resource on that node; 'haven events' shows what haven has tried",
+};
+
+static const struct problem_type resource_outside_haven = {
+        .code = "resource-outside-haven",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 10,
+        .remedy = "stop the resource on that node, and disable whatever starts it outside haven",
+};
+
+static const struct problem_type replica_not_synchronous = {
+        .code = "replica-not-synchronous",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 30,
+        .remedy = "wait until the replica has caught up, or repair what 'haven status' on that node reports",
+};
+
+static enum node_state node_state(const struct core *core, uint8_t node, instant now)
+{
+        struct state_reason reason;
+
+        return cluster_node_status(core->brain, node, now, &reason);
+}
+
+/* The time that the configuration allows for stopping and starting the group and the groups that it depends on. */
+static span transition_limit(const struct core *core, int group)
+{
+        uint64_t groups = core->settings->group[group].after | 1ULL << group;
+        int64_t us = 0;
+
+        for (; groups; groups &= groups - 1) {
+                const struct config_group *g = &core->config->group[__builtin_ctzll(groups)];
+                for (size_t i = 0; i < g->resource_count; i++)
+                        us += g->resource[i].start_timeout.us + g->resource[i].stop_timeout.us;
+        }
+        return span_us(us);
+}
+
+/* Whether the state normally ends without an administrator. */
+static bool is_transition(enum group_state state, enum code code)
+{
+        switch (code) {
+        case CODE_NONE: return state != GROUP_BLOCKED;
+        case CODE_OWNER_UNREACHABLE:
+        case CODE_WAITING_FOR_CAPACITY:
+        case CODE_WAITING_FOR_DEPENDENCY:
+        case CODE_WAITING_FOR_DATA_REPORT:
+        case CODE_ENTERING_EVERYWHERE: return true;
+        default: return false;
+        }
+}
+
+static struct problem *raise_state(const struct core *core, int group, enum group_state state,
+                                   const struct state_reason *reason, const struct problem_sink *to)
+{
+        bool failed = state == GROUP_FAILED && reason->code == CODE_MARKED_FAILED;
+        bool transition = is_transition(state, reason->code);
+        const struct problem_type *type = failed                                  ? &group_failed
+                                          : state == GROUP_BLOCKED && !transition ? &group_blocked
+                                                                                  : &group_not_running;
+        struct problem *p =
+                problem_raise(to, type, "%s %s %s%s%s%s%s", to->group, state == GROUP_FAILED ? "has" : "is",
+                              group_state_name(state), to->node[0] ? " on " : "", to->node,
+                              reason->text[0] ? ": " : "", reason->text);
+
+        if (failed)
+                problem_set_remedy(p, "fix the cause, then run 'haven clear %s'", to->group);
+        else
+                problem_set_remedy(p, "see 'haven explain %s' and 'haven events --all %s'", to->group,
+                                   to->group);
+        if (transition && to->wall_us - p->since_us < transition_limit(core, group).us)
+                p->confirmed = false;
+        return p;
+}
+
+/* Raises a problem for each node that should run the group and does not. A failure record is a problem of its own. */
+static void examine_everywhere(const struct core *core, int group, const struct state_reason *overall,
+                               const struct problem_sink *to)
+{
+        const struct config_group *g = &core->config->group[group];
+        struct problem_sink about = *to;
+        bool runs = false, expected = false, failed = false;
+
+        for (size_t i = 0; i < g->node_count; i++)
+                runs |= cluster_group_on(core->brain, (uint8_t)group, g->node[i], to->now) == GROUP_STARTED;
+        for (size_t i = 0; i < g->node_count; i++) {
+                enum group_state state = cluster_group_on(core->brain, (uint8_t)group, g->node[i], to->now);
+                struct state_reason reason = {0};
+                if (state == GROUP_STARTED || node_state(core, g->node[i], to->now) != NODE_ONLINE)
+                        continue;
+                failed |= state == GROUP_FAILED;
+                if (state == GROUP_FAILED)
+                        continue;
+                expected = true;
+                if (overall->code != CODE_NONE && overall->code != CODE_MARKED_FAILED)
+                        reason = *overall;
+                about.node = core->config->node[g->node[i]].name;
+                raise_state(core, group, state, &reason, &about)->severity =
+                        runs ? SEVERITY_REDUNDANCY_LOST : SEVERITY_SERVICE_DOWN;
+        }
+        if (runs || expected)
+                return;
+        if (failed)
+                raise_state(core, group, GROUP_FAILED,
+                            &(struct state_reason){CODE_MARKED_FAILED, "it runs on no node"}, to);
+        else
+                raise_state(core, group, GROUP_STOPPED,
+                            &(struct state_reason){CODE_NO_ELIGIBLE_NODE, "none of its nodes can run it"},
+                            to);
+}
+
+static void examine_failure_records(const struct core *core, int group, uint64_t failed,
+                                    const struct problem_sink *to)
+{
+        const struct config_group *g = &core->config->group[group];
+        struct problem_sink about = *to;
+
+        for (size_t i = 0; i < g->node_count; i++) {
+                if (!(failed & 1ULL << g->node[i]))
+                        continue;
+                const char *why =
+                        g->node[i] == core->self ? cluster_failure(core->brain, (uint8_t)group) : "";
+                about.node = core->config->node[g->node[i]].name;
+                struct problem *p = problem_raise(&about, &failure_recorded, "%s has failed on %s%s%s",
+                                                  g->name, about.node, why[0] ? ": " : "", why);
+                problem_set_remedy(
+                        p, "fix the cause ('haven events --all %s' shows it), then run 'haven clear %s'",
+                        g->name, g->name);
+        }
+}
+
+static void examine_replicas(const struct core *core, int group, uint8_t primary,
+                             const struct problem_sink *to)
+{
+        const struct cluster_group *g = &core->settings->group[group];
+        const struct copy_view *own = engine_copy(core->engine, group);
+        uint64_t current = cluster_copies(core->brain, (uint8_t)group).current;
+        /* Some database servers can wait for only a limited number of replicas. */
+        bool complete = g->copies_max > 0 && __builtin_popcountll(current) > g->copies_max;
+        struct problem_sink about = *to;
+
+        for (size_t i = 0; i < g->node_count; i++) {
+                uint8_t node = g->node[i];
+                bool known = node == core->self && own && own->heard;
+                if (node == primary || current & 1ULL << node ||
+                    node_state(core, node, to->now) == NODE_OFFLINE)
+                        continue;
+                if (complete && (!known || own->is.role == DATA_ROLE_FOLLOWER))
+                        continue;
+                const char *why = known ? own->is.text : "";
+                about.node = core->config->node[node].name;
+                problem_raise(&about, &replica_not_synchronous,
+                              "the replica on %s is not synchronous and cannot take over%s%s", about.node,
+                              why[0] ? ": " : "", why);
+        }
+}
+
+/* `to` names the group and no node. */
+static void examine_state(const struct core *core, int group, const struct problem_sink *to)
+{
+        const struct cluster_group *g = &core->settings->group[group];
+        const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+        struct state_reason reason;
+        enum group_state state = cluster_group_status(core->brain, (uint8_t)group, to->now, &reason);
+
+        if (a)
+                examine_failure_records(core, group, a->failed, to);
+        if (g->everywhere)
+                examine_everywhere(core, group, &reason, to);
+        else if (!cluster_has_lease(core->brain, to->now))
+                return; /* no-quorum covers the group, and this node's state may be outdated */
+        else if (state != GROUP_STARTED)
+                raise_state(core, group, state, &reason, to);
+        else if (g->copies && a)
+                examine_replicas(core, group, a->owner, to);
+}
+
+/* A group that an operator has stopped matters only if this node cannot stop it. */
+static void examine_stopped(const struct core *core, int group, const struct problem_sink *to)
+{
+        static const struct state_reason reason = {CODE_STOP_FAILED,
+                                                   "it could not be stopped; stop it there manually"};
+
+        if (cluster_group_on(core->brain, (uint8_t)group, (uint8_t)core->self, to->now) == GROUP_BLOCKED)
+                raise_state(core, group, GROUP_BLOCKED, &reason, to)->severity = SEVERITY_REDUNDANCY_LOST;
+}
+
+static void examine_resources(const struct core *core, int group, const struct problem_sink *to)
+{
+        const struct config_group *g = &core->config->group[group];
+        bool here = cluster_holds(core->brain, g->id);
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink about = *to;
+
+        about.object = object;
+        for (size_t i = 0; i < g->resource_count && i < engine_resource_count(core->engine, group); i++) {
+                struct engine_resource_view r = engine_resource(core->engine, group, i);
+                bool expected = here || g->resource[i].promotable || g->resource[i].kind == RESOURCE_MIRROR;
+                bool stray = !here && r.stray;
+                const char *text = r.text ? r.text : "";
+                if (!stray && !(expected && strcmp(r.state, "failed") == 0))
+                        continue;
+                text_format(object, sizeof(object), "%s %s", r.kind, r.name);
+                struct problem *p = problem_raise(&about, stray ? &resource_outside_haven : &resource_failed,
+                                                  "%s %s %s%s%s", object,
+                                                  stray ? "runs without its group on" : "has failed on",
+                                                  to->node, text[0] ? ": " : "", text);
+                if (stray ? g->exclusive == EXCLUSIVE_DATA : !here)
+                        p->severity = SEVERITY_REDUNDANCY_LOST;
+        }
+}
+
+static void examine_checks(const struct core *core, int group, const struct problem_sink *to)
+{
+        const struct config_group *g = &core->config->group[group];
+        char object[PROBLEM_OBJECT_SIZE], text[REASON_TEXT];
+        struct problem_sink about = *to;
+        struct check_result result;
+
+        about.object = object;
+        for (size_t i = 0; core->checker && i < g->check_count; i++) {
+                if (!checker_result(core->checker, g->check[i].id, &result, text) ||
+                    result.state != VERDICT_DOWN)
+                        continue;
+                text_format(object, sizeof(object), "check %s", g->check[i].name);
+                problem_raise(&about, &group_check_down, "check %s of %s is down: %s", g->check[i].name,
+                              g->name, text);
+        }
+}
+
+void core_group_problems(const struct core *core, const struct problem_sink *to)
+{
+        uint64_t stopped = placement_stopped(core->settings, cluster_document(core->brain));
+        char object[PROBLEM_OBJECT_SIZE];
+
+        for (int i = 0; i < (int)core->config->group_count; i++) {
+                struct problem_sink here = *to;
+                here.group = core->config->group[i].name;
+                here.object = object;
+                text_format(object, sizeof(object), "group %s", here.group);
+                struct problem_sink cluster = here;
+                cluster.node = "";
+                if (stopped & 1ULL << i)
+                        examine_stopped(core, i, &here);
+                else
+                        examine_state(core, i, &cluster);
+                examine_resources(core, i, &here);
+                if (cluster_holds(core->brain, core->config->group[i].id))
+                        examine_checks(core, i, &here);
+        }
+}

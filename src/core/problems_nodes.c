@@ -1,0 +1,167 @@
+/* Problems of the nodes and of the quorum, taken from the cluster's state. */
+#include "core/problems.h"
+
+#include "base/text.h"
+
+static const struct problem_type node_offline = {
+        .code = "node-offline",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .remedy = "check the node's power and network, and start havend there",
+};
+
+static const struct problem_type node_cannot_vote = {
+        .code = "node-cannot-vote",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 15,
+        .remedy =
+                "use the same configuration on all nodes and run 'haven reload'; 'haven events' shows the node's history",
+};
+
+static const struct problem_type state_unwritable = {
+        .code = "state-unwritable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 3,
+        .remedy =
+                "make the node's state directory writable, and free some space in it; havend keeps retrying",
+};
+
+static const struct problem_type node_check_down = {
+        .code = "node-check-down",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "repair what the check tests on that node",
+};
+
+static const struct problem_type config_differs = {
+        .code = "config-differs",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 30,
+        .unknown = true,
+        .remedy =
+                "use the same file on all nodes, then run 'haven reload' on each node where the file changed",
+};
+
+static const struct problem_type maintenance = {
+        .code = "maintenance",
+        .severity = SEVERITY_WARNING,
+        .remedy = "run 'haven maintenance off' when the work is finished",
+};
+
+static const struct problem_type no_quorum = {
+        .code = "no-quorum",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .delay_s = 5,
+        .remedy = "start havend on the offline nodes, or repair the network or the arbiter",
+};
+
+static const struct problem_type quorum_at_risk = {
+        .code = "quorum-at-risk",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 15,
+        .remedy = "restore the vote of the missing node or arbiter before you stop another node",
+};
+
+static void raise_offline(const struct core *core, int node, struct state_reason *reason,
+                          const struct problem_sink *to)
+{
+        core_mismatch_explain(core, node, to->now, reason);
+        /* The state's own text contains a duration, which would change the report every second. */
+        problem_raise(to, &node_offline, "%s is offline: %s", to->node,
+                      reason->code == CODE_NODE_UNREACHABLE ? "no heartbeats arrive from it" : reason->text);
+}
+
+/* Returns whether the node is online. */
+static bool examine_node(const struct core *core, int node, const struct problem_sink *to)
+{
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink about = *to;
+        struct state_reason reason;
+
+        about.node = core->config->node[node].name;
+        about.object = object;
+        text_format(object, sizeof(object), "node %s", about.node);
+        if (cluster_node_status(core->brain, (uint8_t)node, to->now, &reason) == NODE_OFFLINE) {
+                raise_offline(core, node, &reason, &about);
+                return false;
+        }
+        if (reason.code == CODE_STATE_UNWRITABLE)
+                problem_raise(&about, &state_unwritable, "%s %s", about.node, reason.text);
+        if (reason.code == CODE_STATE_INVALID || reason.code == CODE_MEMBERS_DIFFER ||
+            reason.code == CODE_VOTER_REMOVED || reason.code == CODE_VOTE_PENDING)
+                problem_raise(&about, &node_cannot_vote, "%s: %s", about.node, reason.text);
+        return true;
+}
+
+static void examine_own_checks(const struct core *core, const struct problem_sink *to)
+{
+        const struct config_node *n = &core->config->node[core->self];
+        char object[PROBLEM_OBJECT_SIZE], text[REASON_TEXT];
+        struct problem_sink about = *to;
+        struct check_result result;
+
+        about.object = object;
+        for (size_t i = 0; core->checker && i < n->check_count; i++) {
+                if (!checker_result(core->checker, n->check[i].id, &result, text) ||
+                    result.state != VERDICT_DOWN)
+                        continue;
+                text_format(object, sizeof(object), "check %s", n->check[i].name);
+                struct problem *p = problem_raise(&about, &node_check_down, "check %s of %s is down: %s",
+                                                  n->check[i].name, n->name, text);
+                if (n->check[i].penalty > 0) {
+                        p->severity = SEVERITY_WARNING;
+                        p->disqualifies = false;
+                }
+        }
+}
+
+/* `to` names the cluster. `online` counts this node too. */
+static void examine_quorum(const struct core *core, int online, const struct problem_sink *to)
+{
+        const char *self = core->config->node[core->self].name;
+        struct survival s = cluster_survival(core->brain, to->now);
+        enum code code = survival_code(&s);
+        struct problem_sink own = *to;
+        char text[PROBLEM_TEXT_SIZE];
+
+        own.node = self;
+        survival_text(&s, text, sizeof(text));
+        if (cluster_has_lease(core->brain, to->now)) {
+                /* The last node that is online obviously has no vote to spare. */
+                if (code != CODE_QUORUM_REDUNDANT && online > 1)
+                        problem_raise(to, &quorum_at_risk, "%s", text);
+        } else if (code == CODE_NO_QUORUM || code == CODE_QUORUM_READ_ONLY) {
+                problem_raise(to, &no_quorum, "%s", text);
+        } else if (cluster_leader(core->brain) == NODE_NONE) {
+                problem_raise(to, &no_quorum, "no quorum: no cluster leader has been elected%s%s",
+                              core->arbiter_text[0] ? "; arbiter: " : "", core->arbiter_text);
+        } else {
+                problem_raise(&own, &no_quorum,
+                              "%s has no lease from the cluster leader and cannot run groups", self)
+                        ->severity = SEVERITY_REDUNDANCY_LOST;
+        }
+}
+
+void core_node_problems(const struct core *core, const struct problem_sink *to)
+{
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink cluster = *to;
+        int online = 0;
+
+        cluster.node = "";
+        cluster.object = object;
+        text_format(object, sizeof(object), "cluster %s", core->config->cluster);
+        for (int i = 0; i < (int)core->config->node_count; i++) {
+                if (!core->config->node[i].name[0] || !examine_node(core, i, to))
+                        continue;
+                online++;
+                if (cluster_config_differs(core->brain, (uint8_t)i))
+                        problem_raise(&cluster, &config_differs, "%s and %s use different configurations",
+                                      to->node, core->config->node[i].name);
+        }
+        examine_own_checks(core, to);
+        examine_quorum(core, online, &cluster);
+        if (cluster_document(core->brain)->maintenance)
+                problem_raise(&cluster, &maintenance,
+                              "maintenance mode is on: no group fails over or switches over");
+}
