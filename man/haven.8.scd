@@ -31,12 +31,29 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 # STATUS AND HEALTH CHECKS
 
 *status* [*--json*] [*--links*]
-	Prints an overview of the cluster. The output shows the leader, whether the cluster has quorum, and how well the quorum protects against
-	split brain. It also lists every node, and every group with the time at which the group started on its current node. For each problem,
-	the output gives the cause and the command that fixes it. In maintenance mode, the output also shows who enabled the mode and why.
+	Prints an overview of the cluster. Confirmed problems come first, as *health* prints them, but they do not affect the exit status. The
+	output then shows the leader, whether the cluster has quorum, and how well the quorum protects against split brain. It also lists every
+	node, and every group with the time at which the group started on its current node. In maintenance mode, the output also shows who
+	enabled the mode and why.
 
 	*--links* shows for each heartbeat link whether heartbeats get through in both directions or in only one. *--json* prints
 	machine-readable output; see *JSON*.
+
+*health* [*--json*] [*--timeout* _DURATION_]
+	Prints a summary line and the problems of the whole cluster, the most severe first. Each problem has a severity, an object, an age, a
+	code, a cause and a remedy. The document _problems.md_ describes all codes. The command can be used as a Nagios plugin. Its exit status is:
+
+	- *0* (OK): there is no problem, and all readiness checks have passed.
+	- *1* (WARNING): there is a warning, or redundancy is lost.
+	- *2* (CRITICAL): a service is down.
+	- *3* (UNKNOWN): the list has only unconfirmed entries, havend is not running or is too old to list problems, or the command failed.
+
+	Unconfirmed entries are normal for a few seconds after a start or a switchover. The command therefore waits up to _DURATION_ for them to
+	clear or to be confirmed. Default: 8s. With *0*, the command does not wait.
+
+	*--json* prints an object with the members *health*, *problems*, *unconfirmed* and *problems_omitted* of the status. If the list is not
+	available, the object also has the member *error*. In text output that does not go to a terminal, a broken bar replaces each vertical
+	bar, which Nagios would take for the start of performance data.
 
 *watch*
 	Displays a continuously updated view of the cluster status and of the load balancers (directors) on this node; see *status* and *lvs*.
@@ -575,7 +592,7 @@ might be added. *STATUS AND EVENT OBJECTS* in *haven-socket*(7) describes the me
 *3*
 	havend is not listening on the socket.
 
-*run* and *lock* have additional exit statuses, which are described above.
+*health* has its own exit statuses, and *run* and *lock* have additional ones. They are described above.
 
 # ENVIRONMENT
 

@@ -1,6 +1,7 @@
 /* The cluster at a glance. */
 #include "api/print.h"
 
+#include "api/view_health.h"
 #include "base/duration.h"
 #include "base/instant.h"
 #include "base/text.h"
@@ -553,6 +554,7 @@ void view_print_status(const struct view *v, bool colour, FILE *to)
         for (int i = 0; i < v->watch_count; i++)
                 width = wider(width, v->watch[i].name);
 
+        print_problems(&p, v);
         print_cluster(&p, v);
         fputc('\n', to);
         print_head(&p, "nodes");

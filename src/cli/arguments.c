@@ -53,6 +53,8 @@ static const struct {
                 {"receiver", 0, "NAME",
                  "print the mirror configuration for NAME, a non-cluster server that receives copies"},
         [OPTION_NO_WAIT] = {"no-wait", 0, NULL, "do not wait until the group has moved"},
+        [OPTION_TIMEOUT] = {"timeout", 0, "DURATION",
+                            "how long to wait while the health is unknown (default 8s)"},
 };
 
 static bool allowed(const struct command *c, int option)
@@ -170,6 +172,11 @@ enum cli_status arguments_parse(const struct command *c, int argc, char **argv, 
         return CLI_DONE;
 }
 
+enum cli_status command_usage_status(const struct command *c)
+{
+        return c && c->run == command_health ? CLI_HEALTH_UNKNOWN : CLI_USAGE;
+}
+
 enum cli_status command_usage_error(const struct command *c, const char *format, ...)
 {
         va_list args;
@@ -180,7 +187,7 @@ enum cli_status command_usage_error(const struct command *c, const char *format,
         va_end(args);
         fprintf(stderr, "; usage: haven %s%s%s (see 'haven %s --help')\n", c->name, *c->arguments ? " " : "",
                 c->arguments, c->name);
-        return CLI_USAGE;
+        return command_usage_status(c);
 }
 
 static void print_option(int i, FILE *to)

@@ -17,6 +17,7 @@ enum cli_status {
         CLI_NOT_DONE = 1, /* one line on stderr says why and what to do */
         CLI_USAGE = 2,
         CLI_NO_DAEMON = 3,
+        CLI_HEALTH_UNKNOWN = 3, /* of `haven health`, for which 1 and 2 describe the cluster */
         /* Of `haven run`, as timeout(1) has them: what the command itself answers is told apart. */
         CLI_GROUP_LEFT = 124,
         CLI_NOT_RUN = 125,
@@ -52,6 +53,7 @@ enum cli_option {
         OPTION_GRACE,
         OPTION_WAIT_FOR,
         OPTION_RECEIVER,
+        OPTION_TIMEOUT,
         OPTIONS,
 };
 
@@ -80,7 +82,9 @@ extern const struct command commands[];
 const struct command *command_find(const char *name);
 /* The name of the command that is likely meant by a mistyped one, or NULL. */
 const char *command_nearest(const char *name);
-/* Prints the reason and how to ask for help on stderr. Returns CLI_USAGE. */
+/* CLI_USAGE, except for `haven health`, where that value means an outage. */
+enum cli_status command_usage_status(const struct command *command);
+/* Prints the reason and how to ask for help on stderr. Returns command_usage_status(). */
 enum cli_status command_usage_error(const struct command *command, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
 /* Prints "haven: REASON" on stderr. Returns CLI_NOT_DONE. */
@@ -89,7 +93,7 @@ enum cli_status cli_fail(const char *format, ...) __attribute__((format(printf, 
  * systemd, nothing else tells that its reader has gone. */
 enum cli_status cli_flush(void);
 
-/* Sorts options from words. CLI_DONE, or CLI_USAGE after saying why. `argv` starts behind the command's name;
+/* Sorts options from words. CLI_DONE, or a usage error after saying why. `argv` starts behind the command's name;
  * its order changes. */
 enum cli_status arguments_parse(const struct command *command, int argc, char **argv, struct arguments *ret);
 void usage_print(FILE *to);
@@ -114,6 +118,8 @@ bool cli_has_word(const char *words, const char *word);
 const char *cli_who(void);
 
 enum cli_status command_status(const struct command *command, const struct arguments *a);
+/* Its exit status is an enum view_health. */
+enum cli_status command_health(const struct command *command, const struct arguments *a);
 /* One look by the check that is written there, KIND { ... }. */
 enum cli_status command_try(const char *check, bool as_json);
 enum cli_status command_checks(const struct command *command, const struct arguments *a);

@@ -9,13 +9,24 @@
 
 const struct command commands[] = {
         {"status", "", 0, 0, BIT(OPTION_JSON) | BIT(OPTION_LINKS), "show the state of the cluster",
-         "Shows the cluster leader, the quorum, and each node with its heartbeat links. For each group,\n"
-         "shows where the group runs and when its state last changed. For each problem, shows the cause\n"
-         "and what to do.\n\n"
+         "Lists any problems first, each with its cause and remedy. Then shows the cluster leader, the\n"
+         "quorum, and each node with its heartbeat links. For each group, shows where the group runs and\n"
+         "when its state last changed.\n\n"
          "  haven status\n"
          "  haven status --links     the state of each link in both directions\n"
          "  haven status --json      for scripts; the JSON keys are stable\n",
          command_status},
+        {"health", "", 0, 0, BIT(OPTION_JSON) | BIT(OPTION_TIMEOUT),
+         "list problems, and exit like a Nagios plugin",
+         "Lists the problems of the whole cluster, including failed readiness checks. The exit status is:\n\n"
+         "  0   no problem\n"
+         "  1   a warning, or redundancy is lost\n"
+         "  2   a service is down\n"
+         "  3   unknown: checks have no result yet, havend is not running, or a usage error\n\n"
+         "  haven health\n"
+         "  haven health --json\n"
+         "  haven health --timeout 1m   after a restart, wait for the first results\n",
+         command_health},
         {"watch", "", 0, 0, 0, "show the status and update it continuously",
          "Redraws the status whenever something changes. Press 'q' to quit. If the output is not a\n"
          "terminal, prints one line for each change instead.\n\n"

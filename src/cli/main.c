@@ -135,6 +135,16 @@ static void keep_output_in_order(void)
                 setvbuf(stdout, NULL, _IOLBF, 0);
 }
 
+/* The first of the words that names a command, or NULL. */
+static const struct command *first_command(int count, char **word)
+{
+        const struct command *command = NULL;
+
+        for (int i = 0; i < count && !command; i++)
+                command = command_find(word[i]);
+        return command;
+}
+
 int main(int argc, char **argv)
 {
         const char *socket = getenv("HAVEN_SOCKET");
@@ -164,7 +174,7 @@ int main(int argc, char **argv)
                         "haven: unknown or incomplete option '%s'; the options of a command must follow "
                         "its name; see 'haven --help'\n",
                         argv[i]);
-                return CLI_USAGE;
+                return command_usage_status(first_command(argc - i, argv + i));
         }
         if (i == argc) {
                 usage_print(stderr);
