@@ -12,6 +12,7 @@
 #include "resource/cgroup.h"
 #include "resource/find.h"
 #include "resource/kind.h"
+#include "resource/prerequisites.h"
 #include "resource/spawn.h"
 
 #include <assert.h>
@@ -53,6 +54,7 @@ struct process {
         span pause;                /* after so long */
         bool killed;               /* this stop has come to SIGKILL */
         bool kill_denied;          /* the last attempt to kill the command was not permitted */
+        struct prerequisites *prerequisites;
         char cgroup[CGROUP_PATH];
         char log_name[2 * NAME_SIZE]; /* GROUP/NAME */
         char record[PATH_MAX];
@@ -103,6 +105,7 @@ static void done(struct resource *r)
 {
         forget(of(r));
         loop_timer_free(of(r)->remind);
+        prerequisites_free(of(r)->prerequisites);
 }
 
 /* ---- the record, and finding again what a former core started ---- */
@@ -589,6 +592,18 @@ static bool expired(struct resource *r)
         return true;
 }
 
+static void readiness(struct resource *r, const struct problem_sink *to)
+{
+        const struct prerequisite list[] = {
+                {PREREQUISITE_PROGRAM, r->world->setup.guard},
+                {PREREQUISITE_RUN_AS, r->config.user},
+                {PREREQUISITE_PROGRAM, r->config.argv[0]},
+                {PREREQUISITE_DIRECTORY, r->config.directory},
+        };
+
+        prerequisites_check(&of(r)->prerequisites, r, list, COUNT(list), to);
+}
+
 const struct kind kind_process = {
         .name = "process",
         .size = sizeof(struct process),
@@ -599,4 +614,5 @@ const struct kind kind_process = {
         .stop = stop,
         .look = look,
         .expired = expired,
+        .readiness = readiness,
 };

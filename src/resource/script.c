@@ -5,6 +5,7 @@
  * exit status. */
 #include "base/text.h"
 #include "resource/find.h"
+#include "resource/prerequisites.h"
 #include "resource/program.h"
 
 #include <errno.h>
@@ -18,6 +19,7 @@
 struct script {
         struct program p;
         struct find *find; /* a start or a stop looks for its program */
+        struct prerequisites *prerequisites;
 };
 
 static struct program *of(struct resource *r)
@@ -273,6 +275,7 @@ static void done(struct resource *r)
 {
         seek_no_more(r);
         program_done(r);
+        prerequisites_free(((struct script *)r)->prerequisites);
 }
 
 static void stop(struct resource *r)
@@ -288,6 +291,13 @@ static bool expired(struct resource *r)
         return program_expired(r);
 }
 
+static void readiness(struct resource *r, const struct problem_sink *to)
+{
+        const struct prerequisite script = {PREREQUISITE_PROGRAM, r->config.argv[0]};
+
+        prerequisites_check(&((struct script *)r)->prerequisites, r, &script, 1, to);
+}
+
 const struct kind kind_script = {
         .name = "script",
         .size = sizeof(struct script),
@@ -298,4 +308,5 @@ const struct kind kind_script = {
         .look = look,
         .check_now = program_check_now,
         .expired = expired,
+        .readiness = readiness,
 };

@@ -151,10 +151,10 @@ def test_a_program_on_a_disk_that_hangs_holds_up_its_own_group_alone(cluster, la
     hang = Hang(alpha.machine, disk)
     alpha.haven("stop", "job")
     alpha.haven("start", "job")
-    wait_for(lambda: hang.waiting(core), 30, "its program is looked for")
+    wait_for(lambda: hang.waiting(core) == 2, 60, "the start and the readiness check look for its program")
     alpha.haven("move", "web", "beta")
     c.wait_group("web", "beta")
-    assert hang.waiting(core) == 1 and alpha.pid("core") == core
+    assert hang.waiting(core) == 2 and alpha.pid("core") == core
 
     hang.let_go()
     wait_for(lambda: "cannot run %s: Transport endpoint is not connected" % program in alpha.haven("events").stdout, 30,

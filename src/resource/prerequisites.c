@@ -1,0 +1,304 @@
+/* Schedules the probes of prerequisites, and finds out what other resources provide. */
+#include "resource/prerequisites.h"
+
+#include "base/text.h"
+#include "child/beside.h"
+#include "problem/readiness.h"
+#include "resource/prerequisites_probe.h"
+
+#include <limits.h>
+#include <sched.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define INTERVAL    span_s(20)
+#define THREADS_MAX 8 /* a hung disk or name service cannot hold more threads than this */
+
+struct job {
+        struct job *next;            /* in the queue */
+        struct prerequisites *owner; /* NULL if the resource is gone */
+        uv_loop_t *loop;
+        struct beside *thread; /* NULL while the job is queued */
+        struct prerequisites_probe probe;
+};
+
+struct prerequisites {
+        struct readiness readiness;
+        struct job *job;
+};
+
+/* The limit applies to the process, because a hung thread can outlive its resource and its engine. */
+static struct job *queue;
+static int thread_count;
+
+static const struct problem_type program_unusable = {
+        .code = "program-unusable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "install the program and its interpreter on that node, and make them executable",
+};
+
+static const struct problem_type user_missing = {
+        .code = "user-missing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "create the user on that node, or repair the node's name service",
+};
+
+static const struct problem_type path_unusable = {
+        .code = "path-unusable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "create the directory or file on that node, or correct its permissions",
+};
+
+static const struct problem_type device_missing = {
+        .code = "device-missing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "attach the device to that node, or correct its name in the configuration",
+};
+
+static const struct problem_type *const problem_of[] = {
+        [PREREQUISITE_PROGRAM] = &program_unusable, [PREREQUISITE_USER] = &user_missing,
+        [PREREQUISITE_RUN_AS] = &user_missing,      [PREREQUISITE_DIRECTORY] = &path_unusable,
+        [PREREQUISITE_DEVICE] = &device_missing,    [PREREQUISITE_FILE] = &path_unusable,
+};
+
+/* ---- what other resources provide ---- */
+
+/* The directory of a systemd mount unit: "srv-my\x2ddata.mount" mounts /srv/my-data. */
+static void mount_unit_directory(const char *unit, char path[static PATH_MAX])
+{
+        const char *end = strrchr(unit, '.');
+
+        if (!end || strcmp(end, ".mount") != 0)
+                return;
+        *path++ = '/';
+        for (; unit < end; unit++) {
+                if (end - unit >= 4 && strncmp(unit, "\\x", 2) == 0) {
+                        *path++ = (char)strtol((char[]){unit[2], unit[3], '\0'}, NULL, 16);
+                        unit += 3;
+                } else {
+                        *path++ = (char)(*unit == '-' ? '/' : *unit);
+                }
+        }
+        *path = '\0';
+}
+
+/* Whether the resource mounts or fills a directory that is known from the configuration. */
+static bool provides_directory(const struct config_resource *c, char path[static PATH_MAX])
+{
+        path[0] = '\0';
+        if (c->kind == RESOURCE_FILESYSTEM || c->kind == RESOURCE_MIRROR) {
+                text_copy(path, PATH_MAX, c->name);
+        } else if (c->kind == RESOURCE_GLUSTER) {
+                text_format(path, PATH_MAX, "%s%s", c->directory[0] ? c->directory : "/srv/",
+                            c->directory[0] ? "" : c->name);
+        } else if (c->kind == RESOURCE_SERVICE) {
+                mount_unit_directory(c->unit, path);
+        } else if (c->kind == RESOURCE_SCRIPT) {
+                if (strcmp(basename(c->argv[0]), "Filesystem") == 0 && c->argv[1] && c->argv[2])
+                        text_copy(path, PATH_MAX, c->argv[2]);
+        } else if (c->kind == RESOURCE_OCF && strcmp(c->agent, "heartbeat:Filesystem") == 0) {
+                for (char *const *parameter = c->environment; parameter && *parameter; parameter++)
+                        if (strncmp(*parameter, "directory=", strlen("directory=")) == 0)
+                                text_copy(path, PATH_MAX, *parameter + strlen("directory="));
+        }
+        return path[0] == '/';
+}
+
+static bool runs_foreign_code(const struct config_resource *c)
+{
+        return c->kind == RESOURCE_SCRIPT || c->kind == RESOURCE_OCF || c->kind == RESOURCE_SERVICE ||
+               c->kind == RESOURCE_PROCESS;
+}
+
+/* Marks the groups that `group` starts after, directly or through other groups. */
+static void mark_earlier_groups(const struct config *config, int group, bool earlier[static GROUPS_MAX])
+{
+        for (bool added = true; added;) {
+                added = false;
+                for (int g = 0; g < (int)config->group_count; g++)
+                        for (char **name = config->group[g].after;
+                             (g == group || earlier[g]) && name && *name; name++) {
+                                int first = config_find_group(config, *name);
+                                if (first >= 0 && !earlier[first])
+                                        added = earlier[first] = true;
+                        }
+        }
+}
+
+static bool add_mount_point(struct prerequisites_probe *probe, size_t *count, const char *path)
+{
+        char **list = reallocarray(probe->mount_points, *count + 2, sizeof(*list));
+
+        if (!list)
+                return false;
+        probe->mount_points = list;
+        list[*count + 1] = NULL;
+        list[*count] = strdup(path);
+        return list[(*count)++];
+}
+
+/* Considers the resources before `r` in its group, and those of all other groups. */
+static bool find_providers(struct prerequisites_probe *probe, const struct resource *r)
+{
+        const struct config *config = r->world->setup.config;
+        int own = config_find_group(config, r->group);
+        bool earlier[GROUPS_MAX] = {false};
+        char path[PATH_MAX];
+        size_t count = 0;
+
+        mark_earlier_groups(config, own, earlier);
+        for (int g = 0; g < (int)config->group_count; g++)
+                for (size_t i = 0; i < config->group[g].resource_count; i++) {
+                        const struct config_resource *c = &config->group[g].resource[i];
+                        if (g == own && c->kind == r->config.kind && strcmp(c->name, r->config.name) == 0)
+                                break;
+                        if (!provides_directory(c, path))
+                                probe->has_unknown_provider |=
+                                        (g == own || earlier[g]) && runs_foreign_code(c);
+                        else if (!add_mount_point(probe, &count, path))
+                                return false;
+                }
+        return true;
+}
+
+/* ---- jobs ---- */
+
+static void job_free(void *user)
+{
+        struct job *job = user;
+
+        for (size_t i = 0; i < job->probe.count; i++)
+                free((char *)job->probe.list[i].name);
+        free(job->probe.list);
+        strings_free(job->probe.mount_points);
+        strings_free(job->probe.environment);
+        free(job);
+}
+
+static struct job *job_new(const struct resource *r, const struct prerequisite *list, size_t count)
+{
+        struct job *job = calloc(1, sizeof(*job));
+
+        if (!job)
+                return NULL;
+        struct prerequisites_probe *probe = &job->probe;
+        job->loop = r->world->setup.loop;
+        probe->is_active = r->state != RESOURCE_STOPPED;
+        probe->list = calloc(count + 1, sizeof(*list));
+        probe->mount_points = strings_copy(NULL);
+        probe->environment = resource_environment(r, false);
+        bool complete = probe->list && probe->mount_points && probe->environment && find_providers(probe, r);
+        for (size_t i = 0; complete && i < count; i++) {
+                if (!list[i].name || !list[i].name[0])
+                        continue;
+                char *name = strdup(list[i].name);
+                probe->list[probe->count++] = (struct prerequisite){list[i].type, name};
+                complete = name;
+        }
+        if (complete)
+                return job;
+        job_free(job);
+        return NULL;
+}
+
+static void run_probe(void *user)
+{
+        prerequisites_probe_run(&((struct job *)user)->probe);
+}
+
+static void start_queued_jobs(void);
+
+static void on_probed(void *user)
+{
+        struct job *job = user;
+        const struct prerequisite *unmet = job->probe.unmet;
+
+        if (job->owner) {
+                job->owner->job = NULL;
+                if (unmet)
+                        readiness_failed(&job->owner->readiness, instant_now(), problem_of[unmet->type], "%s",
+                                         job->probe.cause);
+                else
+                        readiness_passed(&job->owner->readiness, instant_now());
+        }
+        beside_leave(job->thread, job_free);
+        thread_count--;
+        start_queued_jobs();
+}
+
+/* A job for which no thread can be created stays in the queue, and its check becomes unknown. */
+static void start_queued_jobs(void)
+{
+        while (queue && thread_count < THREADS_MAX) {
+                struct job *job = queue;
+                if (beside_new(&(struct beside_setup){.loop = job->loop,
+                                                      .policy = SCHED_OTHER,
+                                                      .work = run_probe,
+                                                      .on_done = on_probed,
+                                                      .user = job},
+                               &job->thread) < 0)
+                        return;
+                queue = job->next;
+                thread_count++;
+                beside_ask(job->thread);
+        }
+}
+
+/* The pointer that refers to `job` in the queue; for NULL, the end of the queue. */
+static struct job **queue_position(const struct job *job)
+{
+        struct job **at = &queue;
+
+        while (*at != job)
+                at = &(*at)->next;
+        return at;
+}
+
+struct problem *prerequisites_check(struct prerequisites **check, const struct resource *r,
+                                    const struct prerequisite *list, size_t count,
+                                    const struct problem_sink *to)
+{
+        static const struct readiness initial = {.what = "the required programs, users and paths"};
+
+        if (!*check) {
+                *check = malloc(sizeof(**check));
+                if (!*check)
+                        return readiness_report(&initial, to);
+                **check = (struct prerequisites){.readiness = initial};
+                (*check)->readiness.interval = INTERVAL;
+        }
+        struct prerequisites *p = *check;
+        if (readiness_due(&p->readiness, to)) {
+                p->job = job_new(r, list, count);
+                if (p->job) {
+                        p->job->owner = p;
+                        *queue_position(NULL) = p->job;
+                } else {
+                        readiness_reset(&p->readiness);
+                }
+        }
+        start_queued_jobs();
+        return readiness_report(&p->readiness, to);
+}
+
+bool prerequisites_are_met(const struct prerequisites *check)
+{
+        return check && check->readiness.has_result && check->readiness.failures == 0;
+}
+
+void prerequisites_free(struct prerequisites *check)
+{
+        struct job *job = check ? check->job : NULL;
+
+        if (job && job->thread) {
+                job->owner = NULL;
+        } else if (job) {
+                *queue_position(job) = job->next;
+                job_free(job);
+        }
+        free(check);
+}

@@ -1,0 +1,34 @@
+/* prerequisites.h - the readiness check for the programs, users, directories, devices and files that a resource needs.
+ *
+ * The probe runs every 20 s in a worker thread, and at most one per resource. A path on a file system that another resource
+ * mounts first is not examined, because it is absent on a standby and must not be busy when it is unmounted. */
+#pragma once
+
+#include "resource/kind.h"
+
+enum prerequisite_type {
+        PREREQUISITE_PROGRAM, /* an executable file; a script also needs its interpreter */
+        PREREQUISITE_USER,
+        PREREQUISITE_RUN_AS, /* a user who must also have access to the programs and directories later in the list */
+        PREREQUISITE_DIRECTORY,
+        PREREQUISITE_DEVICE, /* must exist, and is not opened */
+        PREREQUISITE_FILE,   /* must be readable, and is not opened */
+};
+
+struct prerequisite {
+        enum prerequisite_type type;
+        const char *name; /* a user name or an absolute path; anything else, including NULL, is ignored */
+};
+
+struct prerequisites;
+
+/* For the `readiness` function of a resource type. Starts a probe if one is due, and raises a problem for the first
+ * prerequisite that is not met. `*check` is NULL before the first call. `list` is copied. Returns the problem, which the
+ * caller may adjust, or NULL if the last probe has found none. */
+struct problem *prerequisites_check(struct prerequisites **check, const struct resource *r,
+                                    const struct prerequisite *list, size_t count,
+                                    const struct problem_sink *to);
+/* Whether the last probe found all prerequisites. False for NULL. */
+bool prerequisites_are_met(const struct prerequisites *check);
+/* Does not wait for a running probe. Accepts NULL. */
+void prerequisites_free(struct prerequisites *check);
