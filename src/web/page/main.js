@@ -1,9 +1,9 @@
 /* The page: what is known is drawn anew whenever it changes; where one looks stands in the address, so that it can be
  * sent to somebody. */
 
-import { h, sentence, show } from "/page/dom.js";
+import { h, show } from "/page/dom.js";
 import { clock, many } from "/page/words.js";
-import { judge } from "/page/judge.js";
+import { drawProblems, hasProblems, headline } from "/page/problems.js";
 import { drawCluster } from "/page/cluster.js";
 import { drawTimeline, merge } from "/page/timeline.js";
 import { drawChecks, drawDirectors } from "/page/panels.js";
@@ -16,22 +16,11 @@ const explained = { of: "", text: "" }; /* why a group is where it is, as long a
 const DETAILS = /^#(group|node|login|maintenance)(?:\/(.+))?$/;
 let drawn;
 
-/* Without a quorum, or an answer, nothing below can be relied on. */
-function headline(view, found) {
-    if (!known.live)
-        return "No response";
-    const grave = found.filter((f) => f.grave).length;
-    if (grave)
-        return grave === 1 ? "1 problem" : `${grave} problems`;
-    const moving = view.groups.filter((g) => g.state === "starting" || g.state === "stopping");
-    return moving.length ? `${moving.map((g) => g.name).join(", ")} in transition` : "Healthy";
-}
-
-function drawHead(view, found) {
+function drawHead(view) {
     const online = view.nodes.filter((n) => n.state === "online").length;
     const running = view.groups.filter((g) => g.state === "started").length;
-    const title = headline(view, found);
-    const bad = !known.live || found.some((f) => f.grave);
+    const title = known.live ? headline(view) : "No response";
+    const bad = !known.live || hasProblems(view);
 
     document.title = `${bad ? "! " : ""}${title} – ${view.cluster}`;
     part("icon").href = bad ? "/page/trouble.svg" : "/page/well.svg";
@@ -41,9 +30,6 @@ function drawHead(view, found) {
                 ? `${online} of ${many(view.nodes.length, "node")} online, ${running} of ${many(view.groups.length, "group")} started; ${view.quorum.survives}${view.quorum.stops && `; but ${view.quorum.stops}`}; ${view.promise}`
                 : `${known.trouble}; showing the state as of ${clock(known.wall)}`)];
 }
-
-const drawFinding = (f) => h("li", { "data-key": f.what, class: f.grave ? "grave" : "" },
-    f.at ? h("a", { href: f.at }, f.what) : h("b", {}, f.what), f.why && h("span", {}, " ", sentence(f.why)));
 
 /* Asked for anew when the group has moved; until then the last one stands. */
 function explanation(group) {
@@ -103,10 +89,9 @@ function draw() {
         return;
     }
     const timeline = merge(known.timeline?.events ?? [], known.events, view.self);
-    const found = judge(view, known, timeline);
     document.body.classList.toggle("old", !known.live);
-    show(part("head"), drawHead(view, found));
-    show(part("trouble"), found.length > 0 && h("ul", { "aria-label": "Problems and notices" }, found.map(drawFinding)));
+    show(part("head"), drawHead(view));
+    show(part("trouble"), drawProblems(view));
     show(part("cluster"), drawCluster(view, known.foresee?.cases));
     show(part("timeline"), drawTimeline(timeline, known.timeline?.silent ?? [], location.hash === "#timeline"));
     show(part("checks"), drawChecks(view, known.checks, location.hash === "#checks"));

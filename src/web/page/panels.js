@@ -1,9 +1,8 @@
 /* Checks and load balancing: counts first, what is wrong before what is well. */
 
 import { h } from "/page/dom.js";
-import { age, many, suppression } from "/page/words.js";
+import { age, list, many, suppression } from "/page/words.js";
 import { mark } from "/page/cluster.js";
-import { takenCareOf } from "/page/judge.js";
 
 const WORST = { down: 0, unknown: 1, up: 2 };
 const worstFirst = (a, b) => WORST[a.state] - WORST[b.state];
@@ -20,6 +19,12 @@ function drawCheck(c, where, said) {
         mark(c.state === "up" ? "runs" : c.state === "down" ? "broken" : "rests"),
         h("span", { class: "what" }, h("b", {}, where), ` ${c.name} `, h("small", {}, c.text)),
         h("span", { class: "state" }, said));
+}
+
+/* Why no alerts are sent for the failed services of the watch, such as "acknowledged"; "" unless that holds for all of them. */
+function takenCareOf(w, checks) {
+    const down = (checks?.watched ?? []).filter((t) => t.watch === w.name && t.state === "down");
+    return down.every((t) => t.quiet && t.quiet !== "flapping") ? list([...new Set(down.map((t) => suppression(t.quiet)))]) : "";
 }
 
 function drawWatch(w, checks) {

@@ -6,7 +6,7 @@ import { clock } from "/page/words.js";
 const SAME_US = 3e6;
 const SHOWN = 40;
 const GRAVE = /^(node-down|group-failed|group-blocked|group-broken|quorum-lost|lease-lost|split|check-down|watch-down|fence|disk-down)$/;
-const GRAVE_CODES = ["key-mismatch", "cluster-mismatch", "arbiter-unreachable"];
+const GRAVE_CODES = ["key-mismatch", "cluster-mismatch", "arbiter-unreachable", "problem-confirmed"];
 const MINOR = /^(link|leader|address|trace)$/;
 
 /* Lists of events, those of this node as they come and those of all that were gathered: one list. */

@@ -1,0 +1,74 @@
+/* The headline and the list below it. havend decides what is a problem; this module only displays the result. */
+
+import { h, sentence } from "/page/dom.js";
+import { clock, many } from "/page/words.js";
+
+/* The codes of a group that is stopped on purpose. */
+const INTENDED_CODES = ["stopped-by-operator", "dependency-stopped"];
+const SEVERITIES = { "service-down": "Service down", "redundancy-lost": "Redundancy lost", "warning": "Warning" };
+
+/* A havend of an earlier release sends no list. */
+const confirmed = (view) => view.problems ?? [];
+const unconfirmed = (view) => view.unconfirmed ?? [];
+
+export const hasProblems = (view) => confirmed(view).length > 0;
+
+export function headline(view) {
+    if (view.health === "ok")
+        return "Healthy";
+    if (hasProblems(view))
+        return many(confirmed(view).length + (unconfirmed(view).length ? 0 : view.problems_omitted), "problem");
+    const moving = view.groups.filter((g) => g.state === "starting" || g.state === "stopping");
+    if (moving.length)
+        return `${moving.map((g) => g.name).join(", ")} in transition`;
+    return unconfirmed(view).length ? "Checking" : "Health unknown";
+}
+
+/* The object with its group and node, as 'haven health' writes it. */
+function place(p) {
+    const group = p.group && p.object !== `group ${p.group}` ? ` of group ${p.group}` : "";
+    const node = p.node && p.object !== `node ${p.node}` ? ` on ${p.node}` : "";
+
+    return p.object + group + node;
+}
+
+function detailsLink(p) {
+    if (p.object.startsWith("watch "))
+        return "#checks";
+    return p.group ? `#group/${p.group}` : p.node && `#node/${p.node}`;
+}
+
+const drawTitle = (href, text) => href ? h("a", { href }, text) : h("b", {}, text);
+
+function drawProblem(p) {
+    return h("li", { "data-key": `${p.code} ${place(p)}`, class: `grave ${p.severity}` },
+        drawTitle(detailsLink(p), `${SEVERITIES[p.severity] ?? p.severity}: ${place(p)}`),
+        h("small", {}, ` since ${clock(p.since_us)} · ${p.code}`),
+        h("p", {}, sentence(p.cause)),
+        h("p", { class: "remedy" }, "Remedy: ", sentence(p.remedy)));
+}
+
+function drawNotice(key, href, title, text) {
+    return h("li", { "data-key": key }, drawTitle(href, title), text && h("span", {}, " ", sentence(text)));
+}
+
+/* States that an operator has asked for. They are not problems, but they are easily forgotten. */
+function drawIntended(view) {
+    const nodes = view.nodes.filter((n) => n.state === "standby" || n.state === "leaving");
+    const groups = view.groups.filter((g) => g.state === "stopped" && INTENDED_CODES.includes(g.code));
+    const reason = view.maintenance.on && view.maintenance.text;
+
+    return [...reason ? [drawNotice("maintenance", "", "Maintenance mode", reason)] : [],
+            ...nodes.map((n) => drawNotice(`node ${n.name}`, `#node/${n.name}`,
+                                           `${n.name} is ${n.state === "standby" ? "in standby" : n.state}`, n.text)),
+            ...groups.map((g) => drawNotice(`group ${g.name}`, `#group/${g.name}`, `${g.name} is stopped`, g.text))];
+}
+
+export function drawProblems(view) {
+    const items = [...confirmed(view).map(drawProblem), ...drawIntended(view),
+                   ...unconfirmed(view).map((p) => drawNotice(`${p.code} ${place(p)}`, detailsLink(p), `Unconfirmed: ${place(p)}`, p.cause))];
+
+    if (view.problems_omitted > 0)
+        items.push(drawNotice("omitted", "", `${view.problems_omitted} more not shown`, ""));
+    return items.length > 0 && h("ul", { "aria-label": "Problems and notices" }, items);
+}
