@@ -9,6 +9,8 @@
 static const char *const node_states[] = {"online", "standby", "offline", "leaving", NULL};
 static const char *const group_states[] = {"started", "starting", "stopping", "stopped",
                                            "failed",  "blocked",  NULL};
+static const char *const health_states[] = {"ok", "warning", "critical", "unknown", NULL};
+static const char *const severities[] = {"warning", "redundancy-lost", "service-down", NULL};
 
 static const char *text(const json_t *object, const char *key)
 {
@@ -82,6 +84,44 @@ static void print_cluster(const json_t *view, FILE *to)
                json_is_true(json_object_get(json_object_get(view, "maintenance"), "on")));
         single(to, "alerts_waiting", "Number of alerts that have not been delivered yet.",
                (double)number(json_object_get(view, "alerts"), "waiting"));
+}
+
+static void print_problem(const json_t *problem, FILE *to)
+{
+        static const char *const labels[] = {"code", "severity", "object", "group", "node"};
+
+        fputs("haven_problem", to);
+        for (size_t i = 0; i < sizeof(labels) / sizeof(labels[0]); i++)
+                label(to, i == 0 ? "{" : ",", labels[i], text(problem, labels[i]));
+        fputs("} 1\n", to);
+}
+
+static int count_problems(const json_t *problems, const char *severity)
+{
+        int count = 0;
+
+        for (size_t i = 0; i < json_array_size(problems); i++)
+                count += strcmp(text(json_array_get(problems, i), "severity"), severity) == 0;
+        return count;
+}
+
+static void print_health(const json_t *view, FILE *to)
+{
+        const json_t *problems = json_object_get(view, "problems");
+        const char *health = problems ? text(view, "health") : "unknown";
+
+        begin(to, "health", "gauge", "The health of the cluster, as 'haven health' reports it.");
+        for (const char *const *s = health_states; *s; s++)
+                line(to, "health", "state", *s, NULL, NULL, strcmp(health, *s) == 0);
+        if (!problems) /* a havend of an earlier release */
+                return;
+        begin(to, "problems", "gauge", "Number of confirmed problems in the cluster, by severity.");
+        for (const char *const *s = severities; *s; s++)
+                line(to, "problems", "severity", *s, NULL, NULL, count_problems(problems, *s));
+        begin(to, "problem", "gauge",
+              "A confirmed problem; the series is absent when the problem has cleared.");
+        for (size_t i = 0; i < json_array_size(problems); i++)
+                print_problem(json_array_get(problems, i), to);
 }
 
 static void print_states(const json_t *list, const char *name, const char *what, const char *const *states,
@@ -344,6 +384,7 @@ static void print_directors(const json_t *directors, FILE *to)
 void metrics_print(const json_t *view, const json_t *directors, FILE *to)
 {
         print_cluster(view, to);
+        print_health(view, to);
         print_states(json_object_get(view, "nodes"), "node_state", "peer", node_states,
                      "State of each node, as seen by this node.", to);
         print_links(view, to);

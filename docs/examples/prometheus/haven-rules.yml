@@ -14,20 +14,49 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not respond: the machine, havend or haven-web is down"
 
-      - alert: HavenNoQuorum
-        expr: max by (job) (haven_quorum) == 0
-        for: 30s
-        labels: {severity: critical}
-        annotations:
-          summary: "No node has quorum, so no group can start or fail over"
+      # havend decides what is a problem (see problems.md). All nodes that have quorum report the same list. The list of a node without
+      # quorum is used only if no node has quorum, because an isolated node cannot know that the service still runs.
+      - record: job:haven_problem:max
+        expr: >
+          max by (job, code, severity, object, group, node) (
+            haven_problem and on (job, instance) (haven_quorum == on (job) group_left max by (job) (haven_quorum)))
 
-      # All nodes that have quorum report the same state for a group. A node without quorum is ignored.
-      - alert: HavenGroupNotStarted
-        expr: max by (job, group) (haven_group_state{state="started"} and on (instance) haven_quorum == 1) == 0
-        for: 1m
+      - alert: HavenServiceDown
+        expr: job:haven_problem:max{severity="service-down"}
         labels: {severity: critical}
         annotations:
-          summary: "Group {{ $labels.group }} is not running on any node; run 'haven explain {{ $labels.group }}' to see why"
+          summary: "Service down: {{ $labels.object }}{{ with $labels.node }} ({{ . }}){{ end }}: {{ $labels.code }}; run 'haven health' for the cause and the remedy"
+
+      - alert: HavenRedundancyLost
+        expr: job:haven_problem:max{severity="redundancy-lost"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Redundancy lost: {{ $labels.object }}{{ with $labels.node }} ({{ . }}){{ end }}: {{ $labels.code }}; run 'haven health' for the cause and the remedy"
+
+      - alert: HavenWarning
+        expr: job:haven_problem:max{severity="warning", code!="maintenance"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Warning: {{ $labels.object }}{{ with $labels.node }} ({{ . }}){{ end }}: {{ $labels.code }}; run 'haven health' for the cause and the remedy"
+
+      - alert: HavenMaintenanceForgotten
+        expr: max by (job) (job:haven_problem:max{code="maintenance"})
+        for: 12h
+        labels: {severity: warning}
+        annotations:
+          summary: "Maintenance mode has been on for twelve hours; no group fails over until you run 'haven maintenance off'"
+
+      # This also covers a node whose release has no list of problems.
+      - alert: HavenHealthUnknown
+        expr: max by (job, instance) (haven_info unless on (job, instance) haven_health{state!="unknown"} == 1)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot determine the health of the cluster; run 'haven health' there"
+
+      # The remaining rules need what only Prometheus has: the view of both sides of a partition, or a history.
 
       # `for` must exceed the scrape interval, because the former node of a moved group might not have been scraped
       # again yet.
@@ -37,19 +66,6 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Group {{ $labels.group }} runs on more than one node (split brain); check the network between the nodes"
-
-      - alert: HavenLinkDown
-        expr: haven_link_up == 0 and on (instance, peer) haven_node_state{state="offline"} == 0
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} has lost contact with {{ $labels.peer }} on link {{ $labels.link }}; another link still works"
-
-      - alert: HavenGroupFailed
-        expr: max by (job, group, node) (haven_group_failed) == 1
-        labels: {severity: warning}
-        annotations:
-          summary: "Group {{ $labels.group }} has failed on {{ $labels.node }} and avoids that node; fix the cause, then run 'haven clear {{ $labels.group }}'"
 
       - alert: HavenMovesOften
         expr: sum by (job, group) (increase(haven_takeover_seconds_count[1h])) > 4
@@ -63,10 +79,3 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The replica of group {{ $labels.group }} on {{ $labels.node }} lags by {{ $value }} s"
-
-      - alert: HavenMaintenanceForgotten
-        expr: max by (job) (haven_maintenance) == 1
-        for: 12h
-        labels: {severity: warning}
-        annotations:
-          summary: "Maintenance mode has been on for twelve hours; no group fails over until you run 'haven maintenance off'"
