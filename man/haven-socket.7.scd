@@ -147,8 +147,21 @@ never renamed, but new members might be added.
   locks:   [{ name, node, token, waiting }],
   watches: [{ name, node, up, down, unknown, text }],
   alerts: { waiting, text },
-  refused: [{ reason, count, last_from }] }
+  refused: [{ reason, count, last_from }],
+  health, problems_omitted,
+  problems:    [{ code, severity, object, group, node, since_us, cause, remedy }],
+  unconfirmed: [{ code, severity, object, group, node, since_us, cause, remedy }] }
 ```
+
+*health*
+	*ok*, *warning*, *critical* or *unknown*; see *health* in *haven*(8). Earlier releases send neither this member nor the list of problems.
+
+*problems*, *unconfirmed*, *problems_omitted*
+	The confirmed problems of the whole cluster, the most severe first, and the conditions that have not lasted long enough to count as
+	problems. *severity* is *service-down*, *redundancy-lost* or *warning*. *object* is a type and a name, such as "service nginx". *group* and
+	*node* are empty if the problem does not belong to one group or node. *since_us* is the time at which the condition was first observed.
+	The document _problems.md_ lists the values of *code*. The two lists together have at most 256 entries, and *problems_omitted* counts
+	the rest.
 
 *version*, *revision*
 	The release of the havend that answered the query, and its git revision, if known.
