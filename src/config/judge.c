@@ -5,6 +5,7 @@
 #include "config/judge_copies.h"
 #include "config/judge_director.h"
 #include "config/judge_drbd.h"
+#include "config/judge_fence_targets.h"
 #include "config/judge_filesystems.h"
 #include "config/judge_gluster.h"
 #include "config/judge_mirrors.h"
@@ -570,6 +571,7 @@ void judge(struct tree *t, const struct config *c)
         for (size_t g = 0; g < c->group_count; g++)
                 judge_group(t, c, g);
         judge_fences(t, c);
+        judge_fence_targets(t, c);
         judge_copies(t, c);
         judge_filesystems(t, c);
         judge_drbd(t, c);

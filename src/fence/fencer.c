@@ -2,8 +2,8 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "config/fence_agents.h"
 #include "fence/agent.h"
-#include "fence/metadata.h"
 
 #include <assert.h>
 #include <errno.h>

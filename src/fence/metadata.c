@@ -7,19 +7,6 @@
 
 #define BLANKS " \t\r\n"
 
-bool fence_agent_is_fabric(const char *program)
-{
-        static const char *const names[] = {"fence_aws_vpc_net", "fence_brocade", "fence_cisco_mds",
-                                            "fence_ifmib",       "fence_mcdata",  "fence_mpath",
-                                            "fence_sanbox2",     "fence_scsi",    "fence_vixel"};
-        const char *slash = strrchr(program, '/');
-
-        for (size_t i = 0; i < COUNT(names); i++)
-                if (strcmp(slash ? slash + 1 : program, names[i]) == 0)
-                        return true;
-        return false;
-}
-
 /* Copies the value of an attribute, or "" if there is none. `at` follows the name of the element. */
 static const char *attribute(const char *at, const char *name, char value[static 32])
 {

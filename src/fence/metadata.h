@@ -14,5 +14,3 @@ enum fence_type {
 
 /* `xml` is the output of the agent's action "metadata". */
 enum fence_type fence_type_from_metadata(const char *xml);
-/* Whether this program is a known storage or fabric agent, whatever its metadata says. */
-bool fence_agent_is_fabric(const char *program);

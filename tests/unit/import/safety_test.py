@@ -113,7 +113,6 @@ def test_larger_clusters_fence_before_a_service_fails_over(crm):
 
 @pytest.mark.parametrize("more, present, absent", [
     ('pcmk_host_map="A:1,2;b=3"', "plug = {a=1,2, b=3}", "action"),
-    ("port=7", "port=7", "plug"),
     ("pcmk_host_argument=none", "node = {a, b}", "plug"),
     ("pcmk_reboot_action=off pcmk_off_timeout=90", "action = off timeout = 90s", "pcmk"),
     ("action=off", "action = off", "action=off"),
@@ -129,8 +128,21 @@ def test_fencing_options(crm, more, present, absent):
                                                    ("fence_own", "meta provides=unfencing", "provides=unfencing"),
                                                    ("fence_ifmib", "", "does not unfence")])
 def test_fabric_fencing_is_not_undone(crm, agent, meta, reported):
-    done = crm(PAIR + VIP + FENCE.replace("fence_virsh", agent) % meta)
+    done = crm(THREE + VIP + FENCE.replace("fence_virsh", agent).replace("a,b", "a,b,c") % meta)
     assert "action = off" in sections(done, "fence")["power"] and reported in done.stderr
+
+
+def test_fabric_fencing_is_no_tiebreaker_for_a_pair(crm):
+    done = crm(PAIR + VIP + FENCE.replace("fence_virsh", "fence_brocade") % "")
+    assert done.returncode == 1 and "fence_brocade disconnects node a but leaves it running" in done.stderr
+
+
+def test_a_fixed_plug_is_kept_and_reported_if_two_nodes_share_it(crm):
+    devices = FENCE.replace("a,b", "a") % "port=7" + FENCE.replace("a,b", "b").replace("power", "other") % "port=8"
+    fence = sections(crm(PAIR + VIP + devices), "fence")["power"]
+    assert "port=7" in fence and "plug" not in fence
+    done = crm(PAIR + VIP + FENCE % "port=7")
+    assert done.returncode == 1 and "plug 7 is used for both a and b" in done.stderr
 
 
 @pytest.mark.parametrize("text", [FENCE % "" + "property stonith-enabled=false\n", FENCE % "" + "property fencing-enabled=no\n"])

@@ -29,7 +29,7 @@
       <primitive id="web" class="lsb" type="nginx"/>
       <clone id="everywhere"><primitive id="sync" class="systemd" type="chrony"/></clone>
       <master id="ms"><primitive id="copies" class="ocf" provider="heartbeat" type="Stateful"/></master>
-      <primitive id="power" class="stonith" type="fence_ipmilan">
+      <primitive id="power" class="stonith" type="fence_virsh">
         <instance_attributes id="p-i">
           <nvpair id="p1" name="ipaddr" value="10.9.0.7"/>
           <nvpair id="p2" name="passwd" value="S3cr3t"/>

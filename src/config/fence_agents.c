@@ -1,0 +1,29 @@
+/* Classifies the agents of the fence-agents package by name. */
+#include "config/fence_agents.h"
+
+#include "base/text.h"
+
+#include <string.h>
+
+const char *fence_agent_name(const char *program)
+{
+        const char *slash = strrchr(program, '/');
+
+        return slash ? slash + 1 : program;
+}
+
+bool fence_agent_is_fabric(const char *program)
+{
+        return text_has_word("fence_aws_vpc_net,fence_brocade,fence_cisco_mds,fence_ifmib,fence_mcdata,"
+                             "fence_mpath,fence_sanbox2,fence_scsi,fence_vixel",
+                             fence_agent_name(program));
+}
+
+bool fence_agent_is_bmc(const char *program)
+{
+        return text_has_word("fence_alom,fence_amt,fence_amt_ws,fence_drac,fence_idrac,fence_ilo,fence_ilo2,"
+                             "fence_ilo3,fence_ilo3_ssh,fence_ilo4,fence_ilo4_ssh,fence_ilo5,fence_ilo5_ssh,"
+                             "fence_ilo_mp,fence_ilo_ssh,fence_imm,fence_ipmilan,fence_ipmilanplus,"
+                             "fence_redfish,fence_rsa,fence_rsb",
+                             fence_agent_name(program));
+}

@@ -1,0 +1,11 @@
+/* fence_agents.h - what haven knows about fence agents by their names. `program` is a name or a path. */
+#pragma once
+
+#include <stdbool.h>
+
+/* Whether the agent cuts a node off from its storage or network, whatever its metadata says. The node keeps running. */
+bool fence_agent_is_fabric(const char *program);
+/* Whether the agent talks to the management controller (BMC) of one machine, so that its address alone selects the machine. */
+bool fence_agent_is_bmc(const char *program);
+/* The name of the program without its directory. */
+const char *fence_agent_name(const char *program);

@@ -1,0 +1,148 @@
+/* Refuses one outlet or BMC for two nodes, and a quorum tiebreaker that leaves the fenced node running. */
+#include "config/judge_fence_targets.h"
+
+#include "base/text.h"
+#include "config/fence_agents.h"
+#include "config/strict.h"
+
+#include <string.h>
+
+#define ADDRESS_KEYS "ip,ipaddr"
+#define PLUG_KEYS    "plug,port"
+/* Options that say how to talk to a device. Any other option might select a different device or machine. */
+#define SESSION_KEYS                                                                                         \
+        "username,login,password,passwd,password_script,passwd_script,identity_file,community,lanplus,"      \
+        "privlvl,cipher,auth,method,delay,power_wait,power_timeout,login_timeout,shell_timeout,retry_on,"    \
+        "ssl,ssl_insecure,ssl_secure,verbose"
+
+/* A device, as used for one node. */
+struct target {
+        const struct config_fence *fence;
+        const char *node;
+};
+
+static bool has_key(const char *entry, const char *keys)
+{
+        char key[64];
+
+        text_format(key, sizeof(key), "%.*s", (int)strcspn(entry, "="), entry);
+        return text_has_word(keys, key);
+}
+
+/* The value of the last entry with one of the keys, which is the one that an agent uses; or NULL. */
+static const char *value_of(char **entries, const char *keys)
+{
+        const char *value = NULL;
+
+        for (char **e = entries; e && *e; e++)
+                if (strchr(*e, '=') && has_key(*e, keys))
+                        value = strchr(*e, '=') + 1;
+        return value;
+}
+
+static bool options_are_in(const struct config_fence *a, const struct config_fence *b)
+{
+        for (char **o = a->option; o && *o; o++) {
+                bool found = has_key(*o, ADDRESS_KEYS "," PLUG_KEYS "," SESSION_KEYS);
+                for (char **other = b->option; !found && other && *other; other++)
+                        found = strcmp(*o, *other) == 0;
+                if (!found)
+                        return false;
+        }
+        return true;
+}
+
+static bool is_same_device(const struct config_fence *a, const struct config_fence *b)
+{
+        const char *address = value_of(a->option, ADDRESS_KEYS), *other = value_of(b->option, ADDRESS_KEYS);
+
+        return a == b || (address && other && strcasecmp(address, other) == 0 &&
+                          strcmp(fence_agent_name(a->agent), fence_agent_name(b->agent)) == 0 &&
+                          options_are_in(a, b) && options_are_in(b, a));
+}
+
+/* A comma-separated list. An agent that gets no plug uses the name of the node. */
+static const char *plugs_of(struct target t)
+{
+        const char *plugs = value_of(t.fence->plug, t.node);
+
+        if (!plugs)
+                plugs = value_of(t.fence->option, PLUG_KEYS);
+        return plugs ? plugs : t.node;
+}
+
+static void judge_pair(struct tree *t, struct target a, struct target b)
+{
+        const struct config_fence *f = b.fence;
+        const char *address = value_of(f->option, ADDRESS_KEYS);
+        char plug[256];
+
+        if (address && fence_agent_is_bmc(f->agent)) {
+                tree_mistake(
+                        t, f->place,
+                        "fence %s: the BMC %s is used for both %s and %s, but a BMC controls only one machine; "
+                        "write one fence section for each node, with the address of that node's BMC",
+                        f->name, address, a.node, b.node);
+                return;
+        }
+        for (const char *at = plugs_of(a); *at; at += strspn(at, ",")) {
+                size_t n = strcspn(at, ",");
+                text_format(plug, sizeof(plug), "%.*s", (int)n, at);
+                at += n;
+                if (n == 0 || !text_has_word(plugs_of(b), plug))
+                        continue;
+                tree_mistake(
+                        t, f->place,
+                        "fence %s: plug %s is used for both %s and %s, so fencing one node could power off the "
+                        "other; give each node its own plug in the 'plug' setting",
+                        f->name, plug, a.node, b.node);
+                return;
+        }
+}
+
+static void judge_sections(struct tree *t, const struct config *c, const struct config_fence *a,
+                           const struct config_fence *b)
+{
+        if (config_fence_is_pill(a) || fence_agent_is_fabric(a->agent) || !is_same_device(a, b))
+                return;
+        for (size_t i = 0; i < a->node_count; i++)
+                for (size_t k = a == b ? i + 1 : 0; k < b->node_count; k++)
+                        if (a->node[i] != b->node[k])
+                                judge_pair(t, (struct target){a, c->node[a->node[i]].name},
+                                           (struct target){b, c->node[b->node[k]].name});
+}
+
+static bool level_switches_power(const struct config *c, int level, int node)
+{
+        for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++)
+                if (f->level == level && memchr(f->node, node, f->node_count) &&
+                    !fence_agent_is_fabric(f->agent))
+                        return true;
+        return false;
+}
+
+/* The success of any one level gives the vote to the surviving node. */
+static void judge_tiebreaker(struct tree *t, const struct config *c, const struct config_fence *f)
+{
+        for (size_t i = 0; i < f->node_count; i++) {
+                if (level_switches_power(c, f->level, f->node[i]))
+                        continue;
+                tree_mistake(
+                        t, f->place,
+                        "fence %s: %s disconnects node %s but leaves it running, and arbiter fence requires "
+                        "that the node is powered off; add a power fence device at level %d, or use "
+                        "arbiter witness, disk or etcd",
+                        f->name, fence_agent_name(f->agent), c->node[f->node[i]].name, f->level);
+                return;
+        }
+}
+
+void judge_fence_targets(struct tree *t, const struct config *c)
+{
+        for (size_t i = 0; strict() && i < c->fence_count; i++) {
+                for (size_t k = 0; k <= i; k++)
+                        judge_sections(t, c, &c->fence[k], &c->fence[i]);
+                if (c->arbiter.kind == ARBITER_FENCE)
+                        judge_tiebreaker(t, c, &c->fence[i]);
+        }
+}
