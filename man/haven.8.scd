@@ -264,7 +264,8 @@ restarts and failovers. The argument _TEXT_ is a comment. In these commands and 
 	Makes the leader power off the node through its fence devices (see *haven-fencing*(5)), and waits until a status query confirms that the
 	node is off. The node's groups then start on other nodes. The command asks for confirmation unless *--yes* is given. If the fence agent
 	controls storage or a fabric switch, such as fence_scsi, it only disconnects the node and does not power it off. *haven status* on the
-	leader shows whether the fence device has switched the node on again.
+	leader shows whether the fence device has switched the node on again. To fence the leader, run the command on another node. The leader
+	then resigns, and the next leader fences it.
 
 *confirm-off* _NODE_ [*-y*, *--yes*]
 	Tells the cluster that an unreachable node is powered off. Make sure that the node really is off before you run the command. If the node

@@ -84,6 +84,24 @@ static void fence_limit(struct stage *s)
         expect(s, !world_up(s->w, 0), "an operator's order is not obeyed");
 }
 
+/* The leader resigns, and its successor powers it off. */
+static void leader_fenced_by_command(struct stage *s)
+{
+        uint8_t leader = world_leader(s->w), other = leader == 0 ? 1 : 0;
+
+        expect(s, leader != NODE_NONE, "there is no leader");
+        if (leader == NODE_NONE)
+                return;
+        stage_wait_some(s, span_ms(200));
+        world_order(s->w, other, (struct order){.kind = ORDER_FENCE, .id = 1, .node = leader});
+        stage_run(s, span_s(6));
+        expect(s, !world_up(s->w, leader), "the former leader is still powered on");
+        expect(s, world_up(s->w, other), "the node that sent the command was powered off");
+        expect(s, cluster_fence(world_brain(s->w, other), leader) == FENCE_OFF,
+               "the fencing is not recorded");
+        expect_settles(s, span_s(5));
+}
+
 /* The watchdog resets the frozen owner; elsewhere it starts when that is certain, and not before. */
 static void watchdog_resets(struct stage *s)
 {
@@ -163,6 +181,18 @@ const struct scenario scenarios_fence[] = {
          "a node that dies again and again is a person's matter",
          {.nodes = 3, .data = true, .fence = true},
          fence_limit},
+        {"leader-fenced-by-command",
+         "the leader resigns, and the next leader fences it",
+         {.nodes = 3, .data = true, .fence = true},
+         leader_fenced_by_command},
+        {"leader-of-a-pair-fenced-by-command",
+         "the same with a weak arbiter",
+         {.nodes = 2, .data = true, .fence = true},
+         leader_fenced_by_command},
+        {"leader-fenced-by-command-with-arbiter-fence",
+         "the same with fencing as the tiebreaker",
+         {.nodes = 2, .arbiter = &arbiter_fence, .fence = true},
+         leader_fenced_by_command},
         {"data-freed-by-the-watchdog",
          "started elsewhere when the reset is certain",
          {.nodes = 3, .data = true, .watchdog = {2000000}},

@@ -197,6 +197,7 @@ static void campaign_begin(struct cluster *c)
         const struct timing *t = &c->timing;
 
         campaign_stop(c);
+        c->resigned = false;
         c->campaign = BALLOT_PREVOTE;
         c->campaign_began = c->now;
         c->campaign_end = instant_add(c->now, span_times(t->apart, 3));

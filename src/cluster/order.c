@@ -171,6 +171,17 @@ static bool can_apply(const struct cluster *c)
                (c->edited || version_equal(c->committed.version, c->state.document.version));
 }
 
+/* A leader cannot fence itself. It resigns without an answer, and the sender repeats the command to the next leader. */
+static bool resign_to_be_fenced(struct cluster *c, uint8_t from, const struct order *o)
+{
+        if (o->kind != ORDER_FENCE || !is_self(c, o->node) || !(c->settings->fenceable & 1ULL << o->node) ||
+            !is_voter(c, from) || !peer_counts(c, from) || c->peer[from].is.leaving)
+                return false;
+        step_down(c, "an operator requested that this node be fenced");
+        c->resigned = true;
+        return true;
+}
+
 void order_heard(struct cluster *c, uint8_t from, const struct message *m)
 {
         struct peer *p = &c->peer[from];
@@ -179,6 +190,8 @@ void order_heard(struct cluster *c, uint8_t from, const struct message *m)
                 order_end(c, 0, (enum order_error)m->result.error);
         /* said until it is answered: done once */
         if (m->order.kind == ORDER_NONE || m->order.id == p->result.id || !can_apply(c))
+                return;
+        if (resign_to_be_fenced(c, from, &m->order))
                 return;
         p->result = (struct order_result){.id = m->order.id, .error = (int8_t)order_apply(c, &m->order)};
         p->result_due = c->state.document.version;

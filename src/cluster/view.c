@@ -24,7 +24,7 @@ static const char *const order_errors[] = {
         [ORDER_NO_DEVICE] =
                 "no fence device is configured for that node; add the node to a 'fence' section of haven.conf",
         [ORDER_SELF] =
-                "the node is the cluster leader and cannot fence itself; stop havend on that node first",
+                "the node is the cluster leader and cannot fence itself; run the command on another node",
         [ORDER_SERVED] =
                 "no data loss is necessary, because the group runs on an up-to-date copy; move the group without --accept-loss",
         [ORDER_EARLIER] = "a node runs an older release that does not support replicated data; upgrade "

@@ -97,6 +97,15 @@ def test_haven_fence_powers_off_and_waits_for_it(data_pair, switch):
     assert alone.returncode == 1 and "add --yes" in alone.stderr
 
 
+def test_haven_fence_powers_off_the_leader(data_pair, switch):
+    c = data_pair()
+    leader = c["alpha"].status()["leader"]
+    other = "beta" if leader == "alpha" else "alpha"
+    assert "as confirmed by its fence device" in c.haven("fence", leader, "--yes", node=other).stdout
+    assert list(switch.at) == [leader]
+    c.wait_group("web", other, names=[other])
+
+
 def test_the_fence_arbiter_lets_one_go_on_once_the_other_is_off(cluster, switch):
     c = cluster(nodes=2, arbiter="arbiter fence { }", service="process", extra=switch.text())
     switch.cluster = c
