@@ -25,8 +25,8 @@ setting, plus the *reset* setting, plus a margin for clock differences. The time
 when the process that has the watchdog device open is killed.
 
 Some watchdog drivers disarm the watchdog when the process that has the device open is killed. If a node uses one of these drivers,
-*haven status* reports the problem, and the other nodes do not rely on that node's watchdog. To fix the problem, load the driver module with
-the option *nowayout=1*.
+*haven status* reports the problem *watchdog-unreliable*, and the other nodes do not rely on that node's watchdog. To fix the problem, load the driver module with
+the option *nowayout=1*. A watchdog that cannot be armed is reported as *watchdog-not-armed*, and havend tries to arm it again every 10 s.
 
 With a weak arbiter (*ping* or *none*), waiting for the watchdog timeout does not prove that an unresponsive node was reset. The node might
 be running on the other side of a network partition, where it continues to send keepalives to its own watchdog. The watchdog settings cannot
@@ -74,6 +74,9 @@ haven powers a node off automatically at most three times in ten minutes. After 
 	necessary for a node with two power supplies. If any device of a level fails, haven tries the devices of the next level. Range: 1 to 9.
 	Default: 1.
 
+	When a later level succeeds, haven also switches on again the devices that a failed level has switched off, under the conditions that
+	*action* describes. These devices stay off if the successful level has *action* = off.
+
 *option* = _LIST_
 	Quoted *KEY=VALUE* parameters for the agent, such as *"ip=192.168.7.21"* or *"lanplus=1"*. See the manual page of the fence agent for
 	its parameters. Default: none.
@@ -81,6 +84,9 @@ haven powers a node off automatically at most three times in ten minutes. After 
 *plug* = _LIST_
 	Entries of the form *NODE=PLUG*, which map each node to its plug, port or virtual machine on the device. A device that has only one plug
 	needs no entry. Default: none.
+
+	*haven check* refuses a file in which two nodes have the same plug of one device, or the same BMC (management controller), because
+	fencing one node would power off the other. havend logs the error but still starts with such a file.
 
 *password-file* = _PATH_
 	File whose first line is passed to the agent as *password*. The file must be owned by root and must not be readable by other users.
@@ -113,7 +119,7 @@ haven powers a node off automatically at most three times in ten minutes. After 
 
 	A storage or fabric agent disconnects the node from its storage or network, but the node keeps running. Reboot the node before you
 	reconnect it. A storage or fabric agent protects only the data on the storage from which the node was disconnected. Do not rely on such
-	an agent for *arbiter fence* or for replicated data.
+	an agent for replicated data. With *arbiter fence*, *haven check* refuses a level that consists only of storage or fabric agents.
 
 *confirm* = *yes*|*no*
 	Whether haven queries the power status after the *off* action, to confirm that the node is off. Use *no* for devices that have no status
@@ -150,6 +156,36 @@ off.
 If all links fail, the node that was the leader fences first, because the other node must wait before it fences. That wait is the time in
 the *delay* setting on the node whose name is first in alphabetical order, and twice that time on the second node. A node that starts while
 the other node is unreachable runs no groups until the other node appears or you run *haven confirm-off*. This arbiter has no settings.
+
+# READINESS CHECKS
+
+Each node periodically queries each fence device about every other node that is online, so that a fault is found before a failover depends
+on the device. The results appear in the list of problems (see *haven health* in *haven*(8)). A failed query is repeated after a few
+seconds, and only the second failure confirms the problem.
+
+*Action*
+	The query is the action *status*, with the same options, password, user and timeout as real fencing. The agent can recognize the query
+	by the environment variable *HAVEN_READINESS_CHECK=1*. With *confirm* = no, the query is the action *monitor*, and only agents named
+	/usr/sbin/fence\_\* are called, because a script without a status query might switch the power off whatever the action is. For any
+	other such agent, haven checks only that the program, its user and its password file are usable.
+
+*Rate*
+	A node queries a device every 22 s for each node of the device, one query at a time. In larger clusters the interval is longer, so that
+	a device receives at most one query in 4 s on average from all nodes together. A device that has failed is queried every 30 s, or at
+	the normal interval if that is longer.
+
+*Refused logins*
+	Many devices lock an account after several refused logins. If a device has a password, and three queries in a row fail with anything
+	other than a timeout or a network error, the node repeats the query only every 15 minutes. A change of the password file causes a new
+	query within 20 s, and *haven reload* causes one at once.
+
+*Fencing has priority*
+	Running queries are killed when a node is being fenced. No queries start during fencing, or in the first 30 s after a node has gone
+	offline.
+
+*Poison pill*
+	With *agent* = disk, the check reads the disk and rewrites one block of the local node unchanged. It then verifies that haven-pill on
+	the other node is writing its disk heartbeat, and that the other node has an armed watchdog that fits the *timeout* setting.
 
 # EXAMPLES
 

@@ -24,3 +24,4 @@ void core_problems_read(struct core *core, int node, struct reader *r);
  * block and must not call core_event(). */
 void core_node_problems(const struct core *core, const struct problem_sink *to);
 void core_group_problems(const struct core *core, const struct problem_sink *to);
+void core_fencing_problems(struct core *core, const struct problem_sink *to);

@@ -374,6 +374,8 @@ static const char *replace(struct core *core, struct fresh *fresh, span confirm,
         struct config *old = differs ? core_put_in_place(core, fresh->config, &confirm, r->to) : NULL;
         if (differs && !old)
                 return NULL;
+        if (!differs)
+                core_problems_recheck(core);
         bool others = change_keys(core, &fresh->keys, r->to);
         if (!differs)
                 return others ? "no other difference" : wrong ? NULL : "no difference";

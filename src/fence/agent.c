@@ -31,7 +31,7 @@ struct agent_call {
         void *user;
 };
 
-static const char *const action_names[] = {"off", "on", "status", "metadata"};
+static const char *const action_names[] = {"off", "on", "status", "metadata", "monitor"};
 
 const char *agent_action_name(enum agent_action action)
 {
@@ -225,7 +225,7 @@ static void end_metadata(struct agent_call *call)
 static void on_exit_status(void *user, int status)
 {
         struct agent_call *call = user;
-        char said[96], how[CHILD_STATUS_TEXT], text[AGENT_TEXT];
+        char said[AGENT_TEXT], how[CHILD_STATUS_TEXT], text[AGENT_TEXT];
         enum agent_result result = AGENT_FAILED;
 
         call->child = NULL;
@@ -238,7 +238,8 @@ static void on_exit_status(void *user, int status)
                 return;
         }
         last_line(call->output, said, sizeof(said));
-        snprintf(text, sizeof(text), "%s%s%s", child_status_format(status, how), said[0] ? ": " : "", said);
+        text_format(text, sizeof(text), "%s%s%s", child_status_format(status, how), said[0] ? ": " : "",
+                    said);
         end(call, result, text);
 }
 
@@ -272,8 +273,9 @@ static int input_make(const struct agent *a, enum agent_action action)
 
 static int run(struct agent_call *call, uv_loop_t *loop, int input)
 {
-        static char *const environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", NULL};
         const struct agent *a = call->agent;
+        char *const environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C",
+                                     a->readiness_check ? "HAVEN_READINESS_CHECK=1" : NULL, NULL};
         char uid[32], gid[32];
         char *as_user[] = {
                 "/usr/bin/setpriv",       uid, gid, "--clear-groups", "--no-new-privs", "--inh-caps=-all",

@@ -9,7 +9,7 @@
 
 #include <uv.h>
 
-enum agent_action { AGENT_OFF, AGENT_ON, AGENT_STATUS, AGENT_METADATA };
+enum agent_action { AGENT_OFF, AGENT_ON, AGENT_STATUS, AGENT_METADATA, AGENT_MONITOR };
 const char *agent_action_name(enum agent_action action);
 
 /* AGENT_METADATA is DONE if the agent switches power, and NOT_POWER if its metadata says that it does not. */
@@ -26,7 +26,8 @@ struct agent {
         unsigned uid, gid; /* of as_user */
         span timeout;
         bool confirm, on_again;
-        bool proves; /* its "off" is proof in itself: a pill that was taken */
+        bool proves;          /* its "off" is proof in itself: a pill that was taken */
+        bool readiness_check; /* the call is periodic, and not part of a fencing */
         int level;
         char input[AGENT_INPUT]; /* all but the action */
 };

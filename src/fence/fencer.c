@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "config/fence_agents.h"
 #include "fence/agent.h"
+#include "fence/prober.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -14,7 +15,7 @@
 #define LEVELS       9
 #define STATUS_TRIES 5 /* a power supply takes a moment to fall */
 #define STATUS_PAUSE span_s(1)
-#define LOOK_EVERY   span_s(60)
+#define LOOK_EVERY   span_s(20)
 #define READ_MS      300 /* for a disk to say what it says now; then counts what it said before */
 
 enum phase { PHASE_OFF, PHASE_STATUS, PHASE_METADATA, PHASE_ON };
@@ -28,7 +29,8 @@ struct device {
         char text[AGENT_TEXT];
         struct agent_call *call;
         enum agent_result result;
-        bool power; /* the metadata shows that it switches power */
+        bool power;        /* the metadata shows that it switches power */
+        bool switched_off; /* its action "off" has succeeded, even if its level has failed */
 };
 
 /* One node being powered off. */
@@ -58,8 +60,10 @@ struct fencer {
         struct fencer_pill pill;
         bool has_pill;
         struct known *known;
+        struct prober *prober;
         const struct config *looked; /* compared only */
         instant look_due;
+        uint32_t recheck; /* of the problem sink */
 };
 
 static void step(uv_timer_t *timer);
@@ -84,14 +88,23 @@ static void job_end(struct job *j)
         uv_close((uv_handle_t *)&j->timer, on_closed);
 }
 
+/* A device of a failed level must not boot a node that the successful level keeps off with action = off. */
+static bool may_switch_on(const struct job *j, const struct device *d)
+{
+        for (size_t i = 0; d->agent.level != j->level && i < j->count; i++) {
+                const struct agent *a = &j->device[i].agent;
+                if (a->level == j->level && !a->on_again && !a->proves)
+                        return false;
+        }
+        return d->switched_off && d->agent.on_again && !fence_agent_is_fabric(d->agent.needs.program);
+}
+
 static bool takes_part(const struct job *j, const struct device *d)
 {
-        if (d->agent.level != j->level)
-                return false;
         switch (j->phase) {
-        case PHASE_OFF: return true;
-        case PHASE_STATUS: return d->agent.confirm;
-        case PHASE_METADATA: return d->agent.on_again && !fence_agent_is_fabric(d->agent.needs.program);
+        case PHASE_OFF: return d->agent.level == j->level;
+        case PHASE_STATUS: return d->agent.level == j->level && d->agent.confirm;
+        case PHASE_METADATA: return may_switch_on(j, d);
         case PHASE_ON: return d->power;
         }
         return false;
@@ -173,7 +186,8 @@ static void after_off(struct job *j)
                 if (!takes_part(j, d))
                         continue;
                 query |= d->agent.confirm;
-                if (d->result == AGENT_DONE)
+                d->switched_off = d->result == AGENT_DONE;
+                if (d->switched_off)
                         continue;
                 failed = true;
                 blame(j, d, d->text);
@@ -252,6 +266,20 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
         return "device left off";
 }
 
+/* The same for a device that was switched off although its level failed. */
+static void describe_leftover(const struct device *d, char *text, size_t size)
+{
+        if (d->power && d->result == AGENT_DONE)
+                text_format(text, size, "level %d failed, and the device was switched on again",
+                            d->agent.level);
+        else if (d->power)
+                text_format(text, size, "level %d failed, and switching the device on again failed too: %s",
+                            d->agent.level, d->text);
+        else
+                text_format(text, size, "level %d failed, and the device stays off; switch it on manually",
+                            d->agent.level);
+}
+
 static void after_on(struct job *j)
 {
         struct fencer *f = j->fencer;
@@ -259,12 +287,16 @@ static void after_on(struct job *j)
 
         for (size_t i = 0; i < j->count; i++) {
                 const struct device *d = &j->device[i];
-                if (d->agent.level != j->level)
+                if (!d->switched_off)
                         continue;
-                const char *summary = describe_outcome(d, what, sizeof(what));
-                if (!f->outcome[j->node] || !d->power ||
-                    d->result != AGENT_DONE) /* what stays off matters most */
-                        f->outcome[j->node] = summary;
+                if (d->agent.level == j->level) {
+                        const char *summary = describe_outcome(d, what, sizeof(what));
+                        /* a device that stays off matters most */
+                        if (!f->outcome[j->node] || !d->power || d->result != AGENT_DONE)
+                                f->outcome[j->node] = summary;
+                } else {
+                        describe_leftover(d, what, sizeof(what));
+                }
                 text_format(text, sizeof(text), "fence %s: %s", d->agent.name, what);
                 if (f->on_outcome)
                         f->on_outcome(f->user, j->node, text);
@@ -389,11 +421,24 @@ int fencer_new(uv_loop_t *loop, fencer_end_fn *on_end, void *user, struct fencer
         f->on_end = on_end;
         f->user = user;
         int error = known_new(loop, on_known, f, &f->known);
-        if (error)
-                free(f);
-        else
-                *ret_fencer = f;
-        return error;
+        if (!error)
+                f->prober = prober_new(loop, f->known);
+        if (!f->prober) {
+                fencer_free(f);
+                return error ? error : -ENOMEM;
+        }
+        *ret_fencer = f;
+        return 0;
+}
+
+void fencer_problems(struct fencer *f, struct prober_view view, const struct problem_sink *to)
+{
+        for (size_t i = 0; i < NODES_MAX; i++)
+                view.fencing |= f->job[i] != NULL;
+        if (f->recheck != to->recheck && view.config->fence_count)
+                look(f, view.config);
+        f->recheck = to->recheck;
+        prober_run(f->prober, &view, f->has_pill ? &f->pill : NULL, to);
 }
 
 void fencer_set_pill(struct fencer *f, const struct fencer_pill *pill)
@@ -424,6 +469,7 @@ void fencer_free(struct fencer *f)
         for (size_t i = 0; i < NODES_MAX; i++)
                 if (f->job[i])
                         job_end(f->job[i]);
+        prober_free(f->prober);
         known_free(f->known);
         explicit_bzero(&f->pill, sizeof(f->pill));
         free(f);
@@ -446,6 +492,7 @@ int fencer_off(struct fencer *f, const struct config *c, int node)
                 count += switches(&c->fence[i], node);
         if (count == 0)
                 return -ENODEV;
+        prober_yield(f->prober);
         look(f, c);
         j = calloc(1, sizeof(*j));
         if (j)

@@ -1,5 +1,5 @@
 /* known.h - what fence devices need that lies on a disk or is looked up: passwords, users, programs. A thread reads it as
- * soon as the configuration names it, and anew each minute and whenever a node is to be switched off: so it is known on
+ * soon as the configuration names it, and again every 20 s and whenever a node is to be switched off: so it is known on
  * a machine whose disk hangs just then. */
 #pragma once
 

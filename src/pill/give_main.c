@@ -124,7 +124,8 @@ static enum disk_refusal life_read(const struct giver *g, struct disk_life *ret_
         return disk_life_decode(block, g->header.uuid, (uint8_t)t->slot, &t->keys, ret_life);
 }
 
-/* Several of ours may be at work, each on another node: one after the other writes our block. */
+/* Updates this node's block, under a lock because several agents may run at once. With `pill` NULL, the block is written
+ * back unchanged. */
 static int pill_write(const struct giver *g, const struct disk_pill *pill)
 {
         const struct told *t = g->told;
@@ -135,13 +136,14 @@ static int pill_write(const struct giver *g, const struct disk_pill *pill)
                 error = -errno;
         if (!error)
                 error = area_read(&g->area, disk_pills_place((uint8_t)t->self), block, sizeof(block));
-        if (!error && disk_pills_decode(block, g->header.uuid, (uint8_t)t->self, &t->keys, &pills) != DISK_OK)
-                pills = (struct disk_pills){.node = (uint8_t)t->self};
-        if (!error) {
+        if (!error && pill) {
+                if (disk_pills_decode(block, g->header.uuid, (uint8_t)t->self, &t->keys, &pills) != DISK_OK)
+                        pills = (struct disk_pills){.node = (uint8_t)t->self};
                 pills.to[t->slot] = *pill;
                 disk_pills_encode(&pills, g->header.uuid, &t->keys, block);
-                error = area_write(&g->area, disk_pills_place((uint8_t)t->self), block, sizeof(block));
         }
+        if (!error)
+                error = area_write(&g->area, disk_pills_place((uint8_t)t->self), block, sizeof(block));
         if (lock != -1)
                 close(lock);
         return error;
@@ -195,23 +197,37 @@ static int wait_for_the_watchdog(const struct giver *g, struct disk_life *life)
                    duration_readable(wait, text));
 }
 
+/* The time from the acknowledgment of a pill until the reset is certain. */
+static span reset_time(const struct giver *g, const struct disk_life *life)
+{
+        return span_add(span_add(timing_stretched(life->watchdog), g->told->reset), span_s(3));
+}
+
+/* Whether the node's watchdog makes a pill reliable. If not, prints the reason. */
+static bool watchdog_suffices(const struct giver *g, const struct disk_life *life)
+{
+        span needs = span_add(reset_time(g, life), ALIVE_FOR);
+        char text[DURATION_TEXT], least[SPAN_TEXT];
+
+        if (life->watchdog.us == 0)
+                say(1, "the node has no armed watchdog, so a poison pill cannot guarantee a reset");
+        else if (g->told->timeout.us <= needs.us)
+                say(1, "the node's watchdog timeout is %s; set the timeout of the fence device to %s or more",
+                    duration_readable(life->watchdog, text),
+                    span_format(span_s(needs.us / 1000000 + 2), least));
+        else
+                return true;
+        return false;
+}
+
 static int give(const struct giver *g, struct disk_life *life)
 {
         const struct told *t = g->told;
         struct disk_pill pill = {.written = (uint64_t)time(NULL)};
-        span needs = span_add(span_add(timing_stretched(life->watchdog), t->reset), span_s(3));
-        instant until = instant_add(instant_now(), span_sub(t->timeout, needs));
+        instant until = instant_add(instant_now(), span_sub(t->timeout, reset_time(g, life)));
         enum sign sign = SIGN_NONE;
         bool alive = false;
-        char text[DURATION_TEXT], least[SPAN_TEXT];
 
-        needs = span_add(needs, ALIVE_FOR);
-        if (t->timeout.us <= needs.us)
-                return say(1,
-                           "the node's watchdog timeout is %s; set the timeout of the fence device to "
-                           "%s or more",
-                           duration_readable(life->watchdog, text),
-                           span_format(span_s(needs.us / 1000000 + 2), least));
         while (pill.number == 0)
                 randombytes_buf(&pill.number, sizeof(pill.number));
         memcpy(pill.boot, life->boot, PILL_BOOT);
@@ -243,25 +259,32 @@ static int off(const struct giver *g)
         if (is != DISK_OK)
                 return say(1, "the node has not registered for poison pills on the disk: %s",
                            disk_refusal_text(is));
-        if (life.watchdog.us == 0)
-                return say(1, "the node has no armed watchdog, so a poison pill cannot guarantee a reset");
-        return give(g, &life);
+        return watchdog_suffices(g, &life) ? give(g, &life) : 1;
 }
 
-/* "Off" cannot be told from "cut off". */
+/* Tests everything that a pill needs. It never reports "off", because a silent node may only be cut off from the disk. */
 static int status(const struct giver *g)
 {
         struct disk_life first, now;
-        instant until = instant_add(instant_now(), ALIVE_FOR);
+        int error = pill_write(g, NULL);
 
-        if (life_read(g, &first) != DISK_OK)
-                return say(1, "the node has not registered for poison pills on the disk");
+        if (error)
+                return say(1, "cannot write to %s: %s", g->told->device, strerror(-error));
+        enum disk_refusal is = life_read(g, &first);
+        if (is != DISK_OK)
+                return say(1, "the node has not registered for poison pills on the disk: %s",
+                           disk_refusal_text(is));
+        instant until = instant_add(instant_now(), ALIVE_FOR);
         while (instant_before(instant_now(), until)) {
                 pause_ms(LOOK_MS);
                 if (life_read(g, &now) == DISK_OK && now.count != first.count)
-                        return say(0, "the node is checking the disk for poison pills");
+                        return watchdog_suffices(g, &now)
+                                       ? say(0, "the node is checking the disk for poison pills")
+                                       : 1;
         }
-        return say(1, "no disk heartbeat from the node: it is down or cannot reach the disk");
+        return say(
+                1,
+                "no disk heartbeat from the node: haven-pill is not running there, or cannot read and write the disk");
 }
 
 int main(void)

@@ -35,7 +35,8 @@ END
 monitor | list | on) exit 0 ;;
 esac
 exec 3<>/dev/tcp/%s/%d || exit 1
-echo "$action $plug" >&3
+[ "$HAVEN_READINESS_CHECK$action" = 1status ] && request=probe || request=$action
+echo "$request $plug" >&3
 read -r -t 20 answer <&3 || exit 1
 [ "$action" = status ] || [ "$answer" = off ] || exit 1
 [ "$action" = status ] && [ "$answer" = off ] && exit 2
@@ -78,7 +79,7 @@ class Power:
     def answer(self, words):
         action, name = words
         guest = self.guests[name]
-        if action != "status":
+        if action not in ("status", "probe"):  # a probe is the status query of a readiness check
             while not guest.kill_processes():
                 self.ended.wait(0.005)
             self.offs[name].append(time.time())

@@ -14,7 +14,10 @@ if [ "$action" = metadata ]; then
     echo '<resource-agent name="switch"><actions><action name="on"/><action name="off"/><action name="reboot"/></actions></resource-agent>'
     exit 0
 fi
-echo "$action $plug" >> calls
+case $HAVEN_READINESS_CHECK$action in
+1status|1monitor) echo "$action $plug" >> probes;;
+*) echo "$action $plug" >> calls;;
+esac
 [ -e broken ] && { echo "no answer from the switch" >&2; exit 1; }
 case $action in
 off) : > "$plug.wanted"; i=0
@@ -63,9 +66,10 @@ class Switch:
             if os.path.exists(self.path(name + mark)):
                 os.unlink(self.path(name + mark))
 
-    def calls(self):
+    def calls(self, log="calls"):
+        """The agent's calls, except the queries of the readiness check, which are in the log "probes"."""
         try:
-            with open(self.path("calls"), encoding="ascii") as f:
+            with open(self.path(log), encoding="ascii") as f:
                 return f.read().splitlines()
         except FileNotFoundError:
             return []

@@ -257,6 +257,35 @@ static void all_devices_of_a_level_must_be_off(void **state)
         assert_string_equal(b->text, "fence b: exit status 1: Unable to connect/login");
 }
 
+static void an_outlet_of_a_failed_level_is_switched_on_again(void **state)
+{
+        struct bench *b = *state;
+
+        write_file(b->dir, "three", script, 0755);
+        fence_beta(b, "fence a { agent = @/one  node = beta }\n"
+                      "fence b { agent = @/two  node = beta  option = \"fail=off\" }\n"
+                      "fence bmc { agent = @/three  node = beta  level = 2 }\n");
+        assert_true(b->off);
+        const char *calls = read_text(b, "calls"), *confirmed = strstr(calls, "three status");
+        assert_non_null(confirmed);
+        assert_true(strstr(calls, "one on") > confirmed);
+        assert_true(strstr(calls, "three on") > confirmed);
+        assert_null(strstr(calls, "two on"));
+        assert_string_equal(fencer_outcome(b->fencer, 1), "powered off and on again");
+}
+
+static void a_failed_level_does_not_boot_a_node_that_must_stay_off(void **state)
+{
+        struct bench *b = *state;
+
+        fence_beta(b, "fence pdu { agent = @/two  node = beta  level = 2  action = off }\n"
+                      "fence a { agent = @/one  node = beta }\n"
+                      "fence b { agent = @/one  node = beta  option = \"fail=off\" }\n");
+        assert_true(b->off);
+        assert_null(strstr(read_text(b, "calls"), "one on"));
+        assert_string_equal(fencer_outcome(b->fencer, 1), "device left off");
+}
+
 static void an_agent_that_does_not_answer_is_ended_and_has_failed(void **state)
 {
         struct bench *b = *state;
@@ -405,6 +434,8 @@ int main(void)
                 TEST(nor_while_its_status_cannot_be_had),
                 TEST(the_next_level_is_tried_when_one_failed),
                 TEST(all_devices_of_a_level_must_be_off),
+                TEST(an_outlet_of_a_failed_level_is_switched_on_again),
+                TEST(a_failed_level_does_not_boot_a_node_that_must_stay_off),
                 TEST(an_agent_that_does_not_answer_is_ended_and_has_failed),
                 TEST(an_agent_that_is_not_there_has_failed),
                 TEST(a_password_that_others_may_read_is_refused),

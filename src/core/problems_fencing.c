@@ -1,0 +1,128 @@
+/* Problems of the mechanisms that stop a failed node: fence devices, the watchdog and the eBPF lease filter. */
+#include "core/problems.h"
+
+#include "base/text.h"
+#include "fence/prober.h"
+#include "main/watchdog.h"
+
+#include <errno.h>
+#include <string.h>
+
+static const struct problem_type watchdog_not_armed = {
+        .code = "watchdog-not-armed",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 15,
+        .remedy = "check the 'device' and 'timeout' settings of the watchdog section; see the log of havend",
+};
+
+static const struct problem_type watchdog_unreliable = {
+        .code = "watchdog-unreliable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy = "stop havend, load the watchdog's driver with the option nowayout=1, and start havend",
+};
+
+static const struct problem_type filter_incomplete = {
+        .code = "lease-filter-incomplete",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 10,
+        .remedy = "remove the conflicting qdisc or eBPF program from the interface, and run 'haven restart'",
+};
+
+static const struct problem_type filter_required = {
+        .code = "lease-filter-required",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .disqualifies = true,
+        .remedy = "remove the cause and run 'haven restart', or set 'gate = try' in the cluster section",
+};
+
+static void check_devices(struct core *core, const struct problem_sink *to)
+{
+        struct prober_view view = {.config = core->config};
+        char text[NOTE_TEXT];
+
+        /* A poison pill check writes to this node's place on the disk, which requires a final node number. */
+        if (!core_numbered(core))
+                return;
+        for (uint8_t i = 0; core->config->fence_count && i < (uint8_t)core->config->node_count; i++) {
+                view.fencing |= cluster_fence(core->brain, i) == FENCE_RUNNING;
+                if (i != core->self &&
+                    cluster_node(core->brain, i, to->now, text, sizeof(text)) != NODE_OFFLINE)
+                        view.targets |= 1ULL << i;
+        }
+        fencer_problems(core->fencer, view, to);
+}
+
+static void check_watchdog(const struct core *core, struct problem_sink to)
+{
+        const struct config_watchdog *w = &core->config->watchdog;
+        struct ledger *l = core->inherited.ledger;
+        int32_t state = atomic_load(&l->watchdog_state);
+        char object[PROBLEM_OBJECT_SIZE];
+
+        if (!w->present || state == LEDGER_WATCHDOG_ARMED)
+                return;
+        text_format(object, sizeof(object), "watchdog %s", w->device);
+        to.object = object;
+        if (state == LEDGER_WATCHDOG_LOOSE) {
+                problem_raise(
+                        &to, &watchdog_unreliable,
+                        "the driver (%s) disarms the watchdog if havend is killed, so the other nodes cannot rely on a reset",
+                        l->watchdog_identity);
+                return;
+        }
+        struct problem *p =
+                problem_raise(&to, &watchdog_not_armed, "cannot arm the watchdog: %s",
+                              state < 0 ? strerror(-state)
+                                        : "resources from before the start of havend have not stopped yet");
+        if (state == -EBUSY)
+                problem_set_remedy(
+                        p,
+                        "stop the other program that uses the device; for systemd, set RuntimeWatchdogSec=0");
+        else if (state == -ENOENT)
+                problem_set_remedy(
+                        p, "load the kernel module of the hardware watchdog, or run 'modprobe softdog'");
+        else if (state >= 0)
+                problem_set_remedy(p, "see 'haven status' for the group that is stopping or blocked");
+}
+
+static bool needs_filter(const struct config_group *g, int node)
+{
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (g->resource[i].kind == RESOURCE_ADDRESS)
+                        return memchr(g->node, node, g->node_count) != NULL;
+        return false;
+}
+
+/* With gate = try, a system that does not permit the filter at all has no problem. */
+static void check_lease_filter(const struct core *core, const struct problem_sink *to)
+{
+        const struct config *c = core->config;
+        char text[TAKEOVER_REASON] = "", object[PROBLEM_OBJECT_SIZE];
+
+        if (c->gate == GATE_WISH_OFF || takeover_gate_text(core->takeover, text))
+                return;
+        for (const struct config_group *g = c->group; g < c->group + c->group_count; g++) {
+                struct problem_sink about = *to;
+                if (!needs_filter(g, core->self))
+                        continue;
+                text_format(object, sizeof(object), "group %s", g->name);
+                about.group = g->name;
+                about.object = object;
+                if (c->gate == GATE_WISH_REQUIRE)
+                        problem_raise(
+                                &about, &filter_required,
+                                "'gate = require' is set, but the eBPF lease filter is not in effect: %s",
+                                core->gate_text[0] ? core->gate_text : text);
+                else if (text[0])
+                        problem_raise(to, &filter_incomplete, "the eBPF lease filter is incomplete: %s",
+                                      text);
+        }
+}
+
+void core_fencing_problems(struct core *core, const struct problem_sink *to)
+{
+        check_devices(core, to);
+        check_watchdog(core, *to);
+        check_lease_filter(core, to);
+}

@@ -1,0 +1,377 @@
+/* Schedules the readiness checks of the fence devices, and turns their results into problems. */
+#include "fence/prober.h"
+
+#include "base/text.h"
+#include "fence/agent.h"
+#include "problem/readiness.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define INTERVAL         span_s(22)
+#define JITTER_MS        3000 /* keeps two nodes from querying a device at the same time again and again */
+#define DEVICE_SPACING   span_s(4) /* mean time between the queries of all nodes to one device, at least */
+#define CONFIRM_AFTER    span_s(4) /* the first failure may be due to the session of another node */
+#define RETRY            span_s(30)
+#define REFUSALS_AT_ONCE 3 /* logins that may be refused before the retries become rare */
+#define REFUSED_RETRY    span_s(900)
+#define FAILOVER_PAUSE   span_s(30) /* after a node has gone offline, because it may be fenced next */
+#define PACKAGED_AGENTS  "/usr/sbin/fence_"
+
+/* One device, checked for one node. */
+struct probe {
+        struct probe *next;
+        struct prober *prober;
+        char device[NAME_SIZE], node[NAME_SIZE];
+        int level;
+        bool wanted; /* by the current pass */
+        struct readiness check;
+        instant not_before;
+        uint32_t inputs;   /* digest of the password, the user and whether the agent exists */
+        uint32_t changes;  /* of that digest */
+        unsigned refusals; /* consecutive failures that may have been refused logins */
+        bool has_password;
+        span rest;           /* of the device after a query */
+        struct agent *agent; /* of the running query */
+        struct agent_call *call;
+};
+
+struct prober {
+        uv_loop_t *loop;
+        const struct known *known;
+        struct probe *first;
+        instant offline_pause[NODES_MAX]; /* until when each offline node suspends the queries */
+};
+
+static const struct problem_type device_failed = {
+        .code = "fence-device-failed",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "check the device, its network connection, and the options and password in its fence section",
+};
+
+static const struct problem_type agent_unusable = {
+        .code = "fence-agent-unusable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "install the fence agent, or correct its password file or user, on the node that the cause names",
+};
+
+static const struct problem_type outlet_off = {
+        .code = "fence-outlet-off",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "correct the plug or address in the fence section if it belongs to another machine; otherwise switch the outlet on",
+};
+
+static const struct problem_type pill_failed = {
+        .code = "fence-pill-failed",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "make sure that both nodes can read and write the disk and have an armed watchdog; see 'haven disk show' and the log of havend",
+};
+
+/* --- one query --- */
+
+static span jitter(void)
+{
+        return span_ms(instant_now().us % JITTER_MS);
+}
+
+static void release_agent(struct probe *q)
+{
+        if (q->agent)
+                agent_forget(q->agent);
+        free(q->agent);
+        q->agent = NULL;
+        q->call = NULL;
+}
+
+/* The previous result stays, and the check is due again. */
+static void cancel(struct probe *q)
+{
+        if (q->call)
+                agent_stop(q->call);
+        release_agent(q);
+        q->changes += q->check.running;
+        q->check.running = false;
+}
+
+/* Agents have no exit status for a refused login, so every failure counts as one unless it names a network error. */
+static bool may_be_refused_login(const struct probe *q, const char *text)
+{
+        static const char *const network[] = {"timed out", "connection refused", "unreachable", "no route"};
+
+        for (size_t i = 0; i < COUNT(network); i++)
+                if (strcasestr(text, network[i]))
+                        return false;
+        return q->has_password;
+}
+
+static void rest_device(const struct probe *done, instant now)
+{
+        for (struct probe *q = done->prober->first; q; q = q->next)
+                if (strcmp(q->device, done->device) == 0)
+                        q->not_before = instant_max(q->not_before, instant_add(now, done->rest));
+}
+
+static void on_answer(void *user, enum agent_result result, const char *text)
+{
+        struct probe *q = user;
+        instant now = instant_now();
+
+        if (result == AGENT_DONE)
+                readiness_passed(&q->check, now);
+        else if (result == AGENT_IS_OFF)
+                readiness_failed(&q->check, now, &outlet_off,
+                                 "the device reports that the node is off, although the node is online (%s)",
+                                 text);
+        else
+                readiness_failed(&q->check, now, q->agent->proves ? &pill_failed : &device_failed, "%s",
+                                 text);
+        q->refusals = result == AGENT_FAILED && may_be_refused_login(q, text) ? q->refusals + 1 : 0;
+        q->check.retry = q->refusals >= REFUSALS_AT_ONCE ? REFUSED_RETRY : span_max(RETRY, q->check.interval);
+        q->not_before =
+                instant_add(now, span_add(q->check.failures == 1 ? CONFIRM_AFTER : SPAN_ZERO, jitter()));
+        rest_device(q, now);
+        release_agent(q);
+}
+
+/* With confirm = no, the device has no status query. A local script may then ignore the action and always switch the power
+ * off, so only packaged agents are called. */
+static bool choose_action(const struct agent *a, enum agent_action *ret_action)
+{
+        *ret_action = a->confirm || a->proves ? AGENT_STATUS : AGENT_MONITOR;
+        return *ret_action == AGENT_STATUS ||
+               strncmp(a->needs.program, PACKAGED_AGENTS, strlen(PACKAGED_AGENTS)) == 0;
+}
+
+static void start_query(struct probe *q, const struct agent *a, instant now)
+{
+        enum agent_action action;
+        int error = -ENOMEM;
+
+        if (!choose_action(a, &action)) {
+                readiness_passed(&q->check, now);
+                return;
+        }
+        q->agent = malloc(sizeof(*q->agent));
+        if (q->agent) {
+                *q->agent = *a;
+                q->agent->readiness_check = true;
+                error = agent_start(q->prober->loop, q->agent, action, on_answer, q, &q->call);
+        }
+        if (error) {
+                release_agent(q);
+                readiness_failed(&q->check, now, &agent_unusable, "cannot start the agent: %s",
+                                 strerror(-error));
+        }
+}
+
+/* --- the schedule --- */
+
+static bool device_is_busy(const struct prober *p, const char *device)
+{
+        for (const struct probe *q = p->first; q; q = q->next)
+                if (q->call && strcmp(q->device, device) == 0)
+                        return true;
+        return false;
+}
+
+static bool has_password(const struct config_fence *f)
+{
+        for (char **o = f->option; o && *o; o++)
+                if (strncmp(*o, "passw", strlen("passw")) == 0)
+                        return true;
+        return f->password_file[0] != '\0';
+}
+
+static void configure(struct probe *q, const struct config *c, const struct config_fence *f)
+{
+        int64_t askers = (int64_t)c->node_count - 1;
+
+        q->wanted = true;
+        q->level = f->level;
+        q->has_password = has_password(f);
+        q->check.interval = span_max(INTERVAL, span_times(DEVICE_SPACING, askers * (int64_t)f->node_count));
+        q->rest = span_times(DEVICE_SPACING, askers / 2);
+}
+
+/* A changed password and a newly installed agent are tried at once. */
+static void notice_new_inputs(struct probe *q, const struct known_one *known)
+{
+        uint32_t inputs = known ? text_id(known->password) ^ known->uid ^ (uint32_t)known->error : 0;
+
+        if (inputs == q->inputs)
+                return;
+        q->changes += q->inputs != 0;
+        q->inputs = inputs;
+        q->refusals = 0;
+}
+
+static void advance(struct probe *q, const struct prober_view *view, const struct config_fence *f, int node,
+                    const struct fencer_pill *pill, struct problem_sink to)
+{
+        struct known_needs needs;
+        struct agent a;
+        char text[AGENT_TEXT];
+
+        agent_needs(f, pill, &needs);
+        const struct known_one *known = known_find(q->prober->known, &needs);
+        notice_new_inputs(q, known);
+        to.recheck += q->changes;
+        if (instant_reached(to.now, q->not_before) && !device_is_busy(q->prober, q->device))
+                readiness_due(&q->check, &to);
+        /* Until the agent and its password have been looked up, the check counts as running. */
+        if (!q->check.running || !known || device_is_busy(q->prober, q->device))
+                return;
+        if (agent_prepare(view->config, f, node, pill, &a, text) == 0 &&
+            agent_complete(&a, known, text) == 0) {
+                start_query(q, &a, to.now);
+        } else {
+                q->check.retry = RETRY;
+                readiness_failed(&q->check, to.now, &agent_unusable, "%s", text);
+        }
+        agent_forget(&a);
+}
+
+/* NULL: out of memory. */
+static struct probe *find_or_add(struct prober *p, const char *device, const char *node)
+{
+        struct probe **at = &p->first;
+
+        while (*at && (strcmp((*at)->device, device) != 0 || strcmp((*at)->node, node) != 0))
+                at = &(*at)->next;
+        if (!*at && (*at = calloc(1, sizeof(**at)))) {
+                (*at)->prober = p;
+                (*at)->check.what = "the fence device";
+                text_copy((*at)->device, NAME_SIZE, device);
+                text_copy((*at)->node, NAME_SIZE, node);
+        }
+        return *at;
+}
+
+static void remove_unwanted(struct prober *p)
+{
+        for (struct probe **at = &p->first; *at;) {
+                struct probe *q = *at;
+                if (q->wanted) {
+                        at = &q->next;
+                        continue;
+                }
+                *at = q->next;
+                cancel(q);
+                free(q);
+        }
+}
+
+static bool must_pause(struct prober *p, const struct prober_view *view, instant now)
+{
+        bool pause = view->fencing;
+
+        for (int i = 0; i < NODES_MAX; i++) {
+                if (view->targets & 1ULL << i)
+                        p->offline_pause[i] = instant_add(now, FAILOVER_PAUSE);
+                else
+                        pause |= instant_before(now, p->offline_pause[i]);
+        }
+        return pause;
+}
+
+/* --- problems --- */
+
+static bool level_works(const struct prober *p, const struct probe *member)
+{
+        for (const struct probe *q = p->first; q; q = q->next)
+                if (q->level == member->level && strcmp(q->node, member->node) == 0 &&
+                    (q->check.failures > 0 || !q->check.has_result))
+                        return false;
+        return true;
+}
+
+static bool some_level_works(const struct prober *p, const char *node)
+{
+        for (const struct probe *q = p->first; q; q = q->next)
+                if (strcmp(q->node, node) == 0 && level_works(p, q))
+                        return true;
+        return false;
+}
+
+static void report(const struct probe *q, const struct problem_sink *own)
+{
+        struct problem_sink to = *own;
+        struct readiness check = q->check;
+        char object[PROBLEM_OBJECT_SIZE];
+
+        text_format(object, sizeof(object), "fence %s", q->device);
+        text_format(check.cause, sizeof(check.cause), "%s cannot fence %s with this device: %s", own->node,
+                    q->node, q->check.cause);
+        to.object = object;
+        to.node = q->node;
+        struct problem *problem = readiness_report(&check, &to);
+        if (!problem)
+                return;
+        /* An outlet that is off may belong to another machine. Its level then succeeds without stopping the node. */
+        if (check.type != &outlet_off && some_level_works(q->prober, q->node))
+                problem->severity = SEVERITY_WARNING;
+        if (q->refusals >= REFUSALS_AT_ONCE)
+                problem_set_remedy(
+                        problem,
+                        "correct the password or options of the device, then run 'haven reload' on %s; otherwise the check is repeated only every 15 minutes, so that the account is not locked",
+                        own->node);
+}
+
+void prober_run(struct prober *p, const struct prober_view *view, const struct fencer_pill *pill,
+                const struct problem_sink *to)
+{
+        const struct config *c = view->config;
+        bool paused = must_pause(p, view, to->now);
+
+        if (paused)
+                prober_yield(p);
+        for (struct probe *q = p->first; q; q = q->next)
+                q->wanted = false;
+        for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++)
+                for (size_t i = 0; i < f->node_count; i++) {
+                        int node = f->node[i];
+                        struct probe *q = view->targets & 1ULL << node
+                                                  ? find_or_add(p, f->name, c->node[node].name)
+                                                  : NULL;
+                        if (q)
+                                configure(q, c, f);
+                        if (q && !paused)
+                                advance(q, view, f, node, pill, *to);
+                }
+        remove_unwanted(p);
+        for (struct probe *q = p->first; q; q = q->next)
+                if (paused && q->check.failures == 0)
+                        readiness_reset(&q->check); /* the result will be stale when the pause ends */
+                else
+                        report(q, to);
+}
+
+void prober_yield(struct prober *p)
+{
+        for (struct probe *q = p->first; q; q = q->next)
+                cancel(q);
+}
+
+struct prober *prober_new(uv_loop_t *loop, const struct known *known)
+{
+        struct prober *p = calloc(1, sizeof(*p));
+
+        if (p)
+                *p = (struct prober){.loop = loop, .known = known};
+        return p;
+}
+
+void prober_free(struct prober *p)
+{
+        if (!p)
+                return;
+        for (struct probe *q = p->first; q; q = q->next)
+                q->wanted = false;
+        remove_unwanted(p);
+        free(p);
+}
