@@ -54,6 +54,9 @@ struct medium_kind {
         void (*free)(struct medium *m);
         /* To a node that shares the link with us. 0, or the negative errno that on_change was told. */
         int (*send)(struct medium *m, int node, int link, const uint8_t *bytes, size_t n);
+        /* Sends a packet whose loss says nothing about the link: a failure is ignored. NULL if the medium has no
+         * size test (size_test.h). */
+        void (*send_test)(struct medium *m, int node, int link, const uint8_t *bytes, size_t n);
         /* How sending on it stands: 0, or the negative errno. */
         int (*error)(const struct medium *m, int node, int link);
 };

@@ -2,40 +2,11 @@
 
 #include "base/bytes.h"
 #include "cluster/version.h"
+#include "heartbeat/section.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
-
-/* The body, big-endian: a fixed part that every message has, then sections, which are fields (bytes.h). What
- * is absent stands at its default. Known sections have exactly the content written here. To say more, a
- * release adds a section at the end of the enum: its put_...() in packet_encode(), its case in get_section().
- * Releases that do not know it skip it, unless its tag has the bit SECTION_REQUIRED: then they refuse the
- * whole packet, so that is for what is sent only once the document's feature level allows it. */
-#define SECTION_REQUIRED 0x80
-
-enum section {
-        SECTION_ECHO = 1,  /* boot u64, core u32, seq u32 */
-        SECTION_COMMITTED, /* version; absent: the same as `newest` */
-        SECTION_ANSWER,    /* term u32, seq u32 */
-        SECTION_GRANT,     /* seq u32, length u64, version */
-        SECTION_BALLOT,    /* kind u8, flags u8 (1 reply, 2 granted), term u32, age u64 */
-        SECTION_ORDER,     /* kind u8, id u32, group u32, node u8, lasts u64 */
-        SECTION_RESULT,    /* id u32, error i8 */
-        SECTION_HOLDS,     /* per group: group u32, state u8 with flags below, epoch, [sealed] */
-        SECTION_DOCUMENT,  /* document.c's encoding */
-        SECTION_WATCHDOG,  /* watchdog u64; absent: not armed */
-        SECTION_NAMES,     /* from_id u32, to_id u32: text_id of their names */
-        SECTION_POST,      /* what rides along (src/watch/board.h); not part of the message */
-        SECTION_WANTS,     /* what the sender lacks: disk_error u8, unable u64; absent: nothing */
-        SECTION_COPIES, /* per group with copies: group u32, state u8 with flags below, position u64, [what it
-                           asks for: asked u64, serial u32, epoch] */
-        SECTION_PENALTY, /* penalty u16; absent: 0 */
-        SECTION_LOCK,    /* the name of a lock that is asked for, of 2 to 31 bytes */
-        SECTION_PACE, /* flags u8 (1 young, 2 repeats), source u8, node u8, then u32 each: stood, needs, without and late in
-                            microseconds, ago in milliseconds; absent: nothing is said of it */
-        SECTIONS,
-};
 
 /* Flags of the fixed part. Readers ignore bits they do not know. */
 enum {
@@ -594,7 +565,8 @@ static enum packet_refusal get_section(uint8_t tag, struct reader *r, struct mes
         case SECTION_PENALTY: m->penalty = get_u16(r); break;
         case SECTION_PACE: get_pace(r, &m->pace, &good); break;
         case SECTION_LOCK: get_lock(r, m, &good); break;
-        case SECTION_POST: return PACKET_ACCEPTED;
+        case SECTION_POST:
+        case SECTION_SIZE_TEST: return PACKET_ACCEPTED;
         case SECTION_DOCUMENT:
                 m->has_document = true;
                 return document_decode(r->at, reader_left(r), &m->document) == 0 ? PACKET_ACCEPTED
@@ -652,19 +624,27 @@ size_t packet_post_add(uint8_t *body, size_t n, size_t size, const uint8_t *post
         return w.failed ? n : n + (size_t)(w.at - (body + n));
 }
 
-const uint8_t *packet_post(const uint8_t *body, size_t n, size_t *ret_n)
+bool packet_section(const uint8_t *body, size_t n, enum section tag, struct reader *ret_content)
 {
-        struct reader r, content;
+        struct reader r;
 
         reader_init(&r, body, n);
         (void)get_bytes(&r, FIXED_SIZE);
         while (!r.failed && reader_left(&r) > 0) {
-                uint8_t tag = get_u8(&r);
-                get_part(&r, &content);
-                if (r.failed || tag != SECTION_POST)
-                        continue;
-                *ret_n = reader_left(&content);
-                return content.at;
+                uint8_t found = get_u8(&r);
+                get_part(&r, ret_content);
+                if (!r.failed && found == tag)
+                        return true;
         }
-        return NULL;
+        return false;
+}
+
+const uint8_t *packet_post(const uint8_t *body, size_t n, size_t *ret_n)
+{
+        struct reader content;
+
+        if (!packet_section(body, n, SECTION_POST, &content))
+                return NULL;
+        *ret_n = reader_left(&content);
+        return content.at;
 }

@@ -4,6 +4,7 @@
 #include "heartbeat/key_choice.h"
 #include "heartbeat/medium.h"
 #include "heartbeat/seal.h"
+#include "heartbeat/size_test.h"
 #include "heartbeat/window.h"
 
 #include <assert.h>
@@ -24,6 +25,7 @@ struct sender {
         instant told[PACKET_REFUSALS]; /* when each was last reported */
         struct transport_link link[LINKS_MAX];
         struct key_choice key;
+        struct size_test size_test;
 };
 
 struct transport {
@@ -46,6 +48,7 @@ struct transport {
         struct incarnation own; /* under which our messages are numbered */
         struct sender sender[NODES_MAX];
         instant told_of_strangers;
+        uint16_t test_padding; /* 0: this node requests no size tests */
         struct transport_refusal refusal[PACKET_REFUSALS];
         struct message in;
         size_t body_n;
@@ -113,7 +116,7 @@ static enum packet_refusal check_ends(const struct transport *t, struct message 
 }
 
 static enum packet_refusal judge(struct transport *t, int node, int link, const uint8_t *bytes, size_t n,
-                                 bool *ret_copy)
+                                 bool *ret_copy, bool *ret_test)
 {
         size_t body_n = 0;
         enum packet_refusal why = seal_open(&t->seal, bytes, n, t->body, &body_n);
@@ -125,6 +128,10 @@ static enum packet_refusal judge(struct transport *t, int node, int link, const 
                 why = check_ends(t, &t->in, node);
         if (why != PACKET_ACCEPTED)
                 return why;
+        /* A test packet repeats a heartbeat, and must not count as one. */
+        *ret_test = size_test_is_padded(t->body, body_n);
+        if (*ret_test)
+                return PACKET_ACCEPTED;
         switch (window_hear(&t->sender[node].window, (unsigned)link, t->in.incarnation, t->in.seq)) {
         case WINDOW_NEW: *ret_copy = false; return PACKET_ACCEPTED;
         case WINDOW_COPY: *ret_copy = true; return PACKET_ACCEPTED;
@@ -150,15 +157,21 @@ static void on_packet(void *user, int node, int link, const struct ip *from, con
 {
         struct transport *t = user;
         struct sender *s = &t->sender[node];
-        bool copy = false;
+        bool copy = false, test = false;
 
-        enum packet_refusal why = judge(t, node, link, bytes, n, &copy);
+        enum packet_refusal why = judge(t, node, link, bytes, n, &copy, &test);
         if (why == PACKET_NOT_FOR_US && t->link[link].to_all)
                 return;
         if (why != PACKET_ACCEPTED) {
                 refuse(t, node, link, why, from, received);
                 return;
         }
+        if (test) {
+                if (window_is_recent(&s->window, t->in.incarnation, t->in.seq))
+                        size_test_passed(&s->size_test, link);
+                return;
+        }
+        size_test_receive(&s->size_test, link, t->in.incarnation, t->body, t->body_n);
         count(t, PACKET_ACCEPTED, link, from, received);
         s->link[link].received++;
         take_post(t, node);
@@ -340,6 +353,26 @@ static size_t make_laden(struct transport *t, int node, const struct seal *seal,
         return (size_t)sealed;
 }
 
+static void send_test_packets(struct transport *t, int node, const struct seal *seal, uint8_t *body, size_t n,
+                              uint16_t padding)
+{
+        int sealed = seal_close(seal, body, size_test_pad(body, n, padding), t->laden, sizeof(t->laden));
+
+        for (int link = 0; sealed > 0 && link < t->link_count; link++) {
+                struct medium *m = t->link[link].medium;
+                if (is_shared(t, node, link) && m->kind->send_test)
+                        m->kind->send_test(m, node, link, t->laden, (size_t)sealed);
+        }
+}
+
+/* Whether the heartbeat gets a size test section. One with the replicated state might itself be too large for the link. */
+static bool plan_size_test(struct transport *t, int node, const struct message *m,
+                           struct size_test_section *ret_section)
+{
+        return !m->has_document &&
+               size_test_next(&t->sender[node].size_test, instant_now(), t->test_padding, ret_section);
+}
+
 int transport_send(struct transport *t, int node, const struct message *message)
 {
         uint8_t body[PACKET_BODY_MAX]; /* not t->body: a hook that is reading it may be sending */
@@ -352,7 +385,11 @@ int transport_send(struct transport *t, int node, const struct message *message)
                 key_choice_for(&t->sender[node].key, &t->seal, message->seq) == 0 ? &t->seal : &t->second;
         int n = seal_close(seal, body, (size_t)length, t->packet, sizeof(t->packet));
         assert(n > 0);
-        size_t laden = make_laden(t, node, seal, body, (size_t)length);
+        struct size_test_section test = {0};
+        size_t laden = plan_size_test(t, node, message, &test)
+                               ? (size_t)seal_close(seal, body, size_test_put(body, (size_t)length, &test),
+                                                    t->laden, sizeof(t->laden))
+                               : make_laden(t, node, seal, body, (size_t)length);
         for (int link = 0; link < t->link_count; link++) {
                 if (!is_shared(t, node, link))
                         continue;
@@ -368,7 +405,19 @@ int transport_send(struct transport *t, int node, const struct message *message)
                 if (error == 0 || result != 0)
                         result = error;
         }
+        if (test.announcement)
+                send_test_packets(t, node, seal, body, (size_t)length, test.announcement);
         return result;
+}
+
+void transport_set_test_padding(struct transport *t, size_t bytes)
+{
+        t->test_padding = (uint16_t)(bytes < DOCUMENT_BYTES_MAX ? bytes : DOCUMENT_BYTES_MAX);
+}
+
+size_t transport_dropped_size(const struct transport *t, int node, int link)
+{
+        return size_test_dropped(&t->sender[node].size_test, link);
 }
 
 /* Figures */

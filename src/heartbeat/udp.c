@@ -102,7 +102,8 @@ static void take_error(struct link *l, const struct ip *to, const struct sock_ex
         const struct medium_hooks *hooks = &l->links->hooks;
         int node = find_peer(l, to);
 
-        if (node == -1)
+        /* EMSGSIZE: the kernel has learned the path's MTU, and fragments the next packet */
+        if (node == -1 || e->ee_errno == EMSGSIZE)
                 return;
         if (e->ee_errno != ECONNREFUSED)
                 set_peer_error(l, node, -(int)e->ee_errno, true);
@@ -442,6 +443,19 @@ static int udp_send(struct medium *m, int node, int link, const uint8_t *bytes, 
         return 0;
 }
 
+static void udp_send_test(struct medium *m, int node, int link, const uint8_t *bytes, size_t n)
+{
+        struct udp_links *u = links_of(m);
+        const struct link *l = &u->link[link];
+
+        if (!l->open)
+                return;
+        if (l->place.kind == LINK_UDP)
+                (void)send_to(l->door[node]->fd, &l->peer[node], bytes, n);
+        else
+                (void)udp_socket_tell_all(l->door[u->self]->fd, &l->place, bytes, n);
+}
+
 static int udp_error(const struct medium *m, int node, int link)
 {
         const struct link *l = &links_of((struct medium *)m)->link[link];
@@ -454,5 +468,6 @@ const struct medium_kind medium_udp = {
         .create = udp_create,
         .free = udp_free,
         .send = udp_send,
+        .send_test = udp_send_test,
         .error = udp_error,
 };

@@ -9,6 +9,12 @@ static int incarnation_compare(struct incarnation a, struct incarnation b)
         return a.core == b.core ? 0 : a.core < b.core ? -1 : 1;
 }
 
+bool window_is_recent(const struct window *w, struct incarnation of, uint32_t seq)
+{
+        return w->heard && incarnation_compare(of, w->of) == 0 &&
+               (seq >= w->seq || w->seq - seq <= WINDOW_LAG);
+}
+
 enum window_verdict window_hear(struct window *w, unsigned link, struct incarnation of, uint32_t seq)
 {
         assert(link < WINDOW_LINKS);

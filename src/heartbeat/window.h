@@ -36,5 +36,8 @@ struct window {
         } link[WINDOW_LINKS];
 };
 
+/* Whether the packet is of the sender's current incarnation, and at most WINDOW_LAG behind its newest message. */
+bool window_is_recent(const struct window *w, struct incarnation of, uint32_t seq);
+
 /* Judges a genuine packet, and remembers it if it is new or a copy. */
 enum window_verdict window_hear(struct window *w, unsigned link, struct incarnation of, uint32_t seq);
