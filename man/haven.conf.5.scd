@@ -256,7 +256,7 @@ group.
 
 *target* = _LIST_
 	Addresses that answer ping while the network is healthy, such as the router's. Node addresses and virtual IPs are not allowed. At most 8
-	addresses. Required.
+	addresses. Required. Every node pings each target every 20 seconds, and reports a target that does not answer as a problem.
 
 ## arbiter disk
 

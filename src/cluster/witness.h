@@ -67,6 +67,7 @@ struct witness_answer {
         uint64_t life;
         bool again; /* asked of an earlier life and not judged: ask again, naming this one */
         bool yes, lost, older;
+        uint8_t storage_error; /* errno with which the witness could not store a vote; for messages only */
         uint32_t known;
         span age;
         struct version stored;

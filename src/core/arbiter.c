@@ -1,7 +1,7 @@
 /* The arbiter as the core asks it. The weak ones are here: may this node stand in for the silent?
  * (rules.md rules 20 and 25) The strong ones have files of their own. */
 #include "base/duration.h"
-#include "core/core.h"
+#include "core/arbiter_diagnosis.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -73,10 +73,15 @@ static void on_ping(void *user, const struct ping_answer *a)
         answer(core, true, a->sent_at, text);
 }
 
+span core_arbiter_ping_timeout(const struct core *core)
+{
+        return span_max(core->config->heartbeat, span_ms(50));
+}
+
 static void ask_ping(struct core *core)
 {
         const struct config_arbiter *arbiter = &core->config->arbiter;
-        span timeout = span_max(core->config->heartbeat, span_ms(50));
+        span timeout = core_arbiter_ping_timeout(core);
         int error;
 
         if (core->pinging)

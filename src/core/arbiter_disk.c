@@ -1,8 +1,9 @@
 /* The disk arbiter in the core: its questions and answers, and its mail as a link of the heartbeat. */
-#include "core/core.h"
+#include "core/arbiter_diagnosis.h"
 
 #include "base/log.h"
 #include "base/text.h"
+#include "disk/fault.h"
 #include "heartbeat/relay.h"
 
 #include <errno.h>
@@ -127,6 +128,34 @@ void core_arbiter_disk_ask(struct core *core, const struct arbiter_question *q)
         }
         disk_set_interval(core->disk, core->config->heartbeat); /* a reload may have changed it */
         disk_ask(core->disk, q);
+}
+
+void core_arbiter_disk_diagnose(const struct core *core, struct arbiter_diagnosis *ret)
+{
+        switch (disk_fault(core->disk, ret->cause, sizeof(ret->cause))) {
+        case DISK_FAULT_NONE: break;
+        case DISK_FAULT_ACCESS:
+                ret->fault = ARBITER_FAULT_UNREACHABLE;
+                ret->remedy = "check this node's path to the device; 'haven disk show' reads it";
+                break;
+        case DISK_FAULT_KEY:
+                ret->fault = ARBITER_FAULT_KEY;
+                ret->remedy =
+                        "use the same key file on all nodes; if the old key is lost, stop havend on all nodes and "
+                        "run 'haven disk init --force'";
+                break;
+        case DISK_FAULT_CONTENT:
+                ret->fault = ARBITER_FAULT_INVALID;
+                ret->remedy =
+                        "inspect the device with 'haven disk show' and make sure that nothing else writes to it; "
+                        "if it is damaged, stop havend on all nodes and run 'haven disk init --force'";
+                break;
+        case DISK_FAULT_WRITE:
+                ret->fault = ARBITER_FAULT_UNWRITABLE;
+                ret->remedy =
+                        "give this node write access to the device, and check it for reservations and free space";
+                break;
+        }
 }
 
 void core_arbiter_disk_view(const struct core *core, char *text, size_t size)

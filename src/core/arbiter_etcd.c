@@ -1,6 +1,6 @@
 /* The etcd arbiter in the core: src/cluster/register.c judges, haven-etcd carries. One exchange at a time; a
  * newer question waits for the end of the one under way and replaces any that waits. */
-#include "core/core.h"
+#include "core/arbiter_diagnosis.h"
 
 #include "base/duration.h"
 #include "base/log.h"
@@ -24,6 +24,9 @@
  * restarted, of whatever release, finds the key as ever. */
 #define QUIET_AFTER 600
 #define TRY_S       3 /* for one answer; each of its two questions has a half */
+/* In normal operation no votes are written, so a test transaction shows whether one could be. */
+#define WRITE_TEST_INTERVAL span_s(20)
+#define WRITE_TEST_RETRY    span_s(3)
 
 struct etcd_question {
         struct witness_question q;
@@ -47,6 +50,10 @@ struct etcd_way {
         struct witness_answer answer;
         uint32_t told[8]; /* what was logged since it last answered well, by text_id(): two may take turns */
         size_t next_told;
+        enum arbiter_fault fault; /* of the latest request */
+        char fault_text[ETCD_TEXT];
+        char write_error[ETCD_TEXT]; /* of the latest write or test; "" if it succeeded */
+        instant write_test_due;
 };
 
 /* --- the process --- */
@@ -64,6 +71,8 @@ static void on_exit_of(void *user, int status)
 
         log_warning("arbiter etcd: the helper process haven-etcd exited: %s",
                     child_status_format(status, how));
+        w->fault = ARBITER_FAULT_UNREACHABLE;
+        text_format(w->fault_text, sizeof(w->fault_text), "haven-etcd exited (%s); see the log", how);
         w->child = NULL;
         forget(w);
 }
@@ -128,8 +137,10 @@ static void log_trouble(struct etcd_way *w, const char *why)
         w->told[w->next_told++ % COUNT(w->told)] = id;
 }
 
-static void say_trouble(struct etcd_way *w, const char *why)
+static void say_trouble(struct etcd_way *w, enum arbiter_fault fault, const char *why)
 {
+        w->fault = fault;
+        text_copy(w->fault_text, sizeof(w->fault_text), why);
         log_trouble(w, why);
         core_arbiter_said(w->core, "no response: %.100s", why);
         core_event(w->core, &(struct cluster_event){.kind = CLUSTER_EV_ARBITER, .text = why});
@@ -155,7 +166,7 @@ static void begin(struct etcd_way *w)
                 return;
         int error = w->child ? 0 : start(w);
         if (error)
-                say_trouble(w, strerror(-error));
+                say_trouble(w, ARBITER_FAULT_UNREACHABLE, strerror(-error));
         else
                 send_request(w, w->now.q.ask == ARBITER_WATCH ? ETCD_LOOK : ETCD_READ);
 }
@@ -171,7 +182,7 @@ void core_arbiter_etcd_ask(struct core *core, const struct arbiter_question *q)
                                       (struct incarnation){.boot = l->boot, .core = l->core}, next->document);
         w->waits = true;
         if (w->busy && span_between(w->sent, next->asked).us > 2 * q->dead.us)
-                say_trouble(w, "the helper process haven-etcd does not respond");
+                say_trouble(w, ARBITER_FAULT_UNREACHABLE, "the helper process haven-etcd does not respond");
         if (!w->busy)
                 begin(w);
 }
@@ -194,6 +205,7 @@ static void tell(struct etcd_way *w)
         const struct witness_answer *a = &w->answer;
         char took[SPAN_TEXT];
 
+        w->fault = ARBITER_FAULT_NONE;
         memset(w->told, 0, sizeof(w->told));
         core_arbiter_said(w->core, "%.48s %s (round trip %s)", w->reply.text,
                           core_arbiter_result(a->ask, a->yes, a->lost, a->older),
@@ -226,14 +238,32 @@ static void judge(struct etcd_way *w)
         send_request(w, verdict == REGISTER_SWAP_QUIET ? ETCD_SWAP_QUIET : ETCD_SWAP);
 }
 
+/* `error` is "" after a success. */
+static void record_write(struct etcd_way *w, const char *error)
+{
+        text_copy(w->write_error, sizeof(w->write_error), error);
+        w->write_test_due = instant_add(instant_now(), error[0] ? WRITE_TEST_RETRY : WRITE_TEST_INTERVAL);
+}
+
+/* The test follows a successful routine read, so it does not start while this node needs the vote. */
+static void test_write_if_due(struct etcd_way *w)
+{
+        if (w->request.op == ETCD_LOOK && w->fault == ARBITER_FAULT_NONE &&
+            instant_reached(instant_now(), w->write_test_due))
+                send_request(w, ETCD_TEST_WRITE);
+}
+
 static void take_failure(struct etcd_way *w)
 {
         bool wrote = w->request.op == ETCD_SWAP || w->request.op == ETCD_SWAP_QUIET;
 
+        if (wrote)
+                record_write(w, w->reply.text);
         if (wrote && register_unwritten(&w->judge, instant_now(), w->now.asked, &w->now.q, &w->answer))
                 tell_unwritten(w);
         else
-                say_trouble(w, w->reply.text);
+                say_trouble(w, wrote || w->reply.full ? ARBITER_FAULT_UNWRITABLE : ARBITER_FAULT_UNREACHABLE,
+                            w->reply.text);
 }
 
 static void take_reply(struct etcd_way *w)
@@ -241,16 +271,19 @@ static void take_reply(struct etcd_way *w)
         const struct etcd_reply *r = &w->reply;
 
         w->busy = false;
-        if (r->result == ETCD_FAILED) {
+        if (w->request.op == ETCD_TEST_WRITE) {
+                record_write(w, r->result == ETCD_FAILED ? r->text : "");
+        } else if (r->result == ETCD_FAILED) {
                 take_failure(w);
         } else if (r->result == ETCD_SWAPPED) {
+                record_write(w, "");
                 register_swapped(&w->judge, instant_now(), r->revision);
                 tell(w);
         } else if (register_observed(&w->judge, instant_now(), r->revision, r->quiet, r->bytes, r->n)) {
                 judge(w);
         } else {
                 say_trouble(
-                        w,
+                        w, ARBITER_FAULT_INVALID,
                         "the cluster's etcd key was not written by haven; delete it or change the setting 'key-prefix'");
         }
 }
@@ -271,6 +304,32 @@ static void on_reply(uv_poll_t *poll, int status, int events)
         take_reply(w);
         if (!w->busy && w->waits)
                 begin(w);
+        else if (!w->busy)
+                test_write_if_due(w);
+}
+
+void core_arbiter_etcd_diagnose(const struct core *core, bool responds, struct arbiter_diagnosis *ret)
+{
+        static const char *const remedies[] = {
+                [ARBITER_FAULT_UNREACHABLE] =
+                        "check that etcd runs, has a quorum ('etcdctl endpoint health'), and accepts this node's requests",
+                [ARBITER_FAULT_INVALID] =
+                        "delete the key with 'etcdctl del', or change the setting 'key-prefix'",
+                [ARBITER_FAULT_UNWRITABLE] =
+                        "check etcd's free space ('etcdctl alarm list'), its disk latency, and the write permission for the cluster's key",
+        };
+        const struct etcd_way *w = core->etcd;
+
+        if (!responds && w->fault != ARBITER_FAULT_NONE) {
+                ret->fault = w->fault;
+                text_format(ret->cause, sizeof(ret->cause), "cannot use the etcd key %s: %s", w->key,
+                            w->fault_text);
+        } else if (w->write_error[0]) {
+                ret->fault = ARBITER_FAULT_UNWRITABLE;
+                text_format(ret->cause, sizeof(ret->cause), "cannot write the etcd key %s: %s", w->key,
+                            w->write_error);
+        }
+        ret->remedy = remedies[ret->fault];
 }
 
 /* --- life --- */

@@ -4,7 +4,7 @@
  * A question is numbered; an answer counts only for a question that this core sent and remembers, from when
  * that left. The witness's life stands in every question: asked under an old one, it asks to be asked again.
  */
-#include "core/core.h"
+#include "core/arbiter_diagnosis.h"
 
 #include "base/duration.h"
 #include "base/log.h"
@@ -38,6 +38,10 @@ struct witness_way {
         struct asked asked[ASKED_MAX];
         instant unanswered_since; /* LONG_AGO: the newest question was answered */
         enum packet_refusal refused;
+        int send_error;    /* of the latest request: 0 or a negative errno */
+        int storage_error; /* errno that the witness reported last; 0: it can store a vote */
+        instant storage_reported;
+        instant key_rejected; /* when a packet with an unknown key last came from the witness's address */
 
         struct witness_question question; /* the newest, */
         bool repeated;                    /* asked again for a new life already */
@@ -93,6 +97,7 @@ static void ask(struct witness_way *w)
         if (w->unanswered_since.us == 0)
                 w->unanswered_since = a->at;
         int error = n > 0 ? send_packet(w, (size_t)n) : n;
+        w->send_error = error;
         if (error)
                 say_silence(w, strerror(-error));
 }
@@ -116,15 +121,27 @@ void core_arbiter_witness_ask(struct core *core, const struct arbiter_question *
 
 /* --- its answers --- */
 
+static bool is_witness(const struct witness_way *w, const struct ip *ip)
+{
+        const struct config_arbiter *a = &w->core->config->arbiter;
+
+        for (size_t i = 0; i < a->target_count; i++)
+                if (ip_equal(&a->target[i], ip))
+                        return true;
+        return false;
+}
+
 static void refuse(struct witness_way *w, enum packet_refusal why, const struct sockaddr *from)
 {
         char text[IP_TEXT];
         struct ip ip;
 
+        ip_from_sockaddr(from, &ip);
+        if (why == PACKET_UNKNOWN_KEY && is_witness(w, &ip))
+                w->key_rejected = instant_now();
         if (w->refused == why)
                 return; /* said already */
         w->refused = why;
-        ip_from_sockaddr(from, &ip);
         log_warning("arbiter witness: rejected a packet from %s: %s", ip_format(&ip, text),
                     packet_refusal_name(why));
 }
@@ -169,6 +186,8 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
                 return; /* nothing more, or an ICMP error: the question is asked anew anyway */
         enum packet_refusal why =
                 seal_open(&w->seal, (const uint8_t *)buffer->base, (size_t)n, w->body, &length);
+        if (why == PACKET_ACCEPTED && length == 0)
+                return; /* the witness has only this node's other key, which the next request uses */
         if (why == PACKET_ACCEPTED)
                 why = answer_decode(w->body, length, &a);
         if (why == PACKET_ACCEPTED && a.to != text_id(w->core->config->node[w->core->self].name))
@@ -180,9 +199,50 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
                 return;
         }
         const struct asked *asked = &w->asked[a.seq % ASKED_MAX];
-        if (a.seq == 0 || asked->seq != a.seq || asked->answered)
+        if (a.seq != 0 && (asked->seq != a.seq || asked->answered))
                 return; /* its copy by another way, or too late to count */
-        take(w, &a, from);
+        w->storage_error = a.storage_error;
+        w->storage_reported = instant_now();
+        if (a.seq != 0) /* otherwise only a notice that the response could not be stored */
+                take(w, &a, from);
+}
+
+static bool is_recent(const struct core *core, instant at)
+{
+        span max_age = span_max(span_s(5), span_times(cluster_timing(core->brain).heartbeat, 5));
+
+        return at.us != 0 && !instant_reached(instant_now(), instant_add(at, max_age));
+}
+
+void core_arbiter_witness_diagnose(const struct core *core, bool responds, struct arbiter_diagnosis *ret)
+{
+        const struct witness_way *w = core->witness;
+        char ip[IP_TEXT];
+
+        ip_format(&core->config->arbiter.target[0], ip);
+        if (w->storage_error && is_recent(core, w->storage_reported)) {
+                ret->fault = ARBITER_FAULT_UNWRITABLE;
+                ret->remedy =
+                        "on the witness, make the state directory writable and free space on its file system";
+                text_format(ret->cause, sizeof(ret->cause),
+                            "the witness %s cannot write to its state directory: %s", ip,
+                            w->storage_error == ETIMEDOUT ? "the disk does not respond"
+                                                          : strerror(w->storage_error));
+        } else if (!responds && is_recent(core, w->key_rejected)) {
+                ret->fault = ARBITER_FAULT_KEY;
+                ret->remedy = "copy the nodes' key file to the witness, and restart haven-witness";
+                text_format(ret->cause, sizeof(ret->cause),
+                            "the witness %s has a different key for cluster %s", ip, core->config->cluster);
+        } else if (!responds && w->unanswered_since.us != 0) {
+                ret->fault = ARBITER_FAULT_UNREACHABLE;
+                ret->remedy =
+                        "check that haven-witness runs, that its witness.conf has this cluster's name and key, and "
+                        "that no firewall drops the packets";
+                text_format(ret->cause, sizeof(ret->cause),
+                            "the witness %s does not respond on UDP port %u%s%s", ip,
+                            core->config->arbiter.port, w->send_error ? ": " : "",
+                            w->send_error ? strerror(-w->send_error) : "");
+        }
 }
 
 static void on_room(uv_handle_t *udp, size_t suggested, uv_buf_t *ret_buffer)

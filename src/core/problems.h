@@ -25,3 +25,5 @@ void core_problems_read(struct core *core, int node, struct reader *r);
 void core_node_problems(const struct core *core, const struct problem_sink *to);
 void core_group_problems(const struct core *core, const struct problem_sink *to);
 void core_fencing_problems(struct core *core, const struct problem_sink *to);
+void core_arbiter_problems(struct core *core, const struct problem_sink *to);
+void core_link_problems(struct core *core, const struct problem_sink *to);

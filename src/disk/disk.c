@@ -5,6 +5,7 @@
 #include "child/child.h"
 #include "child/talk.h"
 #include "disk/exchange.h"
+#include "disk/fault.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -22,6 +23,9 @@
 #define SLOW_TICK_MS 250 /* how often an operation under way is looked at */
 /* So long a disk may be silent before people are told; what it decides is decided by the leases. */
 #define SILENCE_TOLD span_s(2)
+/* In normal operation no votes are written, so a test write shows whether one could be. */
+#define WRITE_TEST_INTERVAL span_s(20)
+#define WRITE_TEST_RETRY    span_s(3)
 
 enum disk_phase { DISK_ABSENT, DISK_STARTING, DISK_IDLE, DISK_BUSY };
 
@@ -39,6 +43,11 @@ struct disk {
         uint32_t number; /* of the operation under way or done last */
         instant began;   /* it; or when the process was started */
         bool works, told, started;
+        enum disk_fault fault; /* why the disk does not work */
+        bool vote_needed;      /* the latest request was more than ARBITER_WATCH */
+        bool wrote_mail;       /* in the current operation */
+        int write_error;       /* of the latest write of any kind: 0 or a negative errno */
+        instant write_test_due;
         uint8_t slots; /* of the area; 0: not opened yet */
         char text[AREA_TEXT + 64];
 
@@ -53,11 +62,13 @@ struct disk {
 static void process_start(struct disk *d);
 static void settle(struct disk *d);
 
-static void set_state(struct disk *d, bool works, const char *text)
+static void set_state(struct disk *d, enum disk_fault fault, const char *text)
 {
+        bool works = fault == DISK_FAULT_NONE;
         bool same = d->told && d->works == works && strcmp(d->text, text) == 0;
 
         d->works = works;
+        d->fault = fault;
         text_copy(d->text, sizeof(d->text), text);
         d->told = true;
         if (!same)
@@ -99,7 +110,7 @@ static void on_exit_of(void *user, int status)
         if (!refused) {
                 snprintf(text, sizeof(text), "is unavailable: haven-disk exited (%s)",
                          child_status_format(status, how));
-                set_state(d, false, text);
+                set_state(d, DISK_FAULT_ACCESS, text);
         }
         wait_ms(d, RETRY_MS);
 }
@@ -139,6 +150,7 @@ static int process_open(struct disk *d)
 static void process_start(struct disk *d)
 {
         d->x->why[0] = '\0';
+        d->x->test_error = 0;
         d->phase = DISK_STARTING;
         d->began = instant_now();
         /* an operation that the process before did not finish: nothing of it counts */
@@ -150,7 +162,7 @@ static void process_start(struct disk *d)
         process_forget(d);
         char text[160];
         snprintf(text, sizeof(text), "is unavailable: cannot start haven-disk: %s", strerror(-error));
-        set_state(d, false, text);
+        set_state(d, DISK_FAULT_ACCESS, text);
         wait_ms(d, RETRY_MS);
 }
 
@@ -166,6 +178,7 @@ static void fill_mail(struct disk *d)
 {
         struct exchange *x = d->x;
 
+        d->wrote_mail = false;
         for (uint8_t i = 0; i < d->setup.node_count; i++) {
                 x->mail_n[i] = 0;
                 if (!d->mail_waits[i])
@@ -173,6 +186,7 @@ static void fill_mail(struct disk *d)
                 x->mail_n[i] = (uint32_t)disk_mail_encode(++d->mail_number, x->header.uuid, d->mail[i],
                                                           d->mail_n[i], x->mail[i]);
                 d->mail_waits[i] = false;
+                d->wrote_mail = true;
         }
 }
 
@@ -199,6 +213,10 @@ static bool operation_begin(struct disk *d)
         d->x->write_which = op.which;
         d->x->write_n = op.write ? (uint32_t)record_encode(d, &op.record) : 0;
         fill_mail(d);
+        /* The test is added only to an operation whose result no request waits for. */
+        d->x->test_write = !op.write && !d->wrote_mail && !d->vote_needed && d->voter.usable &&
+                           d->voter.op.question.ask == ARBITER_NOTHING &&
+                           instant_reached(now, d->write_test_due);
         if (send(d->talk.socket, &d->number, sizeof(d->number), MSG_NOSIGNAL) == -1)
                 return false; /* it is dead: its exit is told by itself */
         return true;
@@ -222,7 +240,7 @@ static void settle(struct disk *d)
         if (span_between(d->began, now).us > SILENCE_TOLD.us && d->works) {
                 snprintf(text, sizeof(text), "has not responded for %s",
                          duration_readable(span_s(span_between(d->began, now).us / 1000000), silent));
-                set_state(d, false, text);
+                set_state(d, DISK_FAULT_ACCESS, text);
         }
         wait_ms(d, SLOW_TICK_MS);
 }
@@ -296,6 +314,37 @@ static const char *failure(const struct disk *d, char *text, size_t size)
         return text;
 }
 
+static enum disk_fault classify(const struct disk *d, const struct voter_result *r)
+{
+        const struct exchange *x = d->x;
+
+        if (x->read_error)
+                return x->read_error == -ESTALE ? DISK_FAULT_CONTENT : DISK_FAULT_ACCESS;
+        if (x->write_error || x->mail_error)
+                return DISK_FAULT_WRITE;
+        if (d->voter.usable)
+                return DISK_FAULT_NONE;
+        for (uint8_t i = 0; i < d->voter.node_count; i++)
+                if (r->found[i].is == DISK_FORGED)
+                        return DISK_FAULT_KEY;
+        return DISK_FAULT_CONTENT;
+}
+
+/* Any write serves as a write test. */
+static void record_writes(struct disk *d)
+{
+        const struct exchange *x = d->x;
+
+        if (x->write_n || d->wrote_mail)
+                d->write_error = x->write_error ? x->write_error : x->mail_error;
+        else if (x->test_write && !x->read_error)
+                d->write_error = x->test_error;
+        else
+                return;
+        d->write_test_due =
+                instant_add(instant_now(), d->write_error ? WRITE_TEST_RETRY : WRITE_TEST_INTERVAL);
+}
+
 static void operation_done(struct disk *d)
 {
         static struct voter_result r; /* large, and of one thread */
@@ -312,8 +361,9 @@ static void operation_done(struct disk *d)
                 find_records(d, &r);
         r.own_stale = r.read && r.found[d->setup.self].is == DISK_OK && own_is_stale(d);
         bool answered = disk_voter_done(&d->voter, &r, &answer, &asked);
-        bool works = r.read && x->write_error == 0 && x->mail_error == 0 && d->voter.usable;
-        set_state(d, works, works ? "works" : failure(d, text, sizeof(text)));
+        enum disk_fault fault = classify(d, &r);
+        record_writes(d);
+        set_state(d, fault, fault == DISK_FAULT_NONE ? "works" : failure(d, text, sizeof(text)));
         if (answered)
                 d->setup.on_answer(d->setup.user, &answer, asked, d->voter.text);
         if (r.read)
@@ -326,9 +376,10 @@ static void on_word(struct disk *d, const struct exchange_word *word)
 {
         switch (word->state) {
         case EXCHANGE_WAITING:
-                set_state(d, false, "is waiting for a write of the previous haven-disk process to finish");
+                set_state(d, DISK_FAULT_ACCESS,
+                          "is waiting for a write of the previous haven-disk process to finish");
                 break;
-        case EXCHANGE_REFUSED: set_state(d, false, d->x->why); break;
+        case EXCHANGE_REFUSED: set_state(d, DISK_FAULT_ACCESS, d->x->why); break;
         case EXCHANGE_OPEN:
                 if (d->phase != DISK_STARTING)
                         break;
@@ -451,6 +502,7 @@ void disk_set_keys(struct disk *d, const struct disk_keys *keys)
 
 void disk_ask(struct disk *d, const struct arbiter_question *question)
 {
+        d->vote_needed = question->ask != ARBITER_WATCH;
         disk_voter_ask(&d->voter, question);
         settle(d);
 }
@@ -471,6 +523,23 @@ int disk_mail(struct disk *d, uint8_t to, const uint8_t *bytes, size_t n)
 bool disk_works(const struct disk *d)
 {
         return d->works;
+}
+
+enum disk_fault disk_fault(const struct disk *d, char *text, size_t size)
+{
+        if (!d->told) {
+                text_format(text, size, "%s has not been read yet", d->device);
+                return DISK_FAULT_ACCESS;
+        }
+        if (!d->works) {
+                text_format(text, size, "%s%s %s", d->device, strcmp(d->text, d->voter.text) == 0 ? ":" : "",
+                            d->text);
+                return d->fault;
+        }
+        if (!d->write_error)
+                return DISK_FAULT_NONE;
+        text_format(text, size, "%s cannot be written: %s", d->device, strerror(-d->write_error));
+        return DISK_FAULT_WRITE;
 }
 
 const char *disk_describe(const struct disk *d, char *text, size_t size)

@@ -85,6 +85,7 @@ static int read_all(struct disk *d)
 
 static void operate(struct disk *d)
 {
+        static _Alignas(DISK_BLOCK) uint8_t zeros[DISK_BLOCK];
         struct exchange *x = d->x;
 
         x->write_error = x->mail_error = 0;
@@ -100,6 +101,9 @@ static void operate(struct disk *d)
         x->read_began_us = instant_now().us;
         x->read_error = read_all(d);
         x->read_ended_us = instant_now().us;
+        /* The read has just verified the header, so the device has not been put to another use. */
+        if (x->test_write && !x->read_error)
+                x->test_error = area_write(&d->area, DISK_SCRATCH, zeros, sizeof(zeros));
 }
 
 static int serve(struct disk *d)

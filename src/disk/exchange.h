@@ -38,6 +38,9 @@ struct exchange {
         int64_t read_began_us, read_ended_us;        /* CLOCK_BOOTTIME */
         size_t read_n[DISK_NODES_MAX][2];
         size_t got_n[DISK_NODES_MAX];
+        /* the write test */
+        uint8_t test_write; /* by the core: write the scratch block after a successful read */
+        int32_t test_error; /* by haven-disk: 0 or a negative errno */
 
         _Alignas(DISK_BLOCK) uint8_t write[DISK_RECORD];
         _Alignas(DISK_BLOCK) uint8_t mail[DISK_NODES_MAX][DISK_MAIL];

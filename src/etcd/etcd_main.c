@@ -41,6 +41,7 @@ struct key {
 
 struct asker {
         CURL *curl;
+        struct curl_slist *require_leader;
         struct key key[2]; /* the first, the quiet one */
         char end64[300];   /* what follows both */
         struct file ca, cert, cert_key;
@@ -141,6 +142,10 @@ static int take_range(struct asker *a, const json_t *range)
 
 static int take_answer(struct asker *a, const json_t *json)
 {
+        if (a->request.op == ETCD_TEST_WRITE) {
+                a->reply.result = ETCD_VALUE;
+                return json_object_get(json, "header") ? 0 : fail(a, "invalid response from etcd");
+        }
         if (!a->swapping)
                 return take_range(a, json);
         if (!json_is_true(json_object_get(json, "succeeded"))) {
@@ -174,10 +179,21 @@ static void compare(json_t *conditions, const struct key *k)
                                                             "VALUE", "result", "EQUAL", "value", k->value64));
 }
 
+/* No key has a negative version, so the put is never executed and the revision does not grow. etcd still checks the
+ * permission and the quota for it, and commits the transaction to its log. */
+static json_t *test_write(const struct asker *a)
+{
+        return json_pack("{s:[{s:s,s:s,s:s,s:s}],s:[{s:{s:s}}]}", "compare", "key", a->key[0].name64,
+                         "target", "VERSION", "result", "EQUAL", "version", "-1", "success", "request_put",
+                         "key", a->key[0].name64);
+}
+
 static json_t *question(struct asker *a)
 {
         static char value[TEXT64_MAX];
 
+        if (a->request.op == ETCD_TEST_WRITE)
+                return test_write(a);
         if (!a->swapping)
                 return both_keys(a);
         const bool quiet = a->request.op == ETCD_SWAP_QUIET;
@@ -211,6 +227,9 @@ static void prepare(struct asker *a, const char *url, const char *body, long tim
         curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
         curl_easy_setopt(c, CURLOPT_NOPROXY, "*");
         curl_easy_setopt(c, CURLOPT_TCP_NODELAY, 1L);
+        /* A member without a quorum then reports "no leader", instead of letting the request time out. */
+        if (a->request.op == ETCD_LOOK)
+                curl_easy_setopt(c, CURLOPT_HTTPHEADER, a->require_leader);
         if (a->ca.blob.data)
                 curl_trust_certificates(c, &a->ca.blob);
         if (a->cert.blob.data)
@@ -255,6 +274,7 @@ static int look_whether_full(struct asker *a, long timeout_ms)
         json_array_foreach(json_object_get(json, "errors"), i, error) full |=
                 json_is_string(error) && strstr(json_string_value(error), "NOSPACE");
         json_decref(json);
+        a->reply.full |= full;
         if (full)
                 return fail(
                         a,
@@ -265,7 +285,8 @@ static int look_whether_full(struct asker *a, long timeout_ms)
 
 static int ask_endpoint(struct asker *a, const char *body, long timeout_ms)
 {
-        json_t *json = post(a, a->swapping ? "kv/txn" : "kv/range", body, timeout_ms);
+        bool transaction = a->swapping || a->request.op == ETCD_TEST_WRITE;
+        json_t *json = post(a, transaction ? "kv/txn" : "kv/range", body, timeout_ms);
 
         if (!json)
                 return -EPROTO;
@@ -286,6 +307,7 @@ static void ask(struct asker *a)
 
         json_decref(json);
         a->reply.id = a->request.id;
+        a->reply.full = false;
         for (int i = 0; body && i < a->endpoint_count; i++) {
                 error = ask_endpoint(a, body,
                                      (long)(a->request.timeout_ms / (unsigned)a->endpoint_count) + 1);
@@ -354,6 +376,7 @@ int main(int argc, char **argv)
                 return 1;
         curl_global_init(CURL_GLOBAL_DEFAULT);
         a->curl = curl_easy_init();
+        a->require_leader = curl_slist_append(NULL, "Grpc-Metadata-hasleader: true");
         int error = a->curl ? sandbox_enter() : -ENOMEM;
         if (error) {
                 char cause[PRIVILEGE_TEXT];
@@ -367,5 +390,6 @@ int main(int argc, char **argv)
                         break;
         }
         curl_easy_cleanup(a->curl);
+        curl_slist_free_all(a->require_leader);
         return 0;
 }

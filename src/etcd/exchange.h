@@ -13,7 +13,8 @@ enum etcd_op {
         ETCD_READ,
         ETCD_LOOK, /* the same in peace: an etcd that is full fails, for it could not vote */
         ETCD_SWAP,
-        ETCD_SWAP_QUIET /* into the quiet key */
+        ETCD_SWAP_QUIET, /* into the quiet key */
+        ETCD_TEST_WRITE  /* a transaction that etcd must authorize and commit, but that changes nothing */
 };
 enum etcd_result { ETCD_VALUE, ETCD_SWAPPED, ETCD_FAILED };
 
@@ -32,6 +33,7 @@ struct etcd_reply {
         int64_t revision;        /* of the key; 0: neither is there */
         bool quiet;              /* VALUE: that of the quiet key, the first is not there */
         char text[160];          /* FAILED: why; else the endpoint that answered */
+        bool full;               /* FAILED: etcd has raised its NOSPACE alarm */
         uint32_t n;
         uint8_t bytes[REGISTER_BYTES_MAX];
 };

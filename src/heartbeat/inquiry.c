@@ -17,9 +17,10 @@
 #define ANSWER_OLDER 8U
 
 /* After the fixed part come fields (bytes.h). One that is not known is passed over, unless it must be. */
-#define FIELD_DOCUMENT 1
-#define FIELD_TOLD     2
-#define FIELD_REQUIRED 0x80
+#define FIELD_DOCUMENT      1
+#define FIELD_TOLD          2
+#define FIELD_STORAGE_ERROR 3
+#define FIELD_REQUIRED      0x80
 
 #define AGE_MOST (365LL * 24 * 3600 * 1000000) /* in microseconds; nobody waits longer */
 
@@ -97,6 +98,11 @@ int answer_encode(const struct witness_answer *a, uint8_t *body, size_t size)
         version_put(&w, a->stored);
         if (a->document_size)
                 put_document(&w, a->document, a->document_size, NULL);
+        if (a->storage_error) {
+                uint8_t *content = field_begin(&w, FIELD_STORAGE_ERROR);
+                put_u8(&w, a->storage_error);
+                part_end(&w, content);
+        }
         return written(&w, body);
 }
 
@@ -166,6 +172,19 @@ enum packet_refusal question_decode(const uint8_t *body, size_t n, struct witnes
         return get_fields(&r, &q->told, &q->version, &q->document, &q->document_size);
 }
 
+static uint8_t get_storage_error(struct reader fields)
+{
+        while (!fields.failed && reader_left(&fields) > 0) {
+                struct reader content;
+                uint8_t tag = get_u8(&fields);
+
+                get_part(&fields, &content);
+                if (!fields.failed && tag == FIELD_STORAGE_ERROR)
+                        return get_u8(&content);
+        }
+        return 0;
+}
+
 enum packet_refusal answer_decode(const uint8_t *body, size_t n, struct witness_answer *ret_answer)
 {
         struct witness_answer *a = ret_answer;
@@ -195,5 +214,6 @@ enum packet_refusal answer_decode(const uint8_t *body, size_t n, struct witness_
         a->lost = flags & ANSWER_LOST;
         a->older = flags & ANSWER_OLDER;
         a->age = span_us((int64_t)age);
+        a->storage_error = get_storage_error(r);
         return get_fields(&r, NULL, NULL, &a->document, &a->document_size);
 }

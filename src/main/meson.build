@@ -17,7 +17,8 @@ havend = executable('havend', '../supervisor/core.c', '../supervisor/daemon.c', 
                     dependencies: [base, takeover], install: true, install_dir: get_option('sbindir'))
 
 # havend --witness becomes this one.
-haven_witness = executable('haven-witness', '../witness/file.c', '../witness/main.c', '../witness/serve.c', '../witness/view.c',
+haven_witness = executable('haven-witness', '../witness/file.c', '../witness/main.c', '../witness/serve.c',
+                           '../witness/storage_check.c', '../witness/view.c',
                            c_args: main_args, include_directories: inc,
                            dependencies: [main_dep, base, cluster, config, heartbeat, api, systemd],
                            link_with: sandbox_lib, link_whole: helper_lib, install: true, install_dir: libexecdir)
@@ -101,12 +102,13 @@ foreach name, parts : probe_objects
 endforeach
 
 haven_core = executable('haven-core', revision_h, '../core/access.c', '../core/arbiter.c', '../core/arbiter_disk.c', '../core/arbiter_etcd.c',
-                        '../core/arbiter_fence.c', '../core/arbiter_witness.c', '../core/before.c',
+                        '../core/arbiter_fence.c', '../core/arbiter_ping.c', '../core/arbiter_witness.c', '../core/before.c',
                         '../core/command.c', '../core/copies.c', '../core/core.c', '../core/door.c', '../core/fence.c',
                         '../core/foresee.c', '../core/files_difference.c', '../core/fresh.c', '../core/gate.c', '../core/gather.c',
                         '../core/group.c', '../core/health.c', '../core/history.c', '../core/keeper.c', '../core/locks.c', '../core/locks_room.c', '../core/lvs.c', '../core/mirror.c', '../core/mismatch.c', '../core/notify.c',
                         '../core/held.c', '../core/page.c', '../core/pill.c', '../core/pressure.c',
                         '../core/problems.c', '../core/problems_fencing.c', '../core/problems_groups.c', '../core/problems_nodes.c',
+                        '../core/problems_arbiter.c', '../core/problems_links.c',
                         '../core/reading.c', '../core/reload.c', '../core/confirm.c', '../core/restart.c', '../core/run_cgroup.c', '../core/runs.c', '../core/started.c',
                         '../core/settings.c', '../core/state.c', '../core/takeovers.c', '../core/turn.c', '../core/view.c', '../core/watch.c',
                         '../core/notes.c', '../core/watch_drill.c', '../core/watch_past.c', '../core/watch_problems.c', '../core/watch_reason.c', '../core/watch_since.c',

@@ -136,6 +136,8 @@ static void ask_send(struct ask *ask)
                 struct sockaddr_storage to;
                 socklen_t size = ip_to_sockaddr(ip, 0, &to);
 
+                if (door == NULL)
+                        continue;
                 memcpy(echo.cookie, ask->cookie, COOKIE_SIZE);
                 if (ip->family == AF_INET)
                         echo.checksum = icmp_checksum(&echo, sizeof(echo));
@@ -263,15 +265,17 @@ static int door_open(struct pinger *p, int family)
         return 0;
 }
 
+/* One usable address family is enough: the targets of the other one count as silent. */
 static int open_doors(struct pinger *p, const struct ip *targets, size_t n)
 {
+        bool any = false;
         int r = 0;
 
-        for (size_t i = 0; r == 0 && i < n; i++)
+        for (size_t i = 0; i < n; i++) {
                 r = door_open(p, targets[i].family);
-        if (r != 0)
-                close_idle_doors(p);
-        return r;
+                any |= r == 0;
+        }
+        return any ? 0 : r;
 }
 
 int pinger_ask(struct pinger *p, const struct ip *targets, size_t n, span timeout, ping_fn *on_answer,

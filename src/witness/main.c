@@ -230,12 +230,14 @@ int main(int argc, char **argv)
         if (status)
                 return status;
         begin_serving(p);
+        witness_storage_check_start(p);
         uv_signal_init(p->loop, &p->term);
         uv_signal_init(p->loop, &p->interrupt);
         uv_signal_start(&p->term, on_end, SIGTERM);
         uv_signal_start(&p->interrupt, on_end, SIGINT);
         sd_notify(0, "READY=1");
         uv_run(p->loop, UV_RUN_DEFAULT);
+        witness_storage_check_stop(p);
         for (size_t i = 0; i < p->served_count; i++)
                 while (p->served[i].writing.busy)
                         uv_run(p->loop, UV_RUN_ONCE);

@@ -33,6 +33,25 @@ static void refuse(struct witness_process *p, enum packet_refusal why, const str
                             advice(why));
 }
 
+/* Answers a request that has the name of a served cluster but an unknown key. The notice is an empty body under this
+ * witness's key, so the node finds an unknown key too. It is shorter than the request, and is never answered itself. */
+static void send_key_notice(struct served *s, uv_udp_t *udp, const struct sockaddr *to, size_t request_size)
+{
+        uint8_t packet[PACKET_HEADER + PACKET_TAG];
+        instant now = instant_now();
+
+        if (instant_reached(now, instant_add(s->key_notices_since, span_s(1)))) {
+                s->key_notices_since = now;
+                s->key_notices = 0;
+        }
+        if (request_size < 2 * sizeof(packet) || s->key_notices == WITNESS_KEY_NOTICES)
+                return;
+        s->key_notices++;
+        uv_buf_t buffer = uv_buf_init((char *)packet, sizeof(packet));
+        if (seal_close(&s->seal, (const uint8_t *)"", 0, packet, sizeof(packet)) > 0)
+                (void)uv_udp_try_send(udp, &buffer, 1, to);
+}
+
 /* The clear header names the cluster: magic u32, version u8, cluster u32. */
 static struct served *find(struct witness_process *p, const uint8_t *packet, size_t n)
 {
@@ -89,6 +108,8 @@ static void answer_make(struct witness_process *p, struct served *s, uv_udp_t *u
                 n = seal_close(&s->seal, p->answer, (size_t)n, s->answer.packet, sizeof(s->answer.packet));
         s->answer.n = n > 0 ? (size_t)n : 0;
         s->answer.udp = udp;
+        s->answer.node = a->to;
+        s->answer.incarnation = a->incarnation;
         memcpy(&s->answer.to, to,
                to->sa_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in));
 }
@@ -102,6 +123,17 @@ static void answer_send(struct served *s)
                                       (struct sockaddr *)&s->answer.to); /* what is lost is asked again */
 }
 
+/* Replaces a response that could not be stored. Sequence number 0 matches no request, so it promises nothing. */
+static void send_storage_notice(struct served *s, int error)
+{
+        const struct witness_answer notice = {
+                .to = s->answer.node, .incarnation = s->answer.incarnation, .storage_error = (uint8_t)-error};
+        struct sockaddr_storage to = s->answer.to;
+
+        answer_make(s->process, s, s->answer.udp, (struct sockaddr *)&to, &notice);
+        answer_send(s);
+}
+
 static void serve_waiting(struct served *s);
 
 static void on_saved(struct served *s, int error)
@@ -110,6 +142,8 @@ static void on_saved(struct served *s, int error)
                 s->witness.dirty = false;
                 note_change(s);
                 answer_send(s);
+        } else {
+                send_storage_notice(s, error);
         }
         serve_waiting(s);
 }
@@ -133,6 +167,8 @@ static void serve(struct witness_process *p, struct served *s, uv_udp_t *udp, co
                 s->old++;
                 return;
         }
+        if (!s->witness.dirty)
+                a.storage_error = (uint8_t)-witness_storage_error(p, now);
         answer_make(p, s, udp, from, &a);
         if (s->witness.dirty)
                 witness_file_save(p, s, on_saved);
@@ -196,6 +232,8 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
                 seal_open(s ? &s->seal : &p->served[0].seal, packet, (size_t)n, p->body, &length);
         if (why == PACKET_ACCEPTED)
                 why = question_decode(p->body, length, &q);
+        if (why == PACKET_UNKNOWN_KEY && s)
+                send_key_notice(s, udp, from, (size_t)n);
         if (why != PACKET_ACCEPTED || !s)
                 refuse(p, why, from);
         else if (s->writing.busy)

@@ -17,6 +17,8 @@
         500 /* questions a second of one cluster: sixteen nodes of the quickest profile ask less */
 #define WITNESS_BURST 200
 
+#define WITNESS_KEY_NOTICES 32 /* per second and cluster */
+
 /* Packets that were not judged. */
 struct witness_refused {
         uint64_t count;
@@ -56,7 +58,9 @@ struct served {
         uint64_t asked, old, too_many;
         instant last; /* question */
         instant refilled;
-        int64_t tokens_us; /* room for questions, in microseconds of the rate */
+        int64_t tokens_us;         /* room for questions, in microseconds of the rate */
+        instant key_notices_since; /* the start of the second in which key_notices were sent */
+        unsigned key_notices;
         struct witness_process *process;
         struct witness_writing writing;
         void (*written)(struct served *s, int error);
@@ -67,9 +71,21 @@ struct served {
                 uint8_t packet[PACKET_MAX];
                 bool was_voter;
                 uint32_t was_term, was_vote;
+                uint32_t node; /* the recipient */
+                struct incarnation incarnation;
         } answer;
         size_t waiting_count;
         struct witness_waiting waiting[WITNESS_WAITING_MAX];
+};
+
+struct witness_storage_check {
+        uv_timer_t timer;
+        uv_work_t work;
+        bool busy;
+        instant started;
+        size_t size; /* this member and the next belong to the worker thread while the test is busy */
+        int result;
+        int error; /* of the latest finished test: 0 or a negative errno */
 };
 
 struct witness_process {
@@ -83,6 +99,7 @@ struct witness_process {
         uv_udp_t udp[WITNESS_ADDRESSES_MAX];
         uv_signal_t term, interrupt;
         struct api *api;
+        struct witness_storage_check storage;
         struct witness_refused refused[PACKET_REFUSALS];
         uint8_t body[PACKET_BODY_MAX], answer[PACKET_BODY_MAX], input[PACKET_MAX];
 };
@@ -99,6 +116,13 @@ void witness_file_load(struct witness_process *p, struct served *s);
  * reason is in s->trouble). Not while a write of this cluster is under way. */
 void witness_file_save(struct witness_process *p, struct served *s,
                        void (*done)(struct served *s, int error));
+
+/* storage_check.c */
+void witness_storage_check_start(struct witness_process *p);
+/* Waits for a running test. The loop must run once more. */
+void witness_storage_check_stop(struct witness_process *p);
+/* Why a vote could not be stored now: a negative errno, or 0. */
+int witness_storage_error(const struct witness_process *p, instant now);
 
 /* view.c */
 json_t *witness_report(void *user);

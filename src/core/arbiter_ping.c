@@ -1,0 +1,98 @@
+/* The readiness check of the ping targets. Each target has its own probe, which an arbitration never waits for and
+ * never uses as a vote. */
+#include "core/arbiter_diagnosis.h"
+
+#include "base/duration.h"
+#include "base/text.h"
+#include "problem/readiness.h"
+
+#include <string.h>
+
+#define PROBE_INTERVAL span_s(20)
+#define PROBE_TIMEOUT  span_s(2) /* at least; long enough to distinguish a slow target from a silent one */
+
+_Static_assert(TARGETS_MAX < PING_ASKS_MAX, "the probes leave room for an arbitration");
+
+static const struct problem_type ping_target_unreachable = {
+        .code = "ping-target-unreachable",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 10,
+        .remedy =
+                "check the target's address, the route to it and the firewalls, or remove it from 'arbiter ping'",
+};
+
+/* The pinger keeps pointers to these entries, and exists until the process exits. */
+static struct target {
+        struct ip ip;
+        span limit; /* for the round trip */
+        struct readiness check;
+} targets[TARGETS_MAX];
+
+static void on_reply(void *user, const struct ping_answer *a)
+{
+        struct target *t = user;
+        char ip[IP_TEXT], rtt[SPAN_TEXT], limit[SPAN_TEXT];
+
+        ip_format(&t->ip, ip);
+        if (!a->any)
+                readiness_failed(&t->check, instant_now(), &ping_target_unreachable,
+                                 "%s does not answer ICMP echo requests", ip);
+        else if (a->rtt.us > t->limit.us)
+                readiness_failed(&t->check, instant_now(), &ping_target_unreachable,
+                                 "%s answers in %s, but an arbitration waits only %s", ip,
+                                 duration_readable(a->rtt, rtt), duration_readable(t->limit, limit));
+        else
+                readiness_passed(&t->check, instant_now());
+}
+
+static void probe_if_due(struct core *core, const struct problem_sink *to, struct target *t,
+                         const struct ip *ip)
+{
+        char text[IP_TEXT];
+
+        if (!t->check.running && !ip_equal(&t->ip, ip))
+                *t = (struct target){.ip = *ip,
+                                     .check = {.what = "the ping target", .interval = PROBE_INTERVAL}};
+        if (!readiness_due(&t->check, to))
+                return;
+        t->limit = core_arbiter_ping_timeout(core);
+        int error = pinger_ask(core->pinger, &t->ip, 1, span_max(PROBE_TIMEOUT, t->limit), on_reply, t);
+        if (error)
+                readiness_failed(&t->check, to->now, &ping_target_unreachable,
+                                 "cannot open an ICMP socket for %s: %s", ip_format(ip, text),
+                                 strerror(-error));
+}
+
+static void report_target(const struct problem_sink *to, const struct target *t)
+{
+        char object[PROBLEM_OBJECT_SIZE], ip[IP_TEXT];
+        struct problem_sink about = *to;
+
+        text_format(object, sizeof(object), "ping-target %s", ip_format(&t->ip, ip));
+        about.object = object;
+        readiness_report(&t->check, &about);
+}
+
+void core_arbiter_ping_diagnose(struct core *core, const struct problem_sink *to,
+                                struct arbiter_diagnosis *ret)
+{
+        const struct config_arbiter *arbiter = &core->config->arbiter;
+        size_t failing = 0;
+
+        for (size_t i = 0; i < arbiter->target_count; i++) {
+                probe_if_due(core, to, &targets[i], &arbiter->target[i]);
+                failing += targets[i].check.failures > 0;
+        }
+        if (failing < arbiter->target_count) {
+                for (size_t i = 0; i < arbiter->target_count; i++)
+                        report_target(to, &targets[i]);
+                return;
+        }
+        ret->fault = ARBITER_FAULT_UNREACHABLE;
+        ret->remedy =
+                "check the addresses in 'arbiter ping', the routes to them, and that no firewall drops ICMP echo";
+        size_t n = text_format(ret->cause, sizeof(ret->cause), "%s has no working ping target", to->node);
+        for (size_t i = 0; i < arbiter->target_count; i++)
+                n += text_format(ret->cause + n, sizeof(ret->cause) - n, "%s %s", i ? ";" : ":",
+                                 targets[i].check.cause);
+}
