@@ -399,7 +399,8 @@ the second and the third step. Each node needs this time to rewrite its data on 
 
 	For a valid configuration, the command summarizes what the groups and watches do and how the directors handle connections. It also warns
 	about settings that are valid but might be mistakes. Lines on standard error that begin with *on this machine* list the addresses,
-	interfaces, units and files that the configuration requires but that this machine currently lacks.
+	interfaces, units and files that the configuration requires but that this machine currently lacks. On a cluster node, the command also
+	pings the targets of *arbiter ping*, and warns about those that do not answer within a second.
 
 	*--print* prints the complete configuration, including all defaults. Passwords, and values that might contain a password, are replaced
 	by three asterisks so that the output can be shared. If you add *--secrets*, the passwords are printed, and the output is a usable

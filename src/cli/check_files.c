@@ -199,6 +199,7 @@ bool check_files(const struct config *c, bool installed)
         }
         look_at_own_addresses(c, self);
         look_at_interfaces(c, self);
+        check_ping_targets(c, self);
         check_forwarding(c, self);
         check_services(c, self);
         look_at_web(&c->web);

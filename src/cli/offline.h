@@ -30,6 +30,8 @@ bool check_files(const struct config *c, bool installed);
 bool check_running(const struct arguments *a, const struct config *c);
 /* check_director.c: whether this machine lets packets through to the servers of its directors; on stderr. `self`: as below. */
 void check_forwarding(const struct config *c, int self);
+/* check_ping.c: ping targets that do not answer; on stderr. Sends packets only if this machine is the node `self`. */
+void check_ping_targets(const struct config *c, int self);
 /* check_services.c: units that this machine has not, or that run nothing; on stderr. `self`: its node; -1: none. */
 void check_services(const struct config *c, int self);
 /* check_databases.c: who else would start them here, and what is missing; on stderr. */

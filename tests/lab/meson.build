@@ -26,7 +26,8 @@ lab_files = ['services', 'ready_fencing', 'copies', 'gluster', 'gluster_volumes'
              'kinds', 'promotable', 'witness', 'watch', 'storm', 'changeover', 'agents_examples', 'rotate', 'alerts', 'deaths', 'disk',
              'import', 'quickstart', 'full_disk', 'balance', 'databases_page', 'life', 'checks', 'web', 'farm', 'gate', 'links', 'messages', 'addresses',
              'lab_itself', 'director', 'keys', 'members', 'upgrade', 'filesystem', 'shared_forms', 'fence', 'locks', 'lock_cgroups', 'forms', 'groups', 'many', 'applications',
-             'serial', 'udp_kinds', 'pace', 'reload', 'resource_safety', 'not_yet', 'realserver', 'ready_programs', 'vanished', 'journal', 'containers', 'crashes', 'ready_cluster', 'data_copy', 'slow_disks']
+             'serial', 'udp_kinds', 'pace', 'reload', 'resource_safety', 'not_yet', 'realserver', 'ready_programs', 'vanished', 'journal', 'containers', 'crashes',
+             'ready_arbiter', 'ready_links', 'ready_cluster', 'data_copy', 'slow_disks']
 lab_first = 100
 foreach name : lab_files
   test('lab-' + name, find_program('run'), args: meson.current_source_dir() / 'test_' + name + '.py', suite: 'lab',

@@ -1,0 +1,115 @@
+/* `haven check` on a cluster node: warns about ping targets that do not answer. All targets are probed at once, so the
+ * command waits for one round trip, or for about a second if a target is silent. */
+#include "cli/client.h"
+#include "cli/offline.h"
+
+#include "monitor/icmp_socket.h"
+
+#include <linux/icmp.h>
+#include <netinet/icmp6.h>
+#include <poll.h>
+#include <string.h>
+#include <unistd.h>
+
+#define TRIES    3
+#define TRY_TIME span_ms(350)
+
+/* ICMP and ICMPv6 echo messages have the same layout. */
+struct echo {
+        uint8_t type, code;
+        uint16_t checksum, id, sequence;
+        int64_t cookie;
+};
+
+struct survey {
+        const struct config_arbiter *arbiter;
+        struct pollfd socket[2]; /* IPv4, IPv6; negative if this user may not send ICMP */
+        int64_t cookie;
+        unsigned silent; /* bit i: target i has not answered */
+};
+
+/* On any other machine, the result would say nothing about the cluster. */
+static bool is_cluster_node(const struct config *c, int self)
+{
+        char text[IP_TEXT];
+
+        for (int l = 0; self >= 0 && l < (int)c->link_count; l++) {
+                const struct ip *own = config_link_ip(c, l, self);
+                if (own && !ip_is_loopback(own) && client_is_own(ip_format(own, text)))
+                        return true;
+        }
+        return false;
+}
+
+static void send_requests(const struct survey *s)
+{
+        for (size_t i = 0; i < s->arbiter->target_count; i++) {
+                bool v6 = s->arbiter->target[i].family == AF_INET6;
+                struct echo echo = {.type = v6 ? ICMP6_ECHO_REQUEST : ICMP_ECHO, .cookie = s->cookie};
+                struct sockaddr_storage to;
+                socklen_t size = ip_to_sockaddr(&s->arbiter->target[i], 0, &to);
+
+                echo.checksum = v6 ? 0 : icmp_checksum(&echo, sizeof(echo));
+                if (s->silent & 1U << i)
+                        (void)sendto(s->socket[v6].fd, &echo, sizeof(echo), 0, (struct sockaddr *)&to, size);
+        }
+}
+
+/* The socket passes only echo replies. An IP header can precede the message, so the cookie is found from the end. */
+static void receive_reply(struct survey *s, int fd)
+{
+        uint8_t bytes[128];
+        struct sockaddr_storage from;
+        socklen_t size = sizeof(from);
+        struct ip ip;
+        ssize_t n = recvfrom(fd, bytes, sizeof(bytes), 0, (struct sockaddr *)&from, &size);
+
+        if (n < (ssize_t)sizeof(struct echo) ||
+            memcmp(bytes + n - sizeof(s->cookie), &s->cookie, sizeof(s->cookie)) != 0)
+                return;
+        ip_from_sockaddr((struct sockaddr *)&from, &ip);
+        for (size_t i = 0; i < s->arbiter->target_count; i++)
+                if (ip_equal(&s->arbiter->target[i], &ip))
+                        s->silent &= ~(1U << i);
+}
+
+static void wait_for_replies(struct survey *s)
+{
+        instant end = instant_add(instant_now(), TRY_TIME);
+
+        for (instant now = instant_now(); s->silent && instant_before(now, end); now = instant_now()) {
+                if (poll(s->socket, 2, (int)span_to_ms(span_between(now, end))) <= 0)
+                        return;
+                for (int i = 0; i < 2; i++)
+                        if (s->socket[i].revents)
+                                receive_reply(s, s->socket[i].fd);
+        }
+}
+
+void check_ping_targets(const struct config *c, int self)
+{
+        struct survey s = {.arbiter = &c->arbiter, .cookie = instant_now().us};
+        char text[IP_TEXT];
+
+        if (c->arbiter.kind != ARBITER_PING || !is_cluster_node(c, self))
+                return;
+        for (int i = 0; i < 2; i++)
+                s.socket[i] =
+                        (struct pollfd){.fd = icmp_socket_open(i ? AF_INET6 : AF_INET), .events = POLLIN};
+        for (size_t i = 0; i < c->arbiter.target_count; i++)
+                if (s.socket[c->arbiter.target[i].family == AF_INET6].fd >= 0)
+                        s.silent |= 1U << i;
+        for (int i = 0; s.silent && i < TRIES; i++) {
+                send_requests(&s);
+                wait_for_replies(&s);
+        }
+        for (size_t i = 0; i < c->arbiter.target_count; i++)
+                if (s.silent & 1U << i)
+                        fprintf(stderr,
+                                "on this machine: arbiter ping: target %s does not answer; a node that reaches no target cannot "
+                                "take over, so check the address, the route and the firewalls\n",
+                                ip_format(&c->arbiter.target[i], text));
+        for (int i = 0; i < 2; i++)
+                if (s.socket[i].fd >= 0)
+                        close(s.socket[i].fd);
+}
