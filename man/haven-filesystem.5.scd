@@ -89,10 +89,12 @@ Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disa
 
 *export* = _LIST_
 	The directories that clients may mount. The directories must be on a file system that belongs to the same group. If a directory does not
-	exist, haven creates it with root as the owner. Required.
+	exist, haven creates it with root as the owner. Symbolic links are followed within the group's file systems. Required.
 
 *clients* = _LIST_
 	The addresses and networks that may mount the exports, such as 10.0.0.0/24. Default: any host that can reach the server.
+	For the health check, the server's own address (*address*, or 127.0.0.1) may also read file attributes and directories as the user
+	nobody.
 
 *read-only* = yes|no
 	Whether the directories are exported read-only. Default: no.
@@ -118,7 +120,9 @@ Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disa
 	not renew their leases often enough for a shorter lease time. A value above 2m is treated as 2m. Range: 5s to 1h. Default: 30s.
 
 *monitor-interval* = _TIME_
-	The interval between health checks. If the server exits, haven notices immediately. Range: 1s to 24h. Default: 10s.
+	The interval between health checks. A check looks up each export as a client does, and verifies that there is free space for the client
+	recovery records. The server has failed if no export is available; any other finding is reported by *haven health*. If the server exits,
+	haven notices immediately. Range: 1s to 24h. Default: 10s.
 
 *monitor-timeout* = _TIME_
 	The time within which the server must answer a health check. Range: 1s to 1h. Default: 20s.

@@ -41,6 +41,30 @@ void tell(const char *format, ...)
         fflush(stdout);
 }
 
+void report_problem(const char *code, const char *node, const char *format, ...)
+{
+        char text[512];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(text, sizeof(text), format, args);
+        va_end(args);
+        printf("haven-problem:%s:%s:%s\n", code, node, text_clean(text));
+        fflush(stdout);
+}
+
+void fail_degraded(const char *code, const char *format, ...)
+{
+        char text[512];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(text, sizeof(text), format, args);
+        va_end(args);
+        report_problem(code, "", "%s", text);
+        fail(AGENT_DEGRADED, "%s", text);
+}
+
 bool directory_make(const char *path)
 {
         char part[512];

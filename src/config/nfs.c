@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "config/judge_company.h"
+#include "config/strict.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -80,6 +81,21 @@ static void judge_places(struct tree *t, const struct config_group *g, const str
                         r->name, g->name);
 }
 
+/* The server cannot listen on a virtual IP that is added after it has started. */
+static void judge_address_order(struct tree *t, const struct config_group *g, const struct config_resource *r)
+{
+        char address[IP_TEXT];
+
+        for (const struct config_resource *later = r + 1; strict() && later < g->resource + g->resource_count;
+             later++)
+                if (later->kind == RESOURCE_ADDRESS && r->ip.family && ip_equal(&later->ip, &r->ip))
+                        tree_mistake(
+                                t, r->place,
+                                "nfs %s listens on %s, but group %s adds that virtual IP only after the NFS server "
+                                "has started; put the address section before the nfs section",
+                                r->name, ip_format(&r->ip, address), g->name);
+}
+
 /* Two servers that listen everywhere cannot be on one node. */
 static void judge_pair(struct tree *t, const struct config_group *og, const struct config_resource *o,
                        const struct config_group *g, const struct config_resource *r)
@@ -100,6 +116,7 @@ static void judge_one(struct tree *t, const struct config *c, size_t group, size
         const struct config_resource *r = &c->group[group].resource[resource];
 
         judge_places(t, &c->group[group], r);
+        judge_address_order(t, &c->group[group], r);
         for (size_t g = 0; g <= group; g++)
                 for (size_t i = 0; i < (g == group ? resource : c->group[g].resource_count); i++)
                         if (c->group[g].resource[i].kind == RESOURCE_NFS)

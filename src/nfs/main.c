@@ -25,11 +25,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PROGRAM  "/usr/bin/ganesha.nfsd"
-#define SETTINGS "/run/ganesha/haven.conf" /* in the server's own /run */
-#define PAUSE    50000
-#define ASKED    40 /* pauses for it to end by itself */
-#define LOG_MAX  65536
+#define PROGRAM      "/usr/bin/ganesha.nfsd"
+#define SETTINGS     "/run/ganesha/haven.conf" /* in the server's own /run */
+#define PAUSE        50000
+#define ASKED        40 /* pauses for it to end by itself */
+#define LOG_MAX      65536
+#define ADMITS_PROBE "probe\n" /* follows the process ID in the record */
 
 /* --- the process --- */
 
@@ -52,6 +53,16 @@ static pid_t find(const struct server *s)
         text[n > 0 ? n : 0] = '\0';
         pid_t pid = atoi(text);
         return is_server(pid) ? pid : 0;
+}
+
+/* A server that an earlier release started hides its exports from the health check if `clients` is set. */
+static bool admits_probe(const struct server *s)
+{
+        char text[32];
+        ssize_t n = file_read(s->record, text, sizeof(text) - 1);
+
+        text[n > 0 ? n : 0] = '\0';
+        return !s->clients[0] || strstr(text, ADMITS_PROBE);
 }
 
 /* Its last complaint; what it says before is the same each time. */
@@ -168,15 +179,13 @@ static void forget_unfinished(const struct server *s)
 
 static void prepare(const struct server *s)
 {
-        char path[512];
+        char path[PATH_MAX];
 
         if (access(PROGRAM, X_OK) == -1)
                 fail(AGENT_NOT_INSTALLED, "%s is missing; install nfs-ganesha and nfs-ganesha-vfs", PROGRAM);
-        for (const char *at = s->exports; *at; at += strcspn(at, "\n") + (at[strcspn(at, "\n")] == '\n')) {
-                text_format(path, sizeof(path), "%.*s", (int)strcspn(at, "\n"), at);
+        for (const char *at = s->exports; next_line(&at, path);)
                 if (directory_make(path))
                         tell("created the missing directory %s, owned by root", path);
-        }
         if (mkdir(s->state, 0700) == -1 && errno != EEXIST)
                 fail(AGENT_ARGUMENTS, "cannot create %s: %s", s->state, strerror(errno));
         forget_unfinished(s);
@@ -184,29 +193,30 @@ static void prepare(const struct server *s)
 
 static void start(const struct server *s)
 {
-        char pid[16], why[512];
+        char pid[32], why[512];
         int status;
 
         if (find(s))
                 return;
         prepare(s);
-        if (ask(s->address, s->port, 1000))
+        if (ask_null(s, 1000))
                 fail(AGENT_FAILED,
                      "another NFS server is using port %d; run: systemctl disable --now nfs-server nfs-ganesha",
                      s->port);
         pid_t child = fork();
         if (child == 0)
                 serve(s);
-        int n = snprintf(pid, sizeof(pid), "%d\n", child);
+        int n = snprintf(pid, sizeof(pid), "%d\n" ADMITS_PROBE, child);
         if (child == -1 || file_replace(s->record, pid, (size_t)n, 0600) < 0)
                 fail(AGENT_FAILED, "cannot start ganesha: %s", strerror(errno));
-        while (!ask(s->address, s->port, 1000)) {
+        while (!ask_null(s, 1000)) {
                 if (waitpid(child, &status, WNOHANG) == child) {
                         last_words(s, why, sizeof(why));
                         fail(AGENT_FAILED, "ganesha exited during startup: %s", why);
                 }
                 usleep(PAUSE);
         }
+        (void)exports_check(s, why, sizeof(why)); /* the monitor reports a partial failure */
 }
 
 /* --- the rest --- */
@@ -226,10 +236,18 @@ static void stop(const struct server *s)
 
 static void monitor(const struct server *s)
 {
+        char exports[512] = "", state[512] = "";
+
         if (!find(s))
                 exit(AGENT_NOT_RUNNING);
-        if (!ask(s->address, s->port, 10000))
+        if (!ask_null(s, 10000))
                 fail(AGENT_FAILED, "ganesha is running but does not respond on port %d", s->port);
+        if (admits_probe(s) && !exports_check(s, exports, sizeof(exports)))
+                report_problem("nfs-export-unavailable", "", "%s", exports);
+        if (!state_check(s, state, sizeof(state)))
+                report_problem("nfs-state-unwritable", "", "%s", state);
+        if (exports[0] || state[0])
+                fail(AGENT_DEGRADED, "%s", exports[0] ? exports : state);
 }
 
 int main(int argc, char **argv)
@@ -238,6 +256,7 @@ int main(int argc, char **argv)
         struct server s = {.name = parameter("OCF_RESKEY_name"),
                            .exports = parameter("OCF_RESKEY_exports"),
                            .clients = parameter("OCF_RESKEY_clients"),
+                           .filesystems = parameter("OCF_RESKEY_filesystems"),
                            .squash = parameter("OCF_RESKEY_squash"),
                            .address = parameter("OCF_RESKEY_address"),
                            .state = parameter("OCF_RESKEY_state"),

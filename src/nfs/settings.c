@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define EXPORTS_MAX 512
@@ -21,35 +22,51 @@ static unsigned number_of(const char *path)
         return text_id(path) % 65535 + 1;
 }
 
+/* ganesha rejects a prefix length of 0, so such a network is written as its two halves. */
+static const char *client_text(const char *client)
+{
+        const char *bits = strchr(client, '/');
+
+        if (!bits || atoi(bits + 1) != 0)
+                return client;
+        return strchr(client, ':') ? "::/1, 8000::/1" : "0.0.0.0/1, 128.0.0.0/1";
+}
+
 static void write_clients(const struct server *s, FILE *to)
 {
         const char *separator = "";
+        char client[PATH_MAX];
 
         if (!s->clients[0])
                 return;
         fputs("  CLIENT { Clients = ", to);
-        for (const char *at = s->clients; *at; at += strcspn(at, "\n") + (at[strcspn(at, "\n")] == '\n')) {
-                fprintf(to, "%s%.*s", separator, (int)strcspn(at, "\n"), at);
+        for (const char *at = s->clients; next_line(&at, client);) {
+                fprintf(to, "%s%s", separator, client_text(client));
                 separator = ", ";
         }
         fprintf(to, "; Access_Type = %s; }\n", s->read_only ? "RO" : "RW");
+        /* For the health check. The first matching block applies, so this one restricts no configured client. */
+        fprintf(to, "  CLIENT { Clients = %s; Access_Type = MDONLY_RO; Squash = All_Squash; }\n",
+                probe_address(s));
 }
 
 static void write_export(const struct server *s, const char *path, FILE *to)
 {
         const char *access = s->clients[0] ? "None" : s->read_only ? "RO" : "RW";
+        char real[PATH_MAX];
 
         fprintf(to,
                 "EXPORT {\n  Export_Id = %u; Path = \"%s\"; Pseudo = \"%s\"; Access_Type = %s;\n"
                 "  Squash = %s; SecType = sys; Filesystem_Id = %u.%u; FSAL { Name = VFS; }\n",
-                number_of(path), path, path, access, s->squash, text_id(s->name), number_of(path));
+                number_of(path), export_directory(s, path, real), path, access, s->squash, text_id(s->name),
+                number_of(path));
         write_clients(s, to);
         fputs("}\n", to);
 }
 
 int settings_write(const struct server *s, FILE *to)
 {
-        char path[512];
+        char path[PATH_MAX];
         unsigned number[EXPORTS_MAX];
         int lease = s->lease < LEASE_LEAST ? LEASE_LEAST : s->lease < LEASE_MAX ? s->lease : LEASE_MAX;
         size_t count = 0;
@@ -68,8 +85,7 @@ int settings_write(const struct server *s, FILE *to)
                 " }\nNFSv4 { Lease_Lifetime = %d; Grace_Period = %d; RecoveryBackend = fs_ng; RecoveryRoot = \"%s\"; "
                 "Only_Numeric_Owners = true; }\nLOG { Default_Log_Level = EVENT; }\n",
                 lease, lease + GRACE_MORE, s->state);
-        for (const char *at = s->exports; *at; at += strcspn(at, "\n") + (at[strcspn(at, "\n")] == '\n')) {
-                text_format(path, sizeof(path), "%.*s", (int)strcspn(at, "\n"), at);
+        for (const char *at = s->exports; next_line(&at, path);) {
                 number[count] = number_of(path);
                 for (size_t i = 0; i < count; i++)
                         if (number[i] == number[count])

@@ -62,6 +62,19 @@ static void add_state(struct parameters *p, const struct program *of)
                 add(p, "state=%s/.nfs-%s", disk ? disk->name : of->r.config.argv[0], of->r.config.name);
 }
 
+static void add_filesystems(struct parameters *p, const struct program *of)
+{
+        const struct config *c = of->r.world->setup.config;
+        int g = config_find_group(c, of->r.group);
+        char *point[RESOURCES_MAX + 1] = {NULL};
+        size_t n = 0;
+
+        for (size_t i = 0; g >= 0 && i < c->group[g].resource_count && n < RESOURCES_MAX; i++)
+                if (c->group[g].resource[i].kind == RESOURCE_FILESYSTEM)
+                        point[n++] = (char *)c->group[g].resource[i].name;
+        add_lines(p, "filesystems", point);
+}
+
 static void add_all(struct parameters *p, const struct program *of)
 {
         static const char *const squash[] = {[NFS_SQUASH_ROOT] = "Root_Squash",
@@ -84,6 +97,7 @@ static void add_all(struct parameters *p, const struct program *of)
         add(p, "read_only=%d", c->read_only);
         add(p, "lease=%lld", (long long)(span_to_ms(c->client_lease) / 1000));
         add_state(p, of);
+        add_filesystems(p, of);
 }
 
 char **nfs_environment(const struct program *p, const struct agent_call *call)

@@ -2,6 +2,7 @@
 import os
 import shutil
 import socket
+import struct
 import subprocess
 
 import pytest
@@ -35,16 +36,31 @@ def disk(tmp_path):
 
 
 @pytest.fixture
-def call(disk, tmp_path):
-    """call(action) -> CompletedProcess."""
+def port():
     with socket.socket() as s:
         s.bind(("127.0.0.1", 0))
-        port = s.getsockname()[1]
-    settings = {"name": NAME, "exports": str(disk / "home"), "squash": "Root_Squash", "address": "127.0.0.1", "state": str(disk / ".nfs"),
-                "record": str(tmp_path / "record"), "port": str(port), "lease": "10"}
-    env = {"OCF_RESKEY_" + name: value for name, value in settings.items()}
+        return s.getsockname()[1]
 
-    def make(action):
+
+def lookup(port, path, source):
+    """The status of PUTROOTFH and one LOOKUP for each component of the path, for a client at the address `source`."""
+    names = [name.encode() for name in path.parts[1:]]
+    request = struct.pack(">19I", 1, 0, 2, 100003, 4, 1, 1, 20, 0, 0, 0, 0, 0, 0, 0, 0, 0, len(names) + 1, 24)
+    request += b"".join(struct.pack(">2I", 15, len(name)) + name + bytes(-len(name) % 4) for name in names)
+    with socket.create_connection(("127.0.0.1", port), 30, (source, 0)) as s:
+        s.sendall(struct.pack(">I", 0x80000000 | len(request)) + request)
+        return struct.unpack(">8I", s.makefile("rb").read(32))[7]
+
+
+@pytest.fixture
+def call(disk, tmp_path, port):
+    """call(action, **settings) -> CompletedProcess. The settings stay in effect for later calls."""
+    settings = {"name": NAME, "exports": str(disk / "home"), "squash": "Root_Squash", "address": "127.0.0.1", "state": str(disk / ".nfs"),
+                "record": str(tmp_path / "record"), "port": str(port), "lease": "10", "filesystems": str(disk)}
+
+    def make(action, **changed):
+        settings.update(changed)
+        env = {"OCF_RESKEY_" + name: value for name, value in settings.items()}
         return subprocess.run([PROGRAM, action], env=env, capture_output=True, text=True, timeout=60, check=False)
 
     yield make
@@ -64,3 +80,33 @@ def test_it_makes_what_is_missing_and_forgets_what_nobody_reads(call, disk):
     assert "another.lost00" in there and not there & {NAME + ".lost00", NAME + ".lost01"}, there
     assert call("start").stdout == "" and call("monitor").returncode == 0
     assert call("stop").returncode == 0 and call("monitor").returncode == 7
+
+
+@pytest.mark.parametrize("clients, admitted, refused", [("0.0.0.0/0\n::/0", "127.0.0.2", None), ("127.0.0.2", "127.0.0.2", "127.0.0.3")])
+def test_a_symbolic_link_is_exported_to_the_listed_clients(call, disk, port, clients, admitted, refused):
+    (disk / "home").mkdir()
+    (disk / "link").symlink_to("home")
+    done = call("start", exports=str(disk / "link"), clients=clients)
+    assert done.returncode == 0, done.stderr
+    assert lookup(port, disk / "link", admitted) == 0
+    assert refused is None or lookup(port, disk / "link", refused) != 0
+    assert call("monitor").returncode == 0
+
+
+def test_a_server_without_any_export_does_not_start(call, disk, tmp_path):
+    (tmp_path / "local").mkdir()
+    (disk / "home").symlink_to(tmp_path / "local")
+    done = call("start")
+    assert done.returncode == 1 and "outside the group's file systems" in done.stderr, done.stderr
+
+
+def test_the_health_check_reports_a_missing_export_and_a_full_disk(call, disk, tmp_path):
+    (tmp_path / "local").mkdir()
+    (disk / "link").symlink_to(tmp_path / "local")
+    done = call("start", exports="%s/home\n%s/link" % (disk, disk))
+    assert done.returncode == 0, done.stderr
+    done = call("monitor")
+    assert done.returncode == 190 and "nfs-export-unavailable::%s/link " % disk in done.stdout, done
+    assert "nfs-state-unwritable" not in done.stdout
+    subprocess.run(["dd", "if=/dev/zero", "of=%s/home/large" % disk, "bs=64k"], capture_output=True, check=False)
+    assert "nfs-state-unwritable" in call("monitor").stdout
