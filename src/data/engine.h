@@ -124,6 +124,8 @@ int data_server_start(struct data *d, char *const argv[], char *const environmen
 
 /* What people read in the status; stays until it is replaced. Foreign text in it is made safe. */
 void data_text(struct data *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Reports a warning in this turn; "" reports none. Foreign text in it is made safe. */
+void data_warn(struct data *d, enum data_warning kind, const char *text);
 /* What has happened once, for the log of events. */
 void data_event(struct data *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* CLOCK_BOOTTIME. */

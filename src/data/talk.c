@@ -160,16 +160,32 @@ static json_t *lag_to_json(uint32_t lag)
         return lag == DATA_LAG_UNKNOWN ? json_null() : json_integer(lag);
 }
 
+static const char *const warning_keys[DATA_WARNINGS] = {
+        [DATA_WARN_COMMITS] = "commits", [DATA_WARN_ARCHIVE] = "archive", [DATA_WARN_TABLES] = "tables",
+        [DATA_WARN_FILTER] = "filter",   [DATA_WARN_INDEXES] = "indexes", [DATA_WARN_EXTERNAL] = "external",
+};
+
+static json_t *warnings_to_json(const struct data_is *is)
+{
+        json_t *json = json_object();
+
+        for (int i = 0; json != NULL && i < DATA_WARNINGS; i++)
+                if (is->warning[i][0] != '\0')
+                        json_object_set_new(json, warning_keys[i], json_string(is->warning[i]));
+        return json;
+}
+
 size_t data_is_write(const struct data_settings *s, const struct data_is *is, char *text, size_t size)
 {
-        return write_out(
-                json_pack("{s:s, s:o, s:o, s:s, s:b, s:o, s:I, s:s, s:I, s:o, s:o, s:o, s:o}", "role",
-                          roles[is->role], "epoch", epoch_to_json(is->epoch), "left", epoch_to_json(is->left),
-                          "data", copies[is->data], "full", is->full, "lag", lag_to_json(is->lag), "position",
-                          (json_int_t)is->position, "text", is->text, "order", (json_int_t)is->order, "waits",
-                          names_to_json(s, is->waits), "complete", names_to_json(s, is->complete), "answers",
-                          names_to_json(s, is->answers), "copies", followers_to_json(s, is)),
-                text, size);
+        return write_out(json_pack("{s:s, s:o, s:o, s:s, s:b, s:o, s:I, s:s, s:I, s:o, s:o, s:o, s:o, s:o}",
+                                   "role", roles[is->role], "epoch", epoch_to_json(is->epoch), "left",
+                                   epoch_to_json(is->left), "data", copies[is->data], "full", is->full, "lag",
+                                   lag_to_json(is->lag), "position", (json_int_t)is->position, "text",
+                                   is->text, "order", (json_int_t)is->order, "waits",
+                                   names_to_json(s, is->waits), "complete", names_to_json(s, is->complete),
+                                   "answers", names_to_json(s, is->answers), "copies",
+                                   followers_to_json(s, is), "warnings", warnings_to_json(is)),
+                         text, size);
 }
 
 size_t data_event_write(const char *event, char *text, size_t size)
@@ -396,6 +412,16 @@ static void read_sentence(const struct read *r, const char *key, char to[static 
         text_clean(to);
 }
 
+static void read_warnings(const struct read *r, struct data_is *is)
+{
+        for (int i = 0; i < DATA_WARNINGS; i++) {
+                const char *text = json_string_value(json_object_get(value(r, "warnings"), warning_keys[i]));
+
+                text_copy(is->warning[i], DATA_WARNING_TEXT, text == NULL ? "" : text);
+                text_clean(is->warning[i]);
+        }
+}
+
 static void read_is(struct read *r, struct data_is *is)
 {
         memset(is, 0, sizeof(*is));
@@ -412,6 +438,7 @@ static void read_is(struct read *r, struct data_is *is)
         is->complete = read_names(r, "complete", false) & is->waits;
         is->answers = read_names(r, "answers", false);
         read_followers(r, is);
+        read_warnings(r, is);
 }
 
 static enum data_message read_json(struct read *r, struct data_read *to)

@@ -19,7 +19,7 @@
  *   haven-data  {"role": "starting"|"follower"|"leader"|"down"|"failed", "epoch": "7.129"|null,
  *                "left": "7.128"|null, "data": "unknown"|"none"|"found"|"marked"|"stale", "full": false,
  *                "lag": 15, "position": 50331976, "text": "...", "order": 31, "waits": ["beta"], "complete": ["beta"],
- *                "answers": ["beta"],
+ *                "answers": ["beta"], "warnings": {"archive": "..."},
  *                "copies": [{"name": "beta", "state": "streaming", "behind_bytes": 0, "behind_seconds": 0}]}
  *   haven-data  {"event": "..."}
  *
@@ -35,15 +35,16 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define DATA_TALK_MAX    65536
-#define DATA_NODES_MAX   64
-#define DATA_NOBODY      0xff
-#define DATA_NAME        32
-#define DATA_PATH        512
-#define DATA_SECRET      128
-#define DATA_TEXT        512
-#define DATA_DOCUMENT    24
-#define DATA_LAG_UNKNOWN UINT32_MAX
+#define DATA_TALK_MAX     65536
+#define DATA_NODES_MAX    64
+#define DATA_NOBODY       0xff
+#define DATA_NAME         32
+#define DATA_PATH         512
+#define DATA_SECRET       128
+#define DATA_TEXT         512
+#define DATA_WARNING_TEXT 256
+#define DATA_DOCUMENT     24
+#define DATA_LAG_UNKNOWN  UINT32_MAX
 
 struct data_node {
         char name[DATA_NAME]; /* "": this place is free, or not of the group */
@@ -123,6 +124,17 @@ struct data_follower {
         uint32_t behind_seconds;
 };
 
+/* Conditions of a running server that endanger data. The core raises a problem for each. */
+enum data_warning {
+        DATA_WARN_COMMITS,  /* some commits are acknowledged before they are replicated */
+        DATA_WARN_ARCHIVE,  /* the log is not being archived */
+        DATA_WARN_TABLES,   /* some tables lose rows in a failover */
+        DATA_WARN_FILTER,   /* an option excludes changes from replication */
+        DATA_WARN_INDEXES,  /* indexes may return wrong results */
+        DATA_WARN_EXTERNAL, /* a replica outside the cluster acknowledges commits */
+        DATA_WARNINGS
+};
+
 struct data_is {
         enum data_role role;
         struct epoch epoch; /* in which it leads; none: it does not */
@@ -139,6 +151,7 @@ struct data_is {
         uint64_t answers;  /* follow, and have confirmed something lately */
         uint64_t told;     /* whom `follower` says something of */
         struct data_follower follower[DATA_NODES_MAX];
+        char warning[DATA_WARNINGS][DATA_WARNING_TEXT]; /* "": none */
 };
 
 /* Each returns the bytes written to `text`, without an end; 0 when they do not fit. Names are taken from

@@ -35,6 +35,12 @@ void data_text(struct data *d, const char *format, ...)
         va_end(args);
 }
 
+void data_warn(struct data *d, enum data_warning kind, const char *text)
+{
+        text_copy(d->is.warning[kind], DATA_WARNING_TEXT, text);
+        text_clean(d->is.warning[kind]);
+}
+
 void data_event(struct data *d, const char *format, ...)
 {
         char event[DATA_TEXT], text[DATA_TALK_MAX];

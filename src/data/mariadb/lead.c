@@ -149,6 +149,13 @@ static void describe_primary(struct data *d)
                 text_format(tables, sizeof(tables),
                             "; non-transactional tables can lose rows in a crash or failover: %s",
                             m->table_names);
+        if (filter[0] != '\0' && !m->now.unfiltered)
+                data_warn(d, DATA_WARN_FILTER, filter + strlen("; "));
+        if (tables[0] != '\0')
+                data_warn(d, DATA_WARN_TABLES, tables + strlen("; "));
+        if (m->now.foreign_confirms)
+                data_warn(d, DATA_WARN_EXTERNAL,
+                          "no replica can be synchronous while an external replica acknowledges commits");
         if (m->now.foreign_confirms)
                 data_text(
                         d,

@@ -289,6 +289,8 @@ void pg_commit_look(struct data *d, bool thorough);
 void pg_warn(struct data *d, enum pg_warning kind, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 void pg_warn_clear(struct data *d, enum pg_warning kind);
+/* Passes the warnings that need an administrator's attention to the core. Called in every turn. */
+void pg_warnings_report(struct data *d);
 /* Sets the status text to `state`, followed by all warnings. */
 void pg_status(struct data *d, const char *state);
 /* A list for a warning: "a, b and 3 more". */

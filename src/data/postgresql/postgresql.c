@@ -408,6 +408,7 @@ static void look(struct data *d)
 {
         look_at_server(d);
         mark_if_found(d);
+        pg_warnings_report(d);
 }
 
 bool pg_may_replicate(const struct data *d)

@@ -27,6 +27,18 @@ void pg_warn_clear(struct data *d, enum pg_warning kind)
         pg_of(d)->warning[kind][0] = '\0';
 }
 
+void pg_warnings_report(struct data *d)
+{
+        const struct pg *pg = pg_of(d);
+
+        data_warn(d, DATA_WARN_COMMITS, pg->warning[PG_WARN_COMMIT]);
+        data_warn(d, DATA_WARN_ARCHIVE, pg->warning[PG_WARN_ARCHIVE]);
+        data_warn(d, DATA_WARN_TABLES, pg->warning[PG_WARN_UNLOGGED]);
+        data_warn(
+                d, DATA_WARN_INDEXES,
+                pg->warning[pg->warning[PG_WARN_COLLATION][0] != '\0' ? PG_WARN_COLLATION : PG_WARN_REINDEX]);
+}
+
 void pg_status(struct data *d, const char *state)
 {
         char text[DATA_TEXT];

@@ -94,6 +94,7 @@ static void test_is(void **state)
                 .waits = 1,
                 .complete = 1,
                 .answers = 1,
+                .warning[DATA_WARN_ARCHIVE] = "archiving fails",
                 .told = 1,
                 .follower[0] = {.stream = DATA_STREAMING, .behind_bytes = 5, .behind_seconds = 6}};
         struct data_read read;
@@ -105,6 +106,7 @@ static void test_is(void **state)
         assert_int_equal(data_is_write(&s, &read.is, again, sizeof(again)), n);
         assert_memory_equal(again, text, n);
         assert_int_equal(read.is.position, is.position);
+        assert_memory_equal(read.is.warning, is.warning, sizeof(is.warning));
         assert_int_equal(data_read(&s, text, data_event_write("a \"clone\"", text, sizeof(text)), &read),
                          DATA_MESSAGE_EVENT);
         assert_string_equal(read.event, "a \"clone\"");
