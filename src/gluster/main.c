@@ -191,6 +191,26 @@ bool copy_lost(const struct work *w)
                errno == ENODATA;
 }
 
+/* Files cannot be healed while a brick is offline, so they are no separate problem then. */
+static void report_health(const struct work *w, const struct heal *h)
+{
+        bool all_online = true;
+
+        for (size_t i = 0; i < w->count; i++)
+                if (h->away[i]) {
+                        report_problem("gluster-brick-offline", w->name[i],
+                                       "the brick %s on %s is not connected%s", w->brick, w->name[i],
+                                       i == w->self && copy_lost(w) ? LOST : "");
+                        all_online = false;
+                }
+        if (all_online && h->files > h->split)
+                report_problem("gluster-heal-pending", "*",
+                               "files that are missing or outdated on a brick: %llu", h->files - h->split);
+        if (h->split > 0)
+                report_problem("gluster-split-brain", "*",
+                               "files in split brain, which clients cannot use: %llu", h->split);
+}
+
 static void monitor(struct work *w)
 {
         char text[512];
@@ -203,8 +223,10 @@ static void monitor(struct work *w)
         volume_look(w);
         pool_complete(w);
         if (!heal_ask(w, &h))
-                fail(AGENT_DEGRADED, "glusterd does not report the heal status of the volume");
+                fail_degraded("gluster-status-unknown",
+                              "glusterd does not report the heal status of the volume");
         heal_hurry(w, &h);
+        report_health(w, &h);
         if (heal_describe(w, &h, text, sizeof(text)))
                 fail(AGENT_DEGRADED, "%s%s", text, h.away[w->self] && copy_lost(w) ? LOST : "");
 }

@@ -176,10 +176,10 @@ static void look_at_faults(const struct work *w)
         ssize_t n = file_read(path, text, sizeof(text) - 1);
         text[n > 0 ? n : 0] = '\0';
         if (atol(text) > 0)
-                fail(AGENT_DEGRADED,
-                     "the kernel has found file system errors on %s (count: %ld, see dmesg); "
-                     "e2fsck will run at the next start",
-                     w->directory, atol(text));
+                fail_degraded("filesystem-errors",
+                              "the kernel has found file system errors on %s (count: %ld, see dmesg); "
+                              "e2fsck will run at the next start",
+                              w->directory, atol(text));
 }
 
 /* `umount -l` takes it out of sight, and whoever has files open goes on writing: no other node may mount it then. */
@@ -239,13 +239,14 @@ static void monitor(struct work *w)
         read_disk(w);
         look_at_shutdown(w);
         if (guard == RESERVATION_UNKNOWN && w->lease[0])
-                fail(AGENT_DEGRADED,
-                     "cannot write the disk heartbeat to %s, so a machine outside this cluster could mount %s",
-                     w->lease, w->device);
+                fail_degraded(
+                        "filesystem-guard-failing",
+                        "cannot write the disk heartbeat to %s, so a machine outside this cluster could mount %s",
+                        w->lease, w->device);
         if (guard == RESERVATION_UNKNOWN)
-                fail(AGENT_DEGRADED,
-                     "cannot verify the SCSI reservation of %s: the disk does not answer the query",
-                     w->device);
+                fail_degraded("filesystem-guard-failing",
+                              "cannot verify the SCSI reservation of %s: the disk does not answer the query",
+                              w->device);
         look_at_faults(w);
 }
 
@@ -296,6 +297,10 @@ int main(int argc, char **argv)
                 resolve(directory);
         if (strcmp(action, "monitor") == 0) {
                 monitor(&w);
+                return 0;
+        }
+        if (strcmp(action, "ready") == 0) {
+                ready_check(&w, parameter("HAVEN_DEVICE_LATER")[0], parameter("HAVEN_MOUNT_POINT_LATER")[0]);
                 return 0;
         }
         if (strcmp(action, "describe") == 0) {

@@ -43,6 +43,10 @@ void stop(struct work *w);
  * cannot be written either. */
 bool disk_is_free(const struct work *w);
 
+/* ready.c: checks without side effects whether a start would work, and ends the program if not. A device or mount point that
+ * comes later is provided by a resource that starts earlier, and is not examined. */
+void ready_check(const struct work *w, bool device_comes_later, bool mount_point_comes_later);
+
 /* guard.c: whether a list of names between blanks has the host, with or without its domain. */
 bool names_host(const char *list, const char *host);
 /* Nobody else has the file system mounted; fails where that cannot be told. What it has for a guard

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "cluster/cluster.h"
+#include "resource/copy_problems.h"
 #include "resource/copy_process.h"
 #include "resource/kind.h"
 
@@ -33,6 +34,7 @@ struct database {
         uint32_t orders;
         uint64_t since; /* the order in which it was first told what it is to be now */
         struct copy_view view;
+        struct copy_health health;
         struct resource_cgroup_await *emptied;
         char cgroup[CGROUP_PATH];
 };
@@ -282,6 +284,7 @@ static void on_is(void *user, const struct data_is *is)
         c->view.heard_at = instant_now();
         c->view.revision = revision_of(c, is->order);
         c->view.is = *is;
+        copy_health_update(&c->health, &c->want, is);
         judge(c);
         resource_say(&c->r, RESOURCE_EV_COPY, "%s", "");
 }
@@ -392,6 +395,7 @@ static void withdraw(struct resource *r)
         c->process = NULL;
         c->orders = 0;
         c->view = (struct copy_view){0};
+        c->health = (struct copy_health){0};
 }
 
 static void renew_settings(struct database *c, const struct config_group *g)
@@ -456,6 +460,12 @@ static const char *shown(const struct resource *r)
                        : NULL;
 }
 
+static void readiness(struct resource *r, const struct problem_sink *to)
+{
+        if (of(r)->process)
+                copy_problems(&of(r)->health, r, &of(r)->want, to);
+}
+
 const struct copy_view *resource_copy(const struct resource *r)
 {
         return resource_kind_is_copy(r->config.kind) ? &((const struct database *)r)->view : NULL;
@@ -465,7 +475,7 @@ const struct copy_view *resource_copy(const struct resource *r)
         {                                                                                                    \
                 .name = (called), .size = sizeof(struct database), .init = init, .done = done,               \
                 .start = start, .stop = stop, .look = look, .expired = expired, .renew = renew,              \
-                .withdraw = withdraw, .shown = shown, .copies = copies,                                      \
+                .withdraw = withdraw, .shown = shown, .copies = copies, .readiness = readiness,              \
         }
 
 const struct kind kind_postgresql = KIND("postgresql");

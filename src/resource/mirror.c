@@ -114,7 +114,7 @@ void mirror_ask_position(struct mirrored *m)
 
 /* --- what it says --- */
 
-static bool is_there(const struct mirror_said *s, const char *receiver)
+bool mirror_is_connected(const struct mirror_said *s, const char *receiver)
 {
         for (size_t i = 0; i < s->count; i++)
                 if (strcmp(s->receiver[i].node, receiver) == 0)
@@ -154,7 +154,7 @@ static void describe(struct mirrored *m)
                 n += put_lag(m->text + n, sizeof(m->text) - n, r->unfinished, r->behind_ms);
         }
         for (char **name = m->r.config.argv; name && *name && s->role == MIRROR_LEADS; name++)
-                if (!is_there(s, *name))
+                if (!mirror_is_connected(s, *name))
                         n += text_format(m->text + n, sizeof(m->text) - n, "%sreceiver %s is not connected",
                                          n ? "; " : "", *name);
 }
@@ -506,4 +506,5 @@ const struct kind kind_mirror = {.name = "mirror",
                                  .withdraw = withdraw,
                                  .follow = follow,
                                  .renew = renew,
+                                 .readiness = mirror_readiness,
                                  .shown = shown};

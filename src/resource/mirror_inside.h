@@ -2,6 +2,7 @@
  *
  *   mirror.c             runs haven-mirror and exchanges messages with it
  *   mirror_fit.c         decides whether this node may become the primary
+ *   mirror_problems.c    raises the mirror's problems
  *   mirror_switchover.c  makes sure that a switchover loses no files */
 #pragma once
 
@@ -65,6 +66,11 @@ struct mirrored {
 /* mirror.c */
 /* Has haven-mirror report its state now. */
 void mirror_ask_position(struct mirrored *m);
+/* Whether the primary reports a connection from that node or receiver. */
+bool mirror_is_connected(const struct mirror_said *s, const char *receiver);
+
+/* mirror_problems.c */
+void mirror_readiness(struct resource *r, const struct problem_sink *to);
 
 /* mirror_fit.c */
 /* Whether another node is the primary and is online. */

@@ -15,6 +15,7 @@
 #include "resource/mounted.h"
 #include "resource/nfs.h"
 #include "resource/ocf_advice.h"
+#include "resource/storage.h"
 
 #include <errno.h>
 #include <string.h>
@@ -28,6 +29,7 @@ struct ocf {
         struct find *find; /* what is to be done next looks for the agent */
         struct ocf_advice *advice;
         struct mounted *mounted; /* of a file system; may be NULL */
+        struct storage *storage; /* NULL for the type `ocf` */
         bool broken;             /* found, but not in order */
         bool degraded;           /* and that was told */
         instant began;           /* of a start, but for the check of a file system */
@@ -82,6 +84,7 @@ static void done(struct resource *r)
         program_done(r);
         ocf_advice_free(of(r)->advice);
         mounted_free(of(r)->mounted);
+        storage_free(of(r)->storage);
 }
 
 static void ready(struct resource *r, bool wanted, bool held)
@@ -209,6 +212,8 @@ static void tell_degraded(struct program *p, const struct action_result *result)
         bool degraded = code == AGENT_DEGRADED || code == AGENT_DEGRADED_PROMOTED;
         char text[PROGRAM_TEXT] = "";
 
+        if (o->storage)
+                storage_monitored(o->storage, result);
         if (!degraded && !o->degraded)
                 return;
         if (degraded)
@@ -430,16 +435,24 @@ static int init(struct resource *r)
                 agent_path(r->config.agent, of(r)->path);
         else if (!program_find_helper(&r->world->setup, program, of(r)->path))
                 of(r)->path[0] = '\0';
+        if (!error && program && !(of(r)->storage = storage_new(&of(r)->p, of(r)->path)))
+                error = -ENOMEM;
         if (!error && is_filesystem(&of(r)->p))
                 of(r)->mounted = mounted_new(r);
         return error ? error : ocf_advice_new(&r->world->setup, r->config.agent, &of(r)->advice);
+}
+
+static void readiness(struct resource *r, const struct problem_sink *to)
+{
+        if (of(r)->storage)
+                storage_readiness(of(r)->storage, to);
 }
 
 #define KIND(called)                                                                                         \
         {                                                                                                    \
                 .name = (called), .size = sizeof(struct ocf), .init = init, .done = done, .start = start,    \
                 .stop = stop, .look = look, .expired = expired, .ready = ready, .renew = renew,              \
-                .check_now = program_check_now,                                                              \
+                .check_now = program_check_now, .readiness = readiness,                                      \
         }
 
 const struct kind kind_ocf = KIND("ocf");

@@ -1,0 +1,134 @@
+/* The problems of a database or DRBD disk on this node. */
+#include "resource/copy_problems.h"
+
+#include "base/text.h"
+#include "problem/problem.h"
+
+#define STALE_AFTER   span_s(15) /* haven-data reports every second, and every 10 s while it keeps failing */
+#define FAILING_AFTER span_s(15) /* failures during a switchover end sooner */
+
+static const struct problem_type state_unknown = {
+        .code = "data-state-unknown",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 20,
+        .unknown = true,
+        .remedy = "look for a hung disk or a stopped haven-data process on that node, and read havend's log",
+};
+
+static const struct problem_type server_failing = {
+        .code = "data-server-failing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy = "correct the cause on that node; haven retries automatically, except in maintenance mode",
+};
+
+static const struct problem_type disk_full = {
+        .code = "data-disk-full",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "free at least 64 MB on the file systems of the data directory and its log",
+};
+
+static const struct problem_type unsafe_commits = {
+        .code = "data-unsafe-commits",
+        .severity = SEVERITY_WARNING,
+        .remedy = "set synchronous_commit = on for the listed roles, databases and extensions",
+};
+
+static const struct problem_type archive_failing = {
+        .code = "data-archive-failing",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 30,
+        .remedy = "repair archive_command or its destination on that node",
+};
+
+static const struct problem_type tables_unprotected = {
+        .code = "data-tables-unprotected",
+        .severity = SEVERITY_WARNING,
+        .remedy =
+                "if their rows must survive a failover, run ALTER TABLE with SET LOGGED (PostgreSQL) or ENGINE=InnoDB (MariaDB)",
+};
+
+static const struct problem_type changes_filtered = {
+        .code = "data-changes-filtered",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy = "remove the option, and restart the group",
+};
+
+static const struct problem_type indexes_invalid = {
+        .code = "data-indexes-invalid",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 10,
+        .remedy = "run REINDEX on the primary, and use the same operating system release on all nodes",
+};
+
+static const struct problem_type external_replica = {
+        .code = "data-external-replica",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .remedy = "set rpl_semi_sync_slave_enabled = 0 on the external replica, and restart its replication",
+};
+
+static const struct problem_type *const warning_types[DATA_WARNINGS] = {
+        [DATA_WARN_COMMITS] = &unsafe_commits,    [DATA_WARN_ARCHIVE] = &archive_failing,
+        [DATA_WARN_TABLES] = &tables_unprotected, [DATA_WARN_FILTER] = &changes_filtered,
+        [DATA_WARN_INDEXES] = &indexes_invalid,   [DATA_WARN_EXTERNAL] = &external_replica,
+};
+
+static bool is_serving(const struct data_is *is)
+{
+        return is->role == DATA_ROLE_LEADER || is->role == DATA_ROLE_FOLLOWER;
+}
+
+/* A server that cannot start alternates between "starting" and "failed", so a series of failures ends only when the server
+ * works, or when no further failure is reported. */
+void copy_health_update(struct copy_health *h, const struct data_want *want, const struct data_is *is)
+{
+        bool stays_down = is->role == DATA_ROLE_DOWN && want->alone;
+
+        h->reported = instant_now();
+        if (want->goal != DATA_DOWN && (is->role == DATA_ROLE_FAILED || stays_down)) {
+                if (h->first_failed.us == 0)
+                        h->first_failed = h->reported;
+                h->last_failed = h->reported;
+                text_copy(h->failure, sizeof(h->failure), is->text);
+        } else if (want->goal == DATA_DOWN || is_serving(is) ||
+                   instant_reached(h->reported, instant_add(h->last_failed, STALE_AFTER))) {
+                h->first_failed = h->last_failed = (instant){0};
+        }
+}
+
+static bool primary_is_offline(const struct resource *r, const struct data_want *want)
+{
+        const struct engine_setup *setup = &r->world->setup;
+
+        return want->owner != DATA_NOBODY && want->owner != setup->self && setup->is_silent &&
+               setup->is_silent(setup->user, want->owner);
+}
+
+void copy_problems(struct copy_health *h, const struct resource *r, const struct data_want *want,
+                   const struct problem_sink *to)
+{
+        const struct copy_view *view = resource_copy(r);
+        bool is_replica = want->goal != DATA_LEAD;
+
+        if (h->reported.us == 0)
+                h->reported = to->now;
+        if (!view->heard || instant_reached(to->now, instant_add(h->reported, STALE_AFTER))) {
+                problem_raise(to, &state_unknown, "haven-data, which manages the data on this node, %s",
+                              view->heard ? "has stopped reporting" : "has not reported yet")
+                        ->disqualifies = is_replica;
+                return;
+        }
+        if (view->is.full) {
+                problem_raise(to, &disk_full, "the disk that holds %s or its log is almost full",
+                              r->config.data);
+        } else if (h->first_failed.us != 0 && !primary_is_offline(r, want)) {
+                struct problem *p = problem_raise(to, &server_failing, "%s",
+                                                  h->failure[0] ? h->failure : "the server has failed");
+                p->confirmed = instant_reached(h->last_failed, instant_add(h->first_failed, FAILING_AFTER));
+                p->disqualifies = is_replica;
+        }
+        for (int i = 0; i < DATA_WARNINGS && is_serving(&view->is); i++)
+                if (view->is.warning[i][0])
+                        problem_raise(to, warning_types[i], "%s", view->is.warning[i]);
+}

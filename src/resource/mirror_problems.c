@@ -1,0 +1,88 @@
+/* The problems of a mirror on this node, derived from the reports of haven-mirror. */
+#include "resource/mirror_inside.h"
+
+#include "base/text.h"
+#include "problem/problem.h"
+
+#define STALE_AFTER   span_s(10) /* haven-mirror reports every second */
+#define STALLED_AFTER span_s(30)
+
+static const struct problem_type state_unknown = {
+        .code = "mirror-state-unknown",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 25,
+        .unknown = true,
+        .remedy =
+                "look for a hung disk or a stopped haven-mirror process on that node, and read havend's log",
+};
+
+static const struct problem_type replica_ineligible = {
+        .code = "mirror-replica-ineligible",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 20,
+        .disqualifies = true,
+        .remedy =
+                "correct the cause, and wait until the replica has caught up; 'haven files' on that node shows its state",
+};
+
+static const struct problem_type replication_stalled = {
+        .code = "mirror-replication-stalled",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 10,
+        .remedy = "correct the cause; a failover would lose the changes that have not arrived",
+};
+
+static const struct problem_type receiver_disconnected = {
+        .code = "mirror-receiver-disconnected",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 40,
+        .remedy =
+                "check that the receiver is running and can reach the mirror's port, or remove it from the configuration",
+};
+
+static void check_receivers(const struct mirrored *m, const struct problem_sink *to)
+{
+        char names[PROBLEM_TEXT_SIZE];
+        size_t n = 0;
+
+        for (char **name = m->r.config.argv; name && *name; name++)
+                if (!mirror_is_connected(&m->said, *name))
+                        n += text_format(names + n, sizeof(names) - n, "%s%s", n ? ", " : "", *name);
+        if (n > 0)
+                problem_raise(to, &receiver_disconnected, "these receivers are not connected: %s", names);
+}
+
+/* A replica within `loss` is eligible. Its lag is a problem only if something other than the amount of data causes it. */
+static void check_replica(const struct mirrored *m, const struct problem_sink *to)
+{
+        const struct mirror_said *s = &m->said;
+
+        if (m->lacks[0] || m->switchover_only)
+                problem_raise(to, &replica_ineligible, "%s", m->lacks[0] ? m->lacks : m->text);
+        else if (!mirror_has_primary(m) || !instant_reached(to->now, instant_add(m->level, STALLED_AFTER)))
+                return;
+        else if (s->lacks[0])
+                problem_raise(to, &replication_stalled, "%s", s->lacks);
+        else if (!s->connected)
+                problem_raise(to, &replication_stalled, "the replica is not connected to the primary%s%s",
+                              s->text[0] ? ": " : "", s->text);
+}
+
+void mirror_readiness(struct resource *r, const struct problem_sink *to)
+{
+        const struct mirrored *m = (const struct mirrored *)r;
+        instant reported = {.us = m->said.sent_ms * 1000};
+
+        if (!m->wanted)
+                return;
+        if (!m->heard || instant_reached(to->now, instant_add(reported, STALE_AFTER)))
+                problem_raise(to, &state_unknown, "haven-mirror, which replicates the directory, %s",
+                              !m->child  ? "is not running"
+                              : m->heard ? "has stopped reporting"
+                                         : "has not reported yet")
+                        ->disqualifies = !resource_is_to_lead(r);
+        else if (m->said.role == MIRROR_LEADS)
+                check_receivers(m, to);
+        else
+                check_replica(m, to);
+}

@@ -1,0 +1,345 @@
+/* Problems and readiness checks of the resource types `filesystem`, `nfs` and `gluster`. */
+#include "resource/storage.h"
+
+#include "base/mounts.h"
+#include "base/text.h"
+#include "problem/readiness.h"
+#include "resource/filesystem.h"
+#include "resource/prerequisites.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define MARK         "haven-problem:"
+#define FINDINGS_MAX 6
+#define INTERVAL     span_s(25)
+#define RETRY        span_s(10)
+#define HANGS_AFTER  span_s(25)
+
+/* A problem that a helper program has printed. */
+struct finding {
+        const struct problem_type *type;
+        char node[PROBLEM_NAME_SIZE]; /* "": this node; "*": the whole cluster */
+        char cause[PROBLEM_TEXT_SIZE];
+};
+
+struct storage {
+        struct program *p;
+        const char *helper;
+        struct prerequisites *prerequisites;
+        struct readiness disk; /* of a file system that is not mounted on this node */
+        struct action *probe;
+        size_t count;
+        struct finding finding[FINDINGS_MAX]; /* of the last health check */
+        bool repeated[FINDINGS_MAX];          /* the check before it had the same finding */
+};
+
+static const struct problem_type device_unusable = {
+        .code = "filesystem-device-unusable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "restore that node's access to the disk, or correct the setting 'device' or 'lease'",
+};
+
+static const struct problem_type mount_point_unusable = {
+        .code = "filesystem-mount-point-unusable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "make the mount point a directory on that node, and unmount whatever is mounted on it",
+};
+
+static const struct problem_type type_unusable = {
+        .code = "filesystem-type-unusable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy =
+                "check that the device is the intended disk, that 'type' and 'key' match it, and that the modules of the running kernel are installed",
+};
+
+static const struct problem_type filesystem_errors = {
+        .code = "filesystem-errors",
+        .severity = SEVERITY_WARNING,
+        .remedy = "read the kernel log, and restart or move the group so that e2fsck runs",
+};
+
+static const struct problem_type guard_failing = {
+        .code = "filesystem-guard-failing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .remedy = "check the disk and the paths to it on that node",
+};
+
+static const struct problem_type export_unavailable = {
+        .code = "nfs-export-unavailable",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .remedy = "correct the setting 'export' or the exported directory, and restart the group",
+};
+
+static const struct problem_type state_unwritable = {
+        .code = "nfs-state-unwritable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "free some space on that file system, or set 'state' to a directory on another file system of the group",
+};
+
+static const struct problem_type brick_offline = {
+        .code = "gluster-brick-offline",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 15,
+        .remedy =
+                "check the brick's disk and its log in /var/log/glusterfs/bricks, then run 'gluster volume start VOLUME force'",
+};
+
+static const struct problem_type heal_pending = {
+        .code = "gluster-heal-pending",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 15,
+        .remedy =
+                "keep all nodes running until the files are healed; 'gluster volume heal VOLUME info' lists them",
+};
+
+static const struct problem_type split_brain = {
+        .code = "gluster-split-brain",
+        .severity = SEVERITY_SERVICE_DOWN,
+        .remedy =
+                "list the files with 'gluster volume heal VOLUME info split-brain', and choose the correct copy of each",
+};
+
+static const struct problem_type status_unknown = {
+        .code = "gluster-status-unknown",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 15,
+        .unknown = true,
+        .remedy = "check that glusterd is running on that node; see /var/log/glusterfs/glusterd.log",
+};
+
+static const struct problem_type *const reported_types[] = {
+        &device_unusable, &mount_point_unusable, &type_unusable,    &filesystem_errors,
+        &guard_failing,   &export_unavailable,   &state_unwritable, &brick_offline,
+        &heal_pending,    &split_brain,          &status_unknown,
+};
+
+/* --- the output of the helper programs --- */
+
+/* Parses "CODE:NODE:CAUSE". */
+static bool parse_finding(const char *text, struct finding *ret_finding)
+{
+        char line[PROBLEM_CODE_SIZE + PROBLEM_NAME_SIZE + PROBLEM_TEXT_SIZE], *cause = line;
+
+        text_format(line, sizeof(line), "%.*s", (int)strcspn(text, "\n"), text);
+        const char *code = strsep(&cause, ":");
+        const char *node = strsep(&cause, ":");
+        for (size_t i = 0; cause && i < COUNT(reported_types); i++)
+                if (strcmp(code, reported_types[i]->code) == 0) {
+                        ret_finding->type = reported_types[i];
+                        text_copy(ret_finding->node, sizeof(ret_finding->node), node);
+                        text_copy(ret_finding->cause, sizeof(ret_finding->cause), cause);
+                        return true;
+                }
+        return false;
+}
+
+static size_t parse_findings(const char *output, struct finding *list, size_t capacity)
+{
+        size_t count = 0;
+
+        for (const char *at = output; at && count < capacity;
+             at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL)
+                if (strncmp(at, MARK, strlen(MARK)) == 0 && parse_finding(at + strlen(MARK), &list[count]))
+                        count++;
+        return count;
+}
+
+/* --- a resource that is running --- */
+
+void storage_monitored(struct storage *s, const struct action_result *result)
+{
+        struct finding now[FINDINGS_MAX];
+        size_t count = parse_findings(result->output, now, FINDINGS_MAX);
+
+        for (size_t i = 0; i < count; i++) {
+                s->repeated[i] = false;
+                for (size_t k = 0; k < s->count; k++)
+                        s->repeated[i] |= s->finding[k].type == now[i].type &&
+                                          strcmp(s->finding[k].node, now[i].node) == 0;
+        }
+        memcpy(s->finding, now, count * sizeof(*now));
+        s->count = count;
+}
+
+static bool is_offline(const struct engine_setup *setup, const char *node)
+{
+        int index = config_find_node(setup->config, node);
+
+        return index >= 0 && index != setup->self && setup->is_silent && setup->is_silent(setup->user, index);
+}
+
+/* A condition with a delay may be transient, so one health check does not confirm it. */
+static void raise_findings(const struct storage *s, const struct problem_sink *to)
+{
+        for (size_t i = 0; i < s->count; i++) {
+                const struct finding *f = &s->finding[i];
+                struct problem_sink about = *to;
+
+                if (is_offline(&s->p->r.world->setup, f->node))
+                        continue;
+                if (f->node[0])
+                        about.node = strcmp(f->node, "*") == 0 ? "" : f->node;
+                problem_raise(&about, f->type, "%s", f->cause)->confirmed &=
+                        f->type->delay_s == 0 || s->repeated[i];
+        }
+}
+
+/* --- a file system that is not mounted --- */
+
+/* Whether a resource that starts earlier runs programs which may attach the disk or mount something. */
+static bool follows_foreign_code(const struct config_group *g, const struct config_resource *own)
+{
+        if ((g->after && g->after[0]) || (g->with && g->with[0]))
+                return true;
+        for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++) {
+                if (c->kind == own->kind && strcmp(c->name, own->name) == 0)
+                        break;
+                if (c->kind == RESOURCE_OCF || c->kind == RESOURCE_SCRIPT || c->kind == RESOURCE_SERVICE ||
+                    c->kind == RESOURCE_PROCESS)
+                        return true;
+        }
+        return false;
+}
+
+/* Whether another configured file system is mounted on or above the mount point. */
+static bool is_on_other_filesystem(const struct config *config, const struct resource *r)
+{
+        for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
+                for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++)
+                        if (c->kind == RESOURCE_FILESYSTEM && mount_path_is_in(r->config.name, c->name) &&
+                            (strcmp(g->name, r->group) != 0 || strcmp(c->name, r->config.name) != 0))
+                                return true;
+        return false;
+}
+
+static void on_probed(void *user, const struct action_result *result)
+{
+        struct storage *s = user;
+        struct finding f;
+
+        s->probe = NULL;
+        if (!s->disk.running) /* the file system has been started meanwhile */
+                return;
+        if (action_succeeded(result))
+                readiness_passed(&s->disk, instant_now());
+        else if (parse_findings(result->output, &f, 1) == 1)
+                readiness_failed(&s->disk, instant_now(), f.type, "%s", f.cause);
+        else
+                readiness_failed(&s->disk, instant_now(), &device_unusable,
+                                 "the check of the device failed: %s", result->text);
+}
+
+/* The probe has no time limit: a read that hangs cannot be killed, and further probes would only pile up behind it. */
+static void start_probe(struct storage *s, const struct config_group *g)
+{
+        const struct resource *r = &s->p->r;
+        const struct engine_setup *setup = &r->world->setup;
+        const struct config_resource *copy = config_copy(g);
+        bool foreign = follows_foreign_code(g, &r->config);
+        char *later[] = {foreign || (copy && copy->kind == RESOURCE_DRBD) ? "HAVEN_DEVICE_LATER=1"
+                                                                          : "HAVEN_DEVICE_LATER=",
+                         foreign || is_on_other_filesystem(setup->config, r) ? "HAVEN_MOUNT_POINT_LATER=1"
+                                                                             : "HAVEN_MOUNT_POINT_LATER=",
+                         NULL};
+        const struct agent_call call = {
+                .action = "ready", .node = setup->config->node[setup->self].name, .more = later};
+        char **environment = filesystem_environment(s->p, &call);
+        const struct action_want want = {
+                .argv = (char *[]){(char *)s->helper, "ready", NULL}, .env = environment, .cgroup = ""};
+        int error = environment ? action_run(setup->loop, &want, on_probed, s, &s->probe) : -ENOMEM;
+
+        strings_free(environment);
+        if (error)
+                readiness_failed(&s->disk, instant_now(), &device_unusable,
+                                 "cannot run haven-mount to check the device: %s", strerror(-error));
+}
+
+/* While the file system is mounted, its health check covers the device. */
+static void check_disk(struct storage *s, const struct problem_sink *to)
+{
+        const struct resource *r = &s->p->r;
+        const struct config *config = r->world->setup.config;
+        int g = config_find_group(config, r->group);
+
+        if (g < 0 ||
+            (r->state != RESOURCE_STOPPED && r->state != RESOURCE_UNKNOWN && r->state != RESOURCE_FAILED)) {
+                readiness_reset(&s->disk);
+                return;
+        }
+        if (readiness_due(&s->disk, to) && !s->probe)
+                start_probe(s, &config->group[g]);
+        if (s->disk.running && instant_reached(to->now, instant_add(s->disk.started, HANGS_AFTER)))
+                problem_raise(to, &device_unusable, "the check of %s and its mount point hangs",
+                              r->config.disk);
+        else
+                readiness_report(&s->disk, to);
+}
+
+/* --- programs and files --- */
+
+static void check_prerequisites(struct storage *s, const struct problem_sink *to)
+{
+        const struct resource *r = &s->p->r;
+        const struct config_resource *c = &r->config;
+        struct prerequisite list[5] = {{PREREQUISITE_PROGRAM, s->helper}};
+        const char *packages = NULL;
+        size_t count = 1;
+
+        if (c->kind == RESOURCE_NFS) {
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, "/usr/bin/ganesha.nfsd"};
+                packages = "the packages nfs-ganesha and nfs-ganesha-vfs";
+        } else if (c->kind == RESOURCE_GLUSTER) {
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, "/usr/sbin/gluster"};
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, "/usr/sbin/glusterd"};
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, "/sbin/mount.glusterfs"};
+                list[count++] = (struct prerequisite){PREREQUISITE_DEVICE, "/dev/fuse"};
+                packages = "the package glusterfs-server";
+        } else {
+                const char *key_command = c->argv ? c->argv[0] : NULL;
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, "/bin/mount"};
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM,
+                                                      c->key[0] || key_command ? "/sbin/cryptsetup" : NULL};
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, key_command};
+                list[count++] = (struct prerequisite){PREREQUISITE_FILE, c->key};
+        }
+        struct problem *p = prerequisites_check(&s->prerequisites, r, list, count, to);
+        if (p && packages && strcmp(p->code, "program-unusable") == 0)
+                problem_set_remedy(p, "install %s on that node", packages);
+}
+
+void storage_readiness(struct storage *s, const struct problem_sink *to)
+{
+        if (s->p->r.state != RESOURCE_STARTED)
+                s->count = 0;
+        raise_findings(s, to);
+        check_prerequisites(s, to);
+        if (s->p->r.config.kind == RESOURCE_FILESYSTEM)
+                check_disk(s, to);
+}
+
+struct storage *storage_new(struct program *p, const char *helper)
+{
+        struct storage *s = malloc(sizeof(*s));
+
+        if (s)
+                *s = (struct storage){.p = p,
+                                      .helper = helper,
+                                      .disk = {.what = "the disk", .interval = INTERVAL, .retry = RETRY}};
+        return s;
+}
+
+void storage_free(struct storage *s)
+{
+        if (!s)
+                return;
+        action_free(s->probe);
+        prerequisites_free(s->prerequisites);
+        free(s);
+}

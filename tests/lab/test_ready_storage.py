@@ -1,0 +1,189 @@
+"""Readiness matrix: shared disks, NFS, GlusterFS, databases and mirrors. Independent faults are applied together."""
+import os
+import shutil
+import signal
+import subprocess
+
+import pytest
+
+from lab.health import problems, wait_healthy, wait_problem
+from lab.switch import Switch
+from lab.tools import run
+
+from mirror_site import WWW, Site
+from test_copies import DATA, HOME, Copies
+from test_gluster import BRICK, GROUP, PATIENCE, PREPARE, wait_mounted
+from test_mirror_losses import BUSY
+
+DISKS = ["missing", "protected", "unreadable", "blank", "file", "busy"]
+
+
+def sh(c, name, script):
+    return c.machine(name).run("sh", "-ec", script).stdout
+
+
+def check_switchover(c, group, target):
+    """Moves the group, and checks that no node confirms a problem until the cluster is healthy again."""
+    def has_settled(status):
+        assert not problems(status), status["problems"]
+        moved = next(g for g in status["groups"] if g["name"] == group)
+        return (moved["state"], moved["node"], status["health"]) == ("started", target, "ok")
+
+    c.haven("move", group, target, "--no-wait")
+    c.wait_status(has_settled, "%s has moved to %s" % (group, target), timeout=180)
+
+
+@pytest.fixture
+def attach(lab):
+    """attach(name) -> a new loop device for the disk image of that name, which is created at its first use."""
+    if subprocess.run(["losetup", "-f"], capture_output=True, check=False).returncode != 0:
+        pytest.skip("there are no loop devices")
+    devices = []
+
+    def make(name, size="16M", mkfs=True, options=()):
+        image = os.path.join(lab.directory, name + ".image")
+        if not os.path.exists(image):
+            run("truncate", "-s", size, image)
+            if mkfs:
+                run("mkfs.ext4", "-q", image)
+        devices.append(run("losetup", "-f", "--show", *options, image).strip())
+        return devices[-1]
+
+    yield make
+    for device in devices:
+        subprocess.run(["losetup", "-d", device], check=False)
+
+
+@pytest.fixture
+def shared(lab, cluster, attach):
+    """shared(resources, disks) -> a healthy pair whose group "files" runs on alpha. Each disk is /run/NAME on both nodes."""
+    switch = Switch(lab)
+
+    def make(resources, disks):
+        c = switch.cluster = cluster(arbiter="none", service=None, extra=switch.text(),
+                                     groups=["group files {\n nodes = {alpha, beta}\n failback = manual\n %s\n}\n" % resources])
+        for name in c.nodes:
+            sh(c, name, "mount -t tmpfs none /mnt; echo 127.0.0.1 localhost %s >/run/hosts; mount --bind /run/hosts /etc/hosts" % name)
+            for disk in disks:
+                sh(c, name, "ln -s %s /run/%s" % (attach(disk), disk))
+        c.start(timeout=120)
+        c.move_when_fit("files", "alpha")
+        wait_healthy(c)
+        return c
+
+    yield make
+    switch.end()
+
+
+def test_the_standby_checks_its_disks_and_mount_points(shared, attach):
+    c = shared("\n".join("filesystem /mnt/%s { device = /run/%s }" % (disk, disk) for disk in DISKS), DISKS)
+    replaced = {"protected": attach("protected", options=["--read-only"]), "unreadable": attach("unreadable", options=["--offset", "16M"]),
+                "blank": attach("new", mkfs=False)}
+    for disk in ("missing", *replaced):
+        sh(c, "beta", "mv /run/%s /run/%s.saved" % (disk, disk))
+    for disk, device in replaced.items():
+        sh(c, "beta", "ln -s %s /run/%s" % (device, disk))
+    sh(c, "beta", "rm -df /mnt/file; touch /mnt/file; mkdir -p /mnt/busy; mount -t tmpfs other /mnt/busy")
+
+    for disk, code, words in [("missing", "device", "No such file"), ("protected", "device", "write-protected"),
+                              ("unreadable", "device", "cannot read"), ("blank", "type", "contains no file system"),
+                              ("file", "mount-point", "not a directory"), ("busy", "mount-point", "in use by other")]:
+        assert words in wait_problem(c, "filesystem-%s-unusable" % code, node="beta", object="filesystem /mnt/" + disk)["cause"]
+
+    for disk in ("missing", *replaced):
+        sh(c, "beta", "mv -T /run/%s.saved /run/%s" % (disk, disk))
+    sh(c, "beta", "rm /mnt/file; umount /mnt/busy")
+    wait_healthy(c)
+    check_switchover(c, "files", "beta")
+
+
+@pytest.mark.skipif(not shutil.which("ganesha.nfsd"), reason="nfs-ganesha is not installed")
+def test_an_nfs_server_needs_its_program_and_space_for_client_records(shared):
+    c = shared("""filesystem /mnt/data { device = /run/disk  monitor-interval = 2s }
+        address 10.77.0.150/24 { device = front }
+        nfs home { export = /mnt/data/home  clients = 10.77.0.200  address = 10.77.0.150  monitor-interval = 2s }""", ["disk"])
+    sh(c, "beta", "mount --bind /dev/null /usr/bin/ganesha.nfsd")
+    sh(c, "alpha", "dd if=/dev/zero of=/mnt/data/home/large bs=64k || true")
+    sh(c, "alpha", "echo test >/sys/fs/ext4/$(basename $(readlink /run/disk))/trigger_fs_error")
+
+    assert "nfs-ganesha" in wait_problem(c, "program-unusable", node="beta", object="nfs home")["remedy"]
+    assert "is full" in wait_problem(c, "nfs-state-unwritable", node="alpha")["cause"]
+    wait_problem(c, "filesystem-errors", node="alpha")
+
+    sh(c, "beta", "umount /usr/bin/ganesha.nfsd")
+    sh(c, "alpha", "rm /mnt/data/home/large")
+    c.wait_status(lambda s: [p["code"] for p in problems(s)] == ["filesystem-errors"], "only the file system errors remain", timeout=60)
+    c.move_when_fit("files", "beta")  # runs e2fsck
+    wait_healthy(c)
+
+
+@pytest.mark.skipif(not shutil.which("glusterd"), reason="glusterfs-server is not installed")
+def test_a_gluster_brick_is_offline(servers):
+    c = servers(nodes=3, groups=[GROUP], var="256M", prepare=PREPARE)
+    c.start(timeout=PATIENCE)
+    wait_mounted(c, "alpha", "beta", "gamma")
+    wait_healthy(c)
+    c.machine("gamma").kill(c.machine("gamma").pids("glusterfsd")[:1])
+    assert BRICK in wait_problem(c, "gluster-brick-offline", node="gamma")["cause"]
+    c["alpha"].sh("gluster --mode=script volume start pictures force")
+    wait_healthy(c)
+
+
+def test_a_mirror_has_a_busy_file_and_a_hung_helper(cluster):
+    s = Site(cluster, names=("alpha", "beta", "gamma"), settings="loss = 1s")
+    c = s.c
+    s.sh("alpha", "head -c 32M /dev/zero | tr '\\0' x >shop.db")
+    s.wait_alike("alpha")
+    wait_healthy(c)
+    writer = c.machine("alpha").start("busy", "/usr/bin/python3", "-c", BUSY, WWW + "/shop.db")
+    helper = c.machine("gamma").pids("haven-mirror")
+    c.machine("gamma").kill(helper, signal.SIGSTOP)
+
+    assert "shop.db" in wait_problem(c, "mirror-replica-ineligible", node="beta")["cause"]
+    writer.kill()
+    wait_problem(c, "mirror-state-unknown", node="gamma")
+
+    c.machine("gamma").kill(helper, signal.SIGCONT)
+    wait_healthy(c)
+    check_switchover(c, "site", "beta")
+
+
+@pytest.mark.memory
+def test_postgresql_reports_its_local_faults(lab, cluster):
+    d = Copies(lab, cluster, 3, disk="400M").start()
+    c = d.c
+    d.wait_current()
+    wait_healthy(c)
+    d.sql("alpha", "create unlogged table sessions (n int)")
+    d.sql("alpha", "create role hasty; alter role hasty set synchronous_commit = off")
+    sh(c, "beta", "cp -p {0}/postgresql.conf {1}/saved; echo no_such_setting = 1 >>{0}/postgresql.conf".format(DATA, HOME))
+    c.machine("beta").kill(c.machine("beta").pids("postgres"))
+    sh(c, "gamma", "fallocate -l $(($(df --output=avail -k %s | tail -1) - 20000))K %s/large" % (HOME, HOME))
+
+    assert "sessions" in wait_problem(c, "data-tables-unprotected", node="alpha")["cause"]
+    assert "hasty" in wait_problem(c, "data-unsafe-commits", node="alpha")["cause"]
+    wait_problem(c, "data-disk-full", node="gamma")
+    sh(c, "gamma", "rm %s/large" % HOME)
+    helper = c.machine("gamma").pids("haven-data")
+    c.machine("gamma").kill(helper, signal.SIGSTOP)
+    assert "rejects the configuration" in wait_problem(c, "data-server-failing", node="beta")["cause"]
+    sh(c, "beta", "cp -p %s/saved %s/postgresql.conf" % (HOME, DATA))
+    d.sql("alpha", "drop table sessions; drop role hasty")
+    wait_problem(c, "data-state-unknown", node="gamma")
+
+    c.machine("gamma").kill(helper, signal.SIGCONT)
+    wait_healthy(c)
+    check_switchover(c, "db", "beta")
+
+
+@pytest.mark.memory
+def test_mariadb_reports_a_non_transactional_table(lab, cluster):
+    d = Copies(lab, cluster, 2, engine="mariadb").start(data=())
+    d.wait_current()
+    wait_healthy(d.c)
+    primary = d.c.owner("db")
+    d.mariadb(primary, "create database shop; create table shop.orders (n int) engine = MyISAM")
+    assert "orders" in wait_problem(d.c, "data-tables-unprotected", node=primary)["cause"]
+    d.mariadb(primary, "alter table shop.orders engine = InnoDB")
+    wait_healthy(d.c)
+    check_switchover(d.c, "db", "beta" if primary == "alpha" else "alpha")
