@@ -114,6 +114,20 @@ At most 512 notifications can be pending. When the queue is full, each new notif
 first drops retries for a single mail recipient, then the oldest informational notifications, and then the oldest failure notifications.
 Each dropped notification is logged, and alert programs receive the number of dropped notifications in the variable *HAVEN_DROPPED*.
 
+# READINESS CHECKS
+
+Any node can become the leader, so every node checks every alert when havend starts, after a reload, and then every 35 s. A check sends no
+message. A failure is listed as the problem *alert-not-ready*.
+
+- *exec* and *mon*: the program and its interpreter are executable. The program is not run.
+- *mail*: the server accepts the connection, TLS, the login, the sender and each recipient. The session ends before the DATA command.
+  Addresses with non-ASCII characters are not checked. While the server refuses the login, the interval doubles up to 15 minutes.
+- *webhook*: the host accepts a connection and, for https, has a valid certificate. No request is sent, so a wrong path or token is not
+  detected. For an http URL with a proxy, only the proxy is checked.
+- *journal*: the journal or syslog is listening.
+
+A failed delivery is retried at once when the alert's check passes again, and after *haven reload*.
+
 # JSON
 
 A webhook with *style* = haven receives this object:

@@ -4,7 +4,9 @@
  * (a password) is read first; then everything is given up, and only then a server is spoken to. Exit status
  * 0: told; 3: this message is refused for good; else it may be told later. A line on standard output says
  * why; with status 0 it says what was not quite right, and further lines name the addresses that may be
- * reached later. */
+ * reached later.
+ *
+ * The input {"probe": SETTINGS} checks that a message could be delivered, and delivers nothing. */
 #include "alert/message.h"
 #include "alert/system_log.h"
 #include "child/sandbox.h"
@@ -18,10 +20,12 @@
 #include <ctype.h>
 #include <errno.h>
 #include <jansson.h>
+#include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <syslog.h>
 #include <time.h>
 #include <unistd.h>
@@ -108,6 +112,11 @@ static bool read_message(struct message *m)
                      "the input is not a JSON object; haven-alert is an internal helper of havend; do not run it directly");
                 return false;
         }
+        m->probe = json_is_object(json_object_get(m->json, "probe"));
+        if (m->probe)
+                m->json = json_object_get(m->json, "probe");
+        m->deadline = instant_add(instant_now(),
+                                  span_ms(json_integer_value(json_object_get(m->json, "timeout_ms"))));
         return true;
 }
 
@@ -122,6 +131,7 @@ static void prepare(struct message *m)
                 return;
         curl_easy_setopt(m->curl, CURLOPT_ERRORBUFFER, m->error);
         curl_easy_setopt(m->curl, CURLOPT_NOSIGNAL, 1L);
+        curl_easy_setopt(m->curl, CURLOPT_CONNECT_ONLY, m->probe ? 1L : 0L);
         curl_easy_setopt(m->curl, CURLOPT_TIMEOUT_MS,
                          (long)json_integer_value(json_object_get(m->json, "timeout_ms")));
         if (m->ca)
@@ -191,10 +201,10 @@ static int call_webhook(struct message *m)
         curl_easy_getinfo(m->curl, CURLINFO_RESPONSE_CODE, &status);
         curl_slist_free_all(headers);
         free(body);
-        if (status >= 200 && status <= 299)
+        if (m->probe ? r == CURLE_OK : status >= 200 && status <= 299)
                 return EXIT_SUCCESS; /* however long its answer was */
         origin_of(text_of(m, "url"), origin);
-        if (status == 0)
+        if (m->probe || status == 0)
                 return fail(origin, m->error[0] ? m->error : curl_easy_strerror(r));
         bool words = answer.words[0] != '\0' && answer.words[0] != '<'; /* not a page for browsers */
         printf("%s: HTTP status %ld, expected 200-299%s%s\n", origin, status, words ? ": " : "",
@@ -243,8 +253,11 @@ static int log_one(const struct message *m, const json_t *one)
 static int write_log(const struct message *m)
 {
         const json_t *list = json_object_get(json_object_get(m->json, "message"), "alerts"), *one;
+        int error = m->probe ? system_log_probe() : 0;
         size_t i;
 
+        if (error != 0)
+                return fail("system log", strerror(-error));
         json_array_foreach(list, i, one)
         {
                 int r = log_one(m, one);
@@ -254,6 +267,38 @@ static int write_log(const struct message *m)
         return EXIT_SUCCESS;
 }
 
+/* --- programs --- */
+
+/* Why the file cannot be executed, or NULL. */
+static const char *why_not_executable(const char *path)
+{
+        struct stat st;
+
+        if (stat(path, &st) == -1 || access(path, X_OK) == -1)
+                return strerror(errno);
+        return S_ISREG(st.st_mode) ? NULL : "not a regular file";
+}
+
+static int probe_program(const char *path)
+{
+        char head[256] = "", what[PATH_MAX + sizeof(head)];
+        const char *why = why_not_executable(path);
+
+        if (why)
+                return fail(path, why);
+        FILE *file = fopen(path, "re");
+        bool script = file && fgets(head, sizeof(head), file) && strncmp(head, "#!", 2) == 0;
+        if (file)
+                fclose(file);
+        if (!script)
+                return EXIT_SUCCESS;
+        char *interpreter = head + 2 + strspn(head + 2, " \t");
+        interpreter[strcspn(interpreter, " \t\n")] = '\0';
+        why = why_not_executable(interpreter);
+        text_format(what, sizeof(what), "%s: interpreter '%s'", path, interpreter);
+        return why ? fail(text_clean(what), why) : EXIT_SUCCESS;
+}
+
 int main(void)
 {
         static struct message m;
@@ -261,6 +306,8 @@ int main(void)
 
         if (!read_message(&m) || !read_secret(&m) || !read_ca(&m))
                 return TELL_LATER;
+        if (m.probe && text_of(&m, "program")[0]) /* alert programs run with the privileges of havend */
+                return probe_program(text_of(&m, "program"));
         r = sandbox_enter();
         if (r != 0) {
                 char cause[PRIVILEGE_TEXT];

@@ -19,6 +19,7 @@
 #define ARGUMENTS_MAX 64
 #define SAID_MAX      16384
 #define GRACE         span_s(2) /* haven-alert keeps to the time itself */
+#define PROBE_TIMEOUT span_s(20)
 #define PATH          "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 struct delivery {
@@ -217,16 +218,28 @@ static void set_text(json_t *object, const char *key, const char *text)
         json_object_set_new(object, key, notice_json_text(text));
 }
 
-static json_t *message_json(const struct delivery_setup *s)
+static bool is_probe(const struct delivery_setup *s)
+{
+        return s->count == 0;
+}
+
+static span timeout_of(const struct delivery_setup *s)
+{
+        if (!is_probe(s))
+                return s->alert->timeout;
+        /* the timeout of an alert program says nothing about the time that haven-alert needs */
+        return s->alert->argv ? PROBE_TIMEOUT : span_min(s->alert->timeout, PROBE_TIMEOUT);
+}
+
+/* The destination of the alert. If `only` is not empty, it replaces the recipients. */
+static json_t *settings_json(const struct delivery_setup *s, const char *only)
 {
         const struct config_alert *a = s->alert;
         json_t *message = json_object();
-        char *subject = notices_subject(s->config->cluster, s->notice, s->count);
-        char *body = notices_body(s->config->cluster, s->notice, s->count);
+        char *const one[] = {(char *)only, NULL};
 
         set_text(message, "kind", alert_kind_name(a->kind));
-        char *const only[] = {(char *)s->notice->only, NULL};
-        json_object_set_new(message, "to", texts_json(only[0][0] != '\0' ? only : a->to));
+        json_object_set_new(message, "to", texts_json(only[0] != '\0' ? one : a->to));
         set_text(message, "from", a->from);
         set_text(message, "server", a->server);
         set_text(message, "tls",
@@ -238,12 +251,31 @@ static json_t *message_json(const struct delivery_setup *s)
         json_object_set_new(message, "header", texts_json(a->header));
         set_text(message, "secret_file", a->secret_file);
         set_text(message, "ca", a->ca);
-        json_object_set_new(message, "timeout_ms", json_integer(span_to_ms(a->timeout)));
+        json_object_set_new(message, "timeout_ms", json_integer(span_to_ms(timeout_of(s))));
+        set_text(message, "proxy", a->proxy);
+        return message;
+}
+
+static json_t *probe_json(const struct delivery_setup *s)
+{
+        json_t *settings = settings_json(s, "");
+
+        if (s->alert->argv)
+                set_text(settings, "program", s->alert->argv[0]);
+        return json_pack("{s:o}", "probe", settings);
+}
+
+static json_t *message_json(const struct delivery_setup *s)
+{
+        const struct config_alert *a = s->alert;
+        json_t *message = settings_json(s, s->notice->only);
+        char *subject = notices_subject(s->config->cluster, s->notice, s->count);
+        char *body = notices_body(s->config->cluster, s->notice, s->count);
+
         set_text(message, "cluster", s->config->cluster);
         set_text(message, "id", s->id);
         set_text(message, "subject", subject);
         set_text(message, "body", body);
-        set_text(message, "proxy", a->proxy);
         json_object_set_new(message, "message",
                             a->kind == ALERT_WEBHOOK && a->style != WEBHOOK_HAVEN
                                     ? chat_json(a->style, s->config->cluster, s->notice, s->count)
@@ -255,7 +287,7 @@ static json_t *message_json(const struct delivery_setup *s)
 
 static int make_message(const struct delivery_setup *s, struct call *c, int *ret_output)
 {
-        json_t *message = message_json(s);
+        json_t *message = is_probe(s) ? probe_json(s) : message_json(s);
         char *text = json_dumps(message, JSON_COMPACT);
         int fd[2];
 
@@ -277,6 +309,8 @@ static int make_message(const struct delivery_setup *s, struct call *c, int *ret
 
 static int make_call(const struct delivery_setup *s, struct call *c, char **ret_hosts, int *ret_output)
 {
+        if (is_probe(s))
+                return make_message(s, c, ret_output);
         switch (s->alert->kind) {
         case ALERT_EXEC: return make_exec(s, c);
         case ALERT_MON: return make_mon(s, c, ret_hosts);
@@ -381,7 +415,7 @@ static int start(const struct delivery_setup *s, struct call *c, struct delivery
                                     .extra_fd = -1,
                                     .on_exit = on_child_exit,
                                     .user = d};
-        span patience = s->alert->timeout;
+        span patience = timeout_of(s);
 
         add_variable(c, "HOME", "/");
         snprintf(c->variable[c->variables], VARIABLE_SIZE, "%s", PATH);
@@ -390,7 +424,7 @@ static int start(const struct delivery_setup *s, struct call *c, struct delivery
         int r = child_start(&setup, &d->child);
         if (r != 0)
                 return r;
-        if (deliver_gathers(s->alert->kind))
+        if (is_probe(s) || deliver_gathers(s->alert->kind))
                 patience = span_add(patience, GRACE);
         uv_timer_start(d->timer, on_too_long, (uint64_t)span_to_ms(patience), 0);
         return 0;
@@ -403,7 +437,7 @@ int deliver(const struct delivery_setup *s, struct delivery **ret_delivery)
         char *hosts = NULL;
         int r = -ENOMEM;
 
-        assert(s->count >= 1 && s->count <= deliver_most(s->alert));
+        assert(s->count <= deliver_most(s->alert));
         if (c != NULL && d != NULL)
                 d->timer = calloc(1, sizeof(*d->timer));
         if (d == NULL || d->timer == NULL || c == NULL) {
@@ -417,7 +451,7 @@ int deliver(const struct delivery_setup *s, struct delivery **ret_delivery)
         d->user = s->user;
         uv_timer_init(s->loop, d->timer);
         d->timer->data = d;
-        if (s->alert->argv && !(d->program = strdup(s->alert->argv[0])))
+        if (s->alert->argv && !is_probe(s) && !(d->program = strdup(s->alert->argv[0])))
                 r = -ENOMEM;
         else
                 r = make_call(s, c, &hosts, &d->output);

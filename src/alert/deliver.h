@@ -30,7 +30,7 @@ struct delivery_setup {
         const struct config_alert *alert;
         const char *program;         /* absolute path of haven-alert */
         const struct notice *notice; /* `count` of them; one for exec and mon */
-        size_t count;
+        size_t count;     /* 0: a probe, in which haven-alert checks the destination and delivers nothing */
         const char *id;   /* of the message, the same when it is tried again */
         unsigned dropped; /* so many before it could never be told */
         delivery_done_fn *on_done;

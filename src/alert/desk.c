@@ -1,7 +1,6 @@
 #include "alert/desk.h"
 
-#include "alert/deliver.h"
-#include "alert/order.h"
+#include "alert/desk_inside.h"
 #include "alert/sent.h"
 #include "base/duration.h"
 #include "base/log.h"
@@ -19,40 +18,6 @@
 #define ALONE_MOST_US                                                                                        \
         (5 * 86400000000LL) /* so long a mail server, too, tries one address (RFC 5321 4.5.4.1) */
 
-/* What one alert does, or one address of a mail that was not reached with the others. Found by its name, so
- * that a reload keeps it. */
-struct teller {
-        struct desk *desk;
-        struct teller *next;
-        char name[NAME_SIZE];
-        char only[NOTICE_ONLY];    /* the address; "": all that the alert has */
-        struct delivery *delivery; /* NULL: nothing is under way */
-        uint64_t batch[DELIVER_BATCH_MAX];
-        size_t count; /* of the batch, which stays the same until it is told */
-        size_t most;  /* of a batch, while the one that is refused is looked for; 0: as many as fit */
-        bool bare;    /* the batch's one is told without its text, which was refused */
-        struct waiting passed; /* exec, mon: what was tried last and failed; others get their turn */
-        span delay;            /* before the next try; zero: the last one went well */
-        instant retry;
-        unsigned dropped; /* never told, and not yet said to be */
-        char trouble[DELIVER_REASON];
-};
-
-struct desk {
-        uv_loop_t *loop;
-        const struct config *config;
-        int self;
-        struct board *board;
-        char program[512];
-        struct desk_hooks hooks;
-        enum desk_role role;
-        span retry_first;
-        struct teller *teller;
-        uv_timer_t *timer; /* freed when libuv has closed it */
-        uint32_t counter;
-        int64_t newest_us; /* when the last notice from here came */
-};
-
 /* The time of a new notice. Those of a node stay in their order, though its clock is set back a little. */
 static int64_t next_us(struct desk *d)
 {
@@ -69,7 +34,7 @@ static uint32_t wall_s(void)
         return (uint32_t)(wall_now_us() / 1000000);
 }
 
-static const struct config_alert *find_alert(const struct desk *d, const char *name)
+const struct config_alert *desk_find_alert(const struct desk *d, const char *name)
 {
         for (size_t i = 0; i < d->config->alert_count; i++)
                 if (strcmp(d->config->alert[i].name, name) == 0)
@@ -97,6 +62,12 @@ static struct teller *teller_of(struct desk *d, const char *name, const char *on
 }
 
 /* --- what waits --- */
+
+static void count_dropped(struct teller *t)
+{
+        t->dropped++;
+        t->dropped_at = instant_now();
+}
 
 static bool read_notice(const struct board_record *r, struct notice *ret_notice)
 {
@@ -151,7 +122,7 @@ static void make_room(struct desk *d)
                   alert_on_name(drop.on), drop.subject, drop.text);
         struct teller *t = teller_of(d, drop.alert, "");
         if (t != NULL)
-                t->dropped++;
+                count_dropped(t);
         board_erase(d->board, least->key, wall_s());
 }
 
@@ -226,7 +197,7 @@ static struct sent read_sent(const struct desk *d, const char *alert)
 
 /* How long until the next message may go, by `most`. News leave a quarter of it to failures: the start of a
  * large cluster does not silence the death of a node after it. */
-static span allowed_in(const struct desk *d, const struct config_alert *a, bool news)
+span desk_allowed_in(const struct desk *d, const struct config_alert *a, bool news)
 {
         const struct sent s = read_sent(d, a->name);
 
@@ -236,7 +207,7 @@ static span allowed_in(const struct desk *d, const struct config_alert *a, bool 
 static void note_sent(struct teller *t)
 {
         struct desk *d = t->desk;
-        const struct config_alert *a = find_alert(d, t->name);
+        const struct config_alert *a = desk_find_alert(d, t->name);
         struct sent s = read_sent(d, t->name);
         uint8_t bytes[SENT_RECORD_MAX];
 
@@ -314,7 +285,7 @@ static void refused(struct teller *t, const char *why)
                         "%s; permanently rejected, even without its text; the alert was dropped and will not be retried",
                         why);
                 d->hooks.on_trouble(d->hooks.user, t->name, text);
-                t->dropped++;
+                count_dropped(t);
                 t->most = 0;
                 finish_batch(t, "");
                 d->hooks.on_change(d->hooks.user);
@@ -431,7 +402,7 @@ static span teller_look(struct teller *t, const struct config_alert *a)
                         return SPAN_ZERO;
                 if (age >= 0 && age < a->gather.us && waiting < most)
                         due = instant_max(due, instant_add(now, span_us(a->gather.us - age)));
-                due = instant_max(due, instant_add(now, allowed_in(d, a, list[0].news)));
+                due = instant_max(due, instant_add(now, desk_allowed_in(d, a, list[0].news)));
                 if (!instant_reached(now, due))
                         return span_max(span_between(now, due), span_ms(1));
                 size_t first = most == 1 ? next_of(t, list, waiting) : 0;
@@ -475,7 +446,7 @@ void desk_look(struct desk *d)
                 return;
         find_tellers(d);
         for (struct teller *t = d->teller; t != NULL; t = t->next) {
-                const struct config_alert *a = find_alert(d, t->name);
+                const struct config_alert *a = desk_find_alert(d, t->name);
                 span wait = a != NULL ? teller_look(t, a) : SPAN_ZERO;
 
                 if (wait.us > 0)
@@ -579,7 +550,7 @@ static void forget_strangers(struct desk *d)
                 uint64_t key = r->key;
                 struct notice n;
 
-                if (!read_notice(r, &n) || find_alert(d, n.alert) == NULL)
+                if (!read_notice(r, &n) || desk_find_alert(d, n.alert) == NULL)
                         board_erase(d->board, key, wall_s());
                 from = key + 1;
         }
@@ -592,68 +563,40 @@ static void forget_strangers(struct desk *d)
         }
 }
 
+static void forget_removed_alerts(struct desk *d)
+{
+        for (struct teller **at = &d->teller, *t; (t = *at) != NULL;) {
+                if (desk_find_alert(d, t->name) != NULL) {
+                        at = &t->next;
+                        continue;
+                }
+                *at = t->next;
+                if (t->delivery != NULL)
+                        delivery_release(t->delivery);
+                free(t);
+        }
+}
+
+void desk_retry(struct desk *d, const char *alert)
+{
+        for (struct teller *t = d->teller; t != NULL; t = t->next)
+                if (t->delay.us > 0 && (alert == NULL || strcmp(t->name, alert) == 0)) {
+                        t->retry = INSTANT_LONG_AGO;
+                        arm(d, span_ms(1));
+                }
+}
+
 void desk_reload(struct desk *d, const struct config *config, int self)
 {
         bool first = d->config == NULL;
 
         d->config = config;
         d->self = self;
-        if (!first)
-                forget_strangers(d);
-}
-
-static void add_trouble(struct desk_view *v, const char *alert, const char *text)
-{
-        size_t n = strlen(v->trouble);
-
-        if (n + 1 < sizeof(v->trouble))
-                text_format(v->trouble + n, sizeof(v->trouble) - n, "%salert %s: %s", n > 0 ? "; " : "",
-                            alert, text);
-}
-
-/* What waits for no other reason than that enough was told. */
-static void view_limit(const struct desk *d, const struct config_alert *a, bool news, struct desk_view *v)
-{
-        span wait = allowed_in(d, a, news);
-        time_t next = (time_t)((wall_now_us() + wait.us) / 1000000);
-        char text[128], at[16], window[DURATION_TEXT];
-        struct tm tm;
-
-        if (wait.us == 0)
+        if (first)
                 return;
-        strftime(at, sizeof(at), "%H:%M", localtime_r(&next, &tm));
-        snprintf(text, sizeof(text), "rate limit of %d messages in %s reached%s; next delivery at %s",
-                 a->most, duration_readable(a->most_window, window), news ? " for informational alerts" : "",
-                 at);
-        add_trouble(v, a->name, text);
-}
-
-void desk_view(const struct desk *d, struct desk_view *ret_view)
-{
-        struct desk_view *v = ret_view;
-        const struct board_record *r;
-        unsigned waits[ALERTS_MAX] = {0}; /* 1: news, 2: a failure */
-        struct notice n;
-
-        memset(v, 0, sizeof(*v));
-        for (uint64_t from = 0; (r = board_next(d->board, BOARD_NOTICE, from)) != NULL; from = r->key + 1) {
-                v->waiting++;
-                if (!read_notice(r, &n))
-                        continue;
-                if (v->oldest_wall_us == 0 || n.wall_us < v->oldest_wall_us)
-                        v->oldest_wall_us = n.wall_us;
-                const struct config_alert *a = find_alert(d, n.alert);
-                if (a != NULL)
-                        waits[a - d->config->alert] |= notice_is_news(&n) ? 1 : 2;
-        }
-        for (const struct teller *t = d->teller; t != NULL; t = t->next) {
-                v->dropped += t->dropped;
-                if (t->trouble[0] != '\0')
-                        add_trouble(v, t->name, t->trouble);
-        }
-        for (size_t i = 0; i < d->config->alert_count; i++)
-                if (waits[i] != 0)
-                        view_limit(d, &d->config->alert[i], waits[i] == 1, v);
+        forget_strangers(d);
+        forget_removed_alerts(d);
+        desk_retry(d, NULL);
 }
 
 void desk_retry_after(struct desk *d, span first)

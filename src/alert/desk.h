@@ -8,6 +8,7 @@
 #pragma once
 
 #include "alert/notice.h"
+#include "problem/problem.h"
 #include "watch/board.h"
 
 #include <uv.h>
@@ -57,5 +58,9 @@ struct desk_view {
         char trouble[320]; /* "alert mail: ...": why what was tried last was not told; "" */
 };
 void desk_view(const struct desk *d, struct desk_view *ret_view);
+/* Raises the problems of the notifications that this node cannot deliver or has dropped. */
+void desk_problems(const struct desk *d, const struct problem_sink *to);
+/* Retries the failed deliveries of an alert, or with NULL of all alerts, without further delay. */
+void desk_retry(struct desk *d, const char *alert);
 /* How long after a failure the first new try comes; 1 s unless set. */
 void desk_retry_after(struct desk *d, span first);

@@ -209,7 +209,7 @@ int send_mail(struct message *m)
                                   .body = text_of(m, "body"),
                                   .id = text_of(m, "id"),
                                   .cluster = text_of(m, "cluster")};
-        char *text = mail_text(&mail, &t.size);
+        char *text = m->probe ? NULL : mail_text(&mail, &t.size);
         t.mail = text;
         json_array_foreach(t.to, i, address)
         {
@@ -222,7 +222,7 @@ int send_mail(struct message *m)
         curl_easy_setopt(m->curl, CURLOPT_MAIL_RCPT, to);
         curl_easy_setopt(m->curl, CURLOPT_MAIL_RCPT_ALLLOWFAILS,
                          1L); /* one does not keep the others from it */
-        curl_easy_setopt(m->curl, CURLOPT_UPLOAD, 1L);
+        curl_easy_setopt(m->curl, CURLOPT_UPLOAD, m->probe ? 0L : 1L);
         curl_easy_setopt(m->curl, CURLOPT_READFUNCTION, give_mail);
         curl_easy_setopt(m->curl, CURLOPT_READDATA, &t);
         curl_easy_setopt(m->curl, CURLOPT_VERBOSE, 1L);
@@ -234,7 +234,9 @@ int send_mail(struct message *m)
                 curl_easy_setopt(m->curl, CURLOPT_PASSWORD, m->secret);
         }
         CURLcode r = perform_with_login(m, &t);
-        int status = report(m, &t, r);
+        int status = m->probe && r == CURLE_OK ? probe_envelope(m, from) : report(m, &t, r);
+        if (m->probe && r == CURLE_LOGIN_DENIED && t.code >= 500)
+                status = TELL_REFUSED;
         curl_slist_free_all(to);
         free(text);
         return status;

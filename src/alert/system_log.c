@@ -16,6 +16,7 @@
 #define JOURNAL "/run/systemd/journal/socket"
 #define SYSLOG  "/dev/log"
 
+/* If `bytes` is NULL, only checks that the socket has a receiver. */
 static int send_to(const char *path, const char *bytes, size_t n)
 {
         struct sockaddr_un to = {.sun_family = AF_UNIX};
@@ -25,7 +26,8 @@ static int send_to(const char *path, const char *bytes, size_t n)
         if (fd == -1)
                 return -errno;
         text_copy(to.sun_path, sizeof(to.sun_path), path);
-        if (sendto(fd, bytes, n, MSG_NOSIGNAL, (struct sockaddr *)&to, sizeof(to)) == -1)
+        if (connect(fd, (struct sockaddr *)&to, sizeof(to)) == -1 ||
+            (bytes && send(fd, bytes, n, MSG_NOSIGNAL) == -1))
                 r = -errno;
         close(fd);
         return r;
@@ -84,4 +86,9 @@ int system_log(const char *program, int priority, const char *text, const char *
         int r = log_journal(program, priority, text, fields);
 
         return r == 0 ? 0 : log_syslog(program, priority, text);
+}
+
+int system_log_probe(void)
+{
+        return send_to(JOURNAL, NULL, 0) == 0 ? 0 : send_to(SYSLOG, NULL, 0);
 }

@@ -7,3 +7,5 @@
 /* For a program called `program`. `priority` as in syslog(3). `fields`: NAME, value, NAME, value... NULL, for
  * the journal alone. 0 or a negative errno. */
 int system_log(const char *program, int priority, const char *text, const char *const *fields);
+/* Checks that the journal or syslog listens, and writes nothing. 0 or a negative errno. */
+int system_log_probe(void);

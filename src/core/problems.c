@@ -112,6 +112,7 @@ static void ask_sources(struct core *core, const struct problem_sink *to)
         core_link_problems(core, to);
         engine_problems(core->engine, to);
         core_fencing_problems(core, to);
+        core_monitoring_problems(core, to);
 }
 
 static int merge_reports(struct core *core, instant now)

@@ -658,6 +658,7 @@ void core_watch_close(struct core *core)
         if (!w)
                 return;
         core->watching = NULL;
+        alert_probes_free(w->probes);
         desk_free(w->desk);
         keeper_free(w->keeper);
         watches_free(w->watches);

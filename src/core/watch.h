@@ -3,6 +3,7 @@
 #pragma once
 
 #include "alert/desk.h"
+#include "alert/probe.h"
 #include "core/core.h"
 #include "core/keeper.h"
 #include "problem/list.h"
@@ -23,6 +24,7 @@ struct watching {
         struct board *board;
         struct watches *watches;
         struct desk *desk;
+        struct alert_probes *probes; /* NULL until an alert is configured */
         struct keeper *keeper;
         uv_timer_t step; /* the next look at what is to be told */
         uv_timer_t tick; /* who tells, every second */

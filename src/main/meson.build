@@ -28,7 +28,8 @@ haven_etcd = executable('haven-etcd', '../etcd/etcd_main.c', include_directories
                         dependencies: [base, cluster, curl, jansson, sodium], link_with: sandbox_lib, link_whole: helper_lib, install: true, install_dir: libexecdir)
 
 # Speaks to mail servers and webhooks, and carries libcurl.
-haven_alert = executable('haven-alert', '../alert/alert_main.c', '../alert/mail_send.c', '../alert/mail_text.c', '../alert/system_log.c', include_directories: inc,
+haven_alert = executable('haven-alert', '../alert/alert_main.c', '../alert/mail_probe.c', '../alert/mail_send.c', '../alert/mail_text.c',
+                         '../alert/system_log.c', include_directories: inc,
                          dependencies: [base, curl, jansson], link_with: sandbox_lib, link_whole: helper_lib, install: true, install_dir: libexecdir)
 
 haven_guard = executable('haven-guard', '../resource/guard_main.c', link_whole: helper_lib, install: true, install_dir: libexecdir)
@@ -112,7 +113,7 @@ haven_core = executable('haven-core', revision_h, '../core/access.c', '../core/a
                         '../core/reading.c', '../core/reload.c', '../core/confirm.c', '../core/restart.c', '../core/run_cgroup.c', '../core/runs.c', '../core/started.c',
                         '../core/settings.c', '../core/state.c', '../core/takeovers.c', '../core/turn.c', '../core/view.c', '../core/watch.c',
                         '../core/notes.c', '../core/watch_drill.c', '../core/watch_past.c', '../core/watch_problems.c', '../core/watch_reason.c', '../core/watch_since.c',
-                        '../core/watch_view.c', '../core/web.c', '../core/writer.c',
+                        '../core/problems_monitoring.c', '../core/watch_view.c', '../core/web.c', '../core/writer.c',
                         c_args: main_args, include_directories: inc,
                         dependencies: [main_dep, cluster, config, heartbeat, takeover, resource, director, monitor, watch, alert, disk, fence, pill, api, libhaven_dep],
                         install: true, install_dir: libexecdir)

@@ -307,3 +307,55 @@ def test_what_is_no_message_is_refused():
 def test_a_secret_that_cannot_be_read_is_said():
     status, said = tell({"server": "smtp://localhost:1", "secret_file": "/nonexistent"})
     assert status == 1 and said == "/nonexistent: No such file or directory"
+
+
+def probe(**settings):
+    """The exit status and the output of a readiness check."""
+    return tell({"probe": {"kind": "mail", "to": ["ops@example.org"], "tls": "try", "timeout_ms": 20000, **settings}})
+
+
+def test_a_probe_checks_tls_and_the_login_and_sends_no_mail(certificate, tmp_path):
+    secret = tmp_path / "password"
+    secret.write_text("s3cret\n")
+    server = Mail(certificate)
+    settings = {"server": server.url, "tls": "require", "user": "haven", "secret_file": str(secret)}
+    status, said = probe(**settings)
+    assert status == 1 and "certificate" in said and server.login is None
+    assert probe(**settings, ca=certificate + ".crt") == (0, "")
+    assert server.login == ["haven", "s3cret"] and server.mails == []
+
+
+def test_a_probe_distinguishes_a_refused_login(tmp_path):
+    secret = tmp_path / "password"
+    secret.write_text("s3cret\n")
+    server = Mail(logins=("CRAM-MD5",))
+    assert probe(server=server.url, user="haven", secret_file=str(secret)) == (3, server.url + ": 535 5.7.8 we have hashes only")
+    assert probe(server=Mail(logins=("CRAM-MD5", "PLAIN")).url, user="haven", secret_file=str(secret)) == (0, "")
+
+
+def test_a_probe_names_the_refused_recipient():
+    server = Mail(refuse=("gone@",))
+    assert probe(server=server.url, to=["ops@example.org", "Gone <gone@example.org>"]) == (
+        1, server.url + ": <gone@example.org>: 550 nobody here")
+    assert server.mails == []
+
+
+def test_a_probe_connects_to_a_webhook_and_sends_no_request(hook):
+    assert probe(kind="webhook", url=hook.url) == (0, "") and hook.seen == []
+    with socket.socket() as s:
+        s.bind(("127.0.0.1", 0))
+        status, said = probe(kind="webhook", url="http://127.0.0.1:%d/HOOKTOKEN8" % s.getsockname()[1])
+    assert status == 1 and "Failed to connect" in said and "HOOKTOKEN8" not in said
+
+
+def test_a_probe_examines_a_program_and_does_not_run_it(tmp_path):
+    program = tmp_path / "page"
+    settings = {"kind": "exec", "program": str(program)}
+    assert probe(**settings) == (1, "%s: No such file or directory" % program)
+    program.write_text("#!/bin/sh\ntouch %s/ran\n" % tmp_path)
+    assert probe(**settings) == (1, "%s: Permission denied" % program)
+    program.chmod(0o755)
+    assert probe(**settings) == (0, "") and not (tmp_path / "ran").exists()
+    program.write_text("#! /nowhere/perl -w\n")
+    assert probe(**settings) == (1, "%s: interpreter '/nowhere/perl': No such file or directory" % program)
+    assert probe(kind="exec", program=str(tmp_path)) == (1, "%s: not a regular file" % tmp_path)

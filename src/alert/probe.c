@@ -1,0 +1,133 @@
+#include "alert/probe.h"
+
+#include "alert/deliver.h"
+#include "base/text.h"
+#include "problem/readiness.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* The interval and the longest probe together are less than a minute. */
+#define INTERVAL span_s(35)
+/* A probe that has failed after this long needs no second probe for confirmation. */
+#define SLOW_FAILURE span_s(10)
+/* Repeated failed logins can lock an account, so the interval doubles up to this limit. */
+#define LOGIN_RETRY_MAX span_s(900)
+
+static const struct problem_type alert_not_ready = {
+        .code = "alert-not-ready",
+        .severity = SEVERITY_WARNING,
+        .remedy =
+                "repair the alert's destination or correct its settings; 'haven reload' repeats the check at once",
+};
+
+struct probe {
+        struct alert_probes *probes;
+        char name[NAME_SIZE];     /* of the alert; "": the slot is free */
+        struct delivery *running; /* NULL: no probe runs */
+        struct readiness check;
+        bool failed_slowly;
+};
+
+struct alert_probes {
+        uv_loop_t *loop;
+        char *program;
+        alert_recovered_fn *on_recovered;
+        void *user;
+        struct probe probe[ALERTS_MAX];
+};
+
+struct alert_probes *alert_probes_new(uv_loop_t *loop, const char *program, alert_recovered_fn *on_recovered,
+                                      void *user)
+{
+        struct alert_probes *probes = calloc(1, sizeof(*probes));
+
+        if (!probes || !(probes->program = strdup(program))) {
+                free(probes);
+                return NULL;
+        }
+        probes->loop = loop;
+        probes->on_recovered = on_recovered;
+        probes->user = user;
+        return probes;
+}
+
+static void release(struct probe *p)
+{
+        if (p->running)
+                delivery_release(p->running);
+        *p = (struct probe){0};
+}
+
+void alert_probes_free(struct alert_probes *probes)
+{
+        if (!probes)
+                return;
+        for (size_t i = 0; i < COUNT(probes->probe); i++)
+                release(&probes->probe[i]);
+        free(probes->program);
+        free(probes);
+}
+
+static void on_done(void *user, enum delivery_end end, const char *why, const char *left)
+{
+        struct probe *p = user;
+        instant now = instant_now();
+        bool had_failed = p->check.failures > 0;
+
+        p->running = NULL;
+        p->failed_slowly = instant_reached(now, instant_add(p->check.started, SLOW_FAILURE));
+        p->check.retry = end == DELIVERY_REFUSED && p->check.failures > 1
+                                 ? span_min(span_times(p->check.retry, 2), LOGIN_RETRY_MAX)
+                                 : INTERVAL;
+        if (end != DELIVERY_TOLD) {
+                readiness_failed(&p->check, now, &alert_not_ready, "this node cannot deliver alerts: %s",
+                                 why);
+                return;
+        }
+        readiness_passed(&p->check, now);
+        if (had_failed)
+                p->probes->on_recovered(p->probes->user, p->name);
+}
+
+static void start(struct probe *p, const struct config *config, const struct config_alert *alert)
+{
+        const struct delivery_setup setup = {.loop = p->probes->loop,
+                                             .config = config,
+                                             .alert = alert,
+                                             .program = p->probes->program,
+                                             .on_done = on_done,
+                                             .user = p};
+        int error = deliver(&setup, &p->running);
+
+        if (error)
+                on_done(p, DELIVERY_LATER, strerror(-error), "");
+}
+
+void alert_probes_problems(struct alert_probes *probes, const struct config *config,
+                           const struct problem_sink *to)
+{
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink about = *to;
+
+        about.object = object;
+        for (size_t i = config->alert_count; i < COUNT(probes->probe) && probes->probe[i].name[0]; i++)
+                release(&probes->probe[i]);
+        for (size_t i = 0; i < config->alert_count; i++) {
+                const struct config_alert *alert = &config->alert[i];
+                struct probe *p = &probes->probe[i];
+
+                if (strcmp(p->name, alert->name) != 0) {
+                        release(p);
+                        p->probes = probes;
+                        p->check = (struct readiness){.what = "alert delivery", .interval = INTERVAL};
+                        text_copy(p->name, sizeof(p->name), alert->name);
+                }
+                if (readiness_due(&p->check, to))
+                        start(p, config, alert);
+                text_format(object, sizeof(object), "alert %s", alert->name);
+                struct problem *problem = readiness_report(&p->check, &about);
+                if (problem)
+                        problem->confirmed |= p->failed_slowly;
+        }
+}
