@@ -78,15 +78,30 @@ These paths are available to all clients. Each path tests one condition and retu
 is true, *503* if the condition is false, or *404* if the group does not exist.
 
 */group/*_NAME_*/active*
-	Returns 200 if the group is running on this node. The result is the same as that of *haven active* (see *haven*(8)). The result remains
-	correct while havend restarts, for example for an upgrade, and after havend has crashed.
+	Returns 200 if the group is running on this node. The result is the same as that of *haven active* (see *haven*(8)). The result depends
+	on the node's lease and not on a response from havend, so it remains correct while havend restarts or hangs.
 
-*/group/*_NAME_*/replica*
-	Returns 200 if this node has an up-to-date replica of the group's database. The replica must be replicating from the primary and must
-	have all acknowledged writes. Use this path to route read queries.
+*/group/*_NAME_*/replica*[*?lag=*_LIMIT_]
+	Returns 200 if this node has quorum and an up-to-date replica of the group's database. The replica must be synchronous, so that it has
+	all acknowledged writes, and its replication lag must be known and within the limit. Use this path to route read queries.
+
+	_LIMIT_ is a duration or an amount. An invalid limit returns status *400*. Default: 30s.
+
+	A duration, such as *5s* or *2m*, limits the age of the data that a query on the replica sees. This age also grows while the replica
+	does not hear from the primary or does not report its state. It can reach about 3 s on a healthy idle replica, so do not use less than
+	*5s*.
+
+	An amount limits how much of the primary's log the replica has not yet received. For PostgreSQL, give bytes, optionally with the unit
+	*kB*, *MB*, *GB* or *TB* (powers of 1024). For MariaDB, give a number of transactions. The default duration applies in addition.
+
+*/group/*_NAME_*/read-only*[*?lag=*_LIMIT_]
+	Returns 200 if either */active* or */replica* does. Use this path to spread read queries over the primary and the replicas.
 
 */node*
 	Returns 200 if this node is online, is not in standby, and has quorum.
+
+If havend does not respond within one second, the paths that query it return 503. These are */node*, */replica*, */read-only* on a replica,
+*/metrics* and */status*.
 
 ## Dashboard, metrics and status
 
@@ -113,6 +128,15 @@ These paths are available only to the local machine, to the addresses in the *tr
 */live*
 	A live stream of status updates and cluster events, in the server-sent events format. The messages are the responses to the *watch* and
 	*events* queries that *haven-socket*(7) describes. Up to 64 clients can be connected at a time.
+
+# RESTARTS AND FAILURES
+
+When havend restarts or a reload changes the *web* section, the previous haven-web keeps serving until its successor listens, for at most
+10 s. The ports therefore stay open. A connection that arrives at the instant of the handover can be reset, and the paths that query havend
+return 503 until the new havend responds, usually within a second. Configure load balancers to require two failed checks.
+
+havend restarts haven-web if it exits or does not respond for 20 s. The first restart follows after 50 ms, and the delay doubles up to 20 s
+if haven-web keeps failing. The cluster lists the problem *web-server-failed* until haven-web has served all its ports for 10 s.
 
 # EXAMPLES
 

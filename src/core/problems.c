@@ -113,6 +113,7 @@ static void ask_sources(struct core *core, const struct problem_sink *to)
         engine_problems(core->engine, to);
         core_fencing_problems(core, to);
         core_monitoring_problems(core, to);
+        core_web_problems(core, to);
 }
 
 static int merge_reports(struct core *core, instant now)

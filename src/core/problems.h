@@ -23,6 +23,7 @@ void core_problems_read(struct core *core, int node, struct reader *r);
 /* The sources of problems. Each is called in every collection, with a sink that names this node and no group. A source must not
  * block and must not call core_event(). */
 void core_monitoring_problems(struct core *core, const struct problem_sink *to);
+void core_web_problems(struct core *core, const struct problem_sink *to);
 void core_node_problems(const struct core *core, const struct problem_sink *to);
 void core_group_problems(const struct core *core, const struct problem_sink *to);
 void core_fencing_problems(struct core *core, const struct problem_sink *to);

@@ -1,9 +1,11 @@
 /* haven-web runs while the configuration has a web section, with its settings. */
 #include "core/core.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "child/child.h"
+#include "core/problems.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -12,20 +14,34 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define RETRY span_s(2)
-/* What ends at once will do so again: its port is taken, or the like. */
-#define AT_ONCE     span_s(10)
-#define RETRY_LATER span_s(60)
+#define RETRY_FIRST  span_ms(50)
+#define RETRY_MAX    span_s(20)
+#define STABLE_AFTER span_s(10) /* a haven-web that has run this long has recovered */
+#define HUNG_AFTER   span_s(20) /* haven-web reports every 5 s */
+#define RETRY_PORTS  span_s(30) /* a haven-web that could not open all its ports is replaced this often */
+#define HANDOVER_MS  15000      /* longer than haven-web waits for its successor */
 
 #define WORDS_MAX (16 + 2 * (WEB_ADDRESSES_MAX + WEB_TRUSTED_MAX + NODES_MAX + 64))
 
+static const struct problem_type web_server_failed = {
+        .code = "web-server-failed",
+        .severity = SEVERITY_WARNING,
+        .remedy = "remove the cause, which is in that node's log; havend restarts haven-web automatically",
+};
+
 struct web_way {
         struct child *child; /* NULL: none runs */
-        int life;            /* closed, it ends; -1: none */
+        int life;            /* carries the reports of haven-web (web/lifecycle.h); -1: none */
         instant started;
         instant due;                 /* when it is started again */
         const struct config *config; /* in force when it was last looked at */
         char *words;                 /* with which it runs, a line each */
+        span retry;                  /* the latest restart delay; zero once haven-web is stable */
+        instant examined;
+        span silent;                     /* since the latest report, without the pauses of this process */
+        bool healthy;                    /* the latest report of the running haven-web was "ok" */
+        char error[PROBLEM_TEXT_SIZE];   /* the error that the running haven-web has reported, or "" */
+        char failure[PROBLEM_TEXT_SIZE]; /* the cause of the problem; "": there is no problem */
 };
 
 static void forget(struct web_way *w)
@@ -34,20 +50,42 @@ static void forget(struct web_way *w)
                 close(w->life);
         w->life = -1;
         w->child = NULL;
-        w->due = instant_add(instant_now(), RETRY);
+        w->silent = SPAN_ZERO;
+        w->healthy = false;
+        w->error[0] = '\0';
+}
+
+static void read_reports(struct web_way *w)
+{
+        char text[PROBLEM_TEXT_SIZE];
+        ssize_t n;
+
+        for (int i = 0; i < 16 && (n = recv(w->life, text, sizeof(text) - 1, MSG_DONTWAIT)) > 0; i++) {
+                text[n] = '\0';
+                w->silent = SPAN_ZERO;
+                w->healthy = strcmp(text, "ok") == 0;
+                text_copy(w->error, sizeof(w->error), w->healthy ? "" : text);
+        }
+}
+
+static void restart_later(struct web_way *w, const char *what, const char *why)
+{
+        char delay[DURATION_TEXT];
+
+        text_format(w->failure, sizeof(w->failure), "haven-web %s: %s", what, why);
+        forget(w);
+        w->retry = span_min(span_max(span_times(w->retry, 2), RETRY_FIRST), RETRY_MAX);
+        w->due = instant_add(instant_now(), w->retry);
+        log_warning("web: %s; restarting it in %s", w->failure, duration_readable(w->retry, delay));
 }
 
 static void on_exit_of(void *user, int status)
 {
         struct web_way *w = user;
         char how[CHILD_STATUS_TEXT];
-        bool at_once = span_between(w->started, instant_now()).us < AT_ONCE.us;
 
-        forget(w);
-        if (at_once)
-                w->due = instant_add(instant_now(), RETRY_LATER);
-        log_warning("web: haven-web exited: %s; restarting it%s", child_status_format(status, how),
-                    at_once ? " in a minute" : "");
+        read_reports(w);
+        restart_later(w, "exited", w->error[0] ? w->error : child_status_format(status, how));
 }
 
 struct words {
@@ -142,7 +180,7 @@ static void start(struct core *core, struct web_way *w)
 {
         int pair[2], error;
 
-        if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == -1) {
+        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == -1) {
                 error = -errno;
         } else {
                 w->life = pair[0];
@@ -151,17 +189,17 @@ static void start(struct core *core, struct web_way *w)
         }
         w->config = core->config;
         w->started = instant_now();
-        if (error) {
-                log_error("web: haven-web cannot be started: %s", strerror(-error));
-                forget(w);
-                w->due = instant_add(instant_now(), RETRY_LATER);
-        }
+        if (error)
+                restart_later(w, "cannot be started", strerror(-error));
 }
 
-static void stop(struct web_way *w)
+/* With `replaced`, haven-web keeps serving until its successor listens. */
+static void stop(struct web_way *w, bool replaced)
 {
+        if (w->child && !replaced)
+                (void)send(w->life, "q", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
         if (w->child)
-                child_forget(w->child, 1000); /* it ends when it sees the socket closed */
+                child_forget(w->child, replaced ? HANDOVER_MS : 1000);
         forget(w);
         w->due = INSTANT_LONG_AGO;
 }
@@ -185,7 +223,7 @@ void core_web_turn(struct core *core)
 {
         bool wanted = core->config->web.present;
 
-        if (!core->web && !wanted)
+        if (core->exiting || (!core->web && !wanted))
                 return;
         if (!core->web) {
                 core->web = calloc(1, sizeof(*core->web));
@@ -194,9 +232,46 @@ void core_web_turn(struct core *core)
                 core->web->life = -1;
         }
         if (core->web->child && (!wanted || !is_as_wanted(core, core->web)))
-                stop(core->web);
-        if (wanted && !core->web->child && instant_reached(instant_now(), core->web->due))
+                stop(core->web, wanted);
+        if (wanted && !core->web->child &&
+            (core->web->config != core->config || instant_reached(instant_now(), core->web->due)))
                 start(core, core->web);
+        if (!wanted)
+                core->web->failure[0] = '\0';
+}
+
+static void examine(struct web_way *w, instant now)
+{
+        span uptime = span_between(w->started, now);
+
+        w->silent = span_add(w->silent, span_min(span_between(w->examined, now), span_s(2)));
+        w->examined = now;
+        read_reports(w);
+        if (w->silent.us > HUNG_AFTER.us) {
+                child_forget(w->child, 0);
+                restart_later(w, "was killed", "it had not responded for 20 s");
+        } else if (w->error[0]) {
+                text_format(w->failure, sizeof(w->failure), "haven-web %s", w->error);
+                if (uptime.us > RETRY_PORTS.us)
+                        stop(w, true);
+        } else if (w->healthy && uptime.us > STABLE_AFTER.us) {
+                w->failure[0] = '\0';
+                w->retry = SPAN_ZERO;
+        }
+}
+
+void core_web_problems(struct core *core, const struct problem_sink *to)
+{
+        struct web_way *w = core->web;
+        struct problem_sink about = *to;
+
+        if (!w)
+                return;
+        if (w->child)
+                examine(w, to->now);
+        about.object = "process haven-web";
+        if (w->failure[0])
+                problem_raise(&about, &web_server_failed, "%s", w->failure);
 }
 
 bool core_web_is(const struct core *core, pid_t pid)
@@ -207,5 +282,5 @@ bool core_web_is(const struct core *core, pid_t pid)
 void core_web_close(struct core *core)
 {
         if (core->web)
-                stop(core->web);
+                stop(core->web, !core->exiting || core->succeeded);
 }

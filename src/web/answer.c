@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "web/control.h"
+#include "web/health.h"
 #include "web/metrics.h"
 #include "web/page.h"
 #include "web/reply.h"
@@ -78,20 +79,6 @@ static bool is_trusted(const struct web *w, struct MHD_Connection *c)
         return ip_is_loopback(&ip);
 }
 
-static const json_t *find(const json_t *list, const char *key, const char *name)
-{
-        const json_t *one;
-        size_t i;
-
-        json_array_foreach(list, i, one)
-        {
-                const char *value = json_string_value(json_object_get(one, key));
-                if (value && strcmp(value, name) == 0)
-                        return one;
-        }
-        return NULL;
-}
-
 /* The view of `haven status --json`. false: the visit waits for it. */
 static bool look(struct web *w, struct visit *v, const json_t **ret_view)
 {
@@ -102,22 +89,40 @@ static bool look(struct web *w, struct visit *v, const json_t **ret_view)
         return here;
 }
 
-static enum MHD_Result answer_replica(struct web *w, struct visit *v, const char *name)
+static enum MHD_Result reply_health(const struct visit *v, struct health_answer answer)
 {
+        return reply_line(v->connection, answer.status, answer.text);
+}
+
+static bool is_active(const struct web *w, const char *group)
+{
+        struct haven_role role;
+
+        return haven_role(w->haven, group, &role) == 0 && role.state == HAVEN_ACTIVE;
+}
+
+/* NULL if the request has no limit. "?lag" without a value is an invalid limit. */
+static const char *lag_of(const struct visit *v)
+{
+        const char *value = NULL;
+
+        if (MHD_lookup_connection_value_n(v->connection, MHD_GET_ARGUMENT_KIND, "lag", 3, &value, NULL) ==
+            MHD_NO)
+                return NULL;
+        return value ? value : "";
+}
+
+static enum MHD_Result answer_replica(struct web *w, struct visit *v, const char *name, bool or_primary)
+{
+        const char *lag = lag_of(v);
+        struct health_answer valid = health_check_lag(lag);
         const json_t *view;
 
-        if (!look(w, v, &view))
-                return MHD_YES;
-        const json_t *group = find(json_object_get(view, "groups"), "name", name);
-        const char *self = json_string_value(json_object_get(view, "self"));
-        if (view && !group)
-                return reply_line(v->connection, MHD_HTTP_NOT_FOUND, "there is no such group");
-        const json_t *copy = self ? find(json_object_get(group, "copies"), "node", self) : NULL;
-        const char *role = json_string_value(json_object_get(copy, "role"));
-        return say_whether(v->connection,
-                           role && strcmp(role, "follows") == 0 &&
-                                   json_is_true(json_object_get(copy, "counts")),
-                           "synchronous replica", "not a synchronous replica");
+        if (valid.status != MHD_HTTP_OK)
+                return reply_health(v, valid);
+        if (or_primary && is_active(w, name))
+                return reply_line(v->connection, MHD_HTTP_OK, "active");
+        return look(w, v, &view) ? reply_health(v, health_of_replica(view, name, lag)) : MHD_YES;
 }
 
 static enum MHD_Result no_such_path(const struct visit *v)
@@ -136,7 +141,9 @@ static enum MHD_Result answer_group(struct web *w, struct visit *v, const char *
                 return no_such_path(v);
         snprintf(name, sizeof(name), "%.*s", (int)(slash - path), path);
         if (strcmp(slash, "/replica") == 0)
-                return answer_replica(w, v, name);
+                return answer_replica(w, v, name, false);
+        if (strcmp(slash, "/read-only") == 0)
+                return answer_replica(w, v, name, true);
         if (strcmp(slash, "/active") != 0)
                 return no_such_path(v);
         if (haven_role(w->haven, name, &role) == -ENOENT)
@@ -148,15 +155,7 @@ static enum MHD_Result answer_node(struct web *w, struct visit *v)
 {
         const json_t *view;
 
-        if (!look(w, v, &view))
-                return MHD_YES;
-        const char *self = json_string_value(json_object_get(view, "self"));
-        const json_t *node = self ? find(json_object_get(view, "nodes"), "name", self) : NULL;
-        const char *state = json_string_value(json_object_get(node, "state"));
-        return say_whether(v->connection,
-                           state && strcmp(state, "online") == 0 &&
-                                   json_is_true(json_object_get(json_object_get(view, "quorum"), "held")),
-                           "online, with a quorum", "node is offline, in standby or without a quorum");
+        return look(w, v, &view) ? reply_health(v, health_of_node(view)) : MHD_YES;
 }
 
 /* What havend is asked for each of these paths, and what of its answer is told. */

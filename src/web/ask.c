@@ -194,15 +194,22 @@ void ask_forget(struct ask *a, struct visit *v)
         v->question = NULL;
 }
 
-int ask_turn(struct ask *a)
+void ask_expire(struct ask *a)
+{
+        instant now = instant_now();
+
+        for (size_t i = 0; i < QUESTIONS_MAX; i++)
+                if (is_asked(&a->question[i]) && instant_reached(now, a->question[i].due))
+                        settle(&a->question[i], NULL);
+}
+
+int ask_timeout(const struct ask *a)
 {
         instant now = instant_now();
         int64_t soonest = -1;
 
         for (size_t i = 0; i < QUESTIONS_MAX; i++) {
-                struct question *q = &a->question[i];
-                if (is_asked(q) && instant_reached(now, q->due))
-                        settle(q, NULL);
+                const struct question *q = &a->question[i];
                 if (!is_asked(q))
                         continue;
                 int64_t left = span_to_ms(span_between(now, q->due)) + 1;

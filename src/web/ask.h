@@ -34,5 +34,7 @@ bool ask_beside(struct ask *a, struct visit *v, int fd, span patience, const jso
 /* The visit ends. */
 void ask_forget(struct ask *a, struct visit *v);
 
-/* Gives up what was asked for too long ago. The time until it has something to do, in ms; -1: nothing. */
-int ask_turn(struct ask *a);
+/* Abandons the questions that have timed out, and resumes their connections. MHD_run() must follow before the next poll. */
+void ask_expire(struct ask *a);
+/* The time in ms until the next question times out; -1: no question is open. */
+int ask_timeout(const struct ask *a);

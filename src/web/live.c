@@ -11,6 +11,7 @@
 #define EVENTS_MAX    32 /* unsent, of one listener: the page sees by their numbers that some are missing */
 #define BLOCK         8192
 #define AGAIN         span_ms(500) /* until a havend that has gone is looked for */
+#define VIEW_MAX_AGE  span_s(3)    /* havend sends a view every second */
 #define LONGEST       span_s(300)  /* then the browser asks anew, and whether it still may is judged anew */
 
 /* A message on its way to some of them. */
@@ -37,6 +38,7 @@ struct live {
         struct wire views, events;
         instant due; /* not before then, havend is asked anew */
         struct message *view;
+        instant view_received;
         struct listener listener[LISTENERS_MAX];
         int count;
 };
@@ -82,6 +84,7 @@ static void on_view(void *user, char *line, size_t n)
 
         drop(live->view);
         live->view = message_new(line, n);
+        live->view_received = instant_now();
         for (size_t i = 0; i < LISTENERS_MAX; i++) {
                 struct listener *l = &live->listener[i];
                 if (!l->connection)
@@ -209,10 +212,11 @@ struct MHD_Response *live_listen(struct live *live, struct MHD_Connection *c)
                 l++;
         if (l == live->listener + LISTENERS_MAX)
                 return NULL;
+        bool stale = instant_reached(instant_now(), instant_add(live->view_received, VIEW_MAX_AGE));
         *l = (struct listener){.live = live,
                                .connection = c,
                                .end = instant_add(instant_now(), LONGEST),
-                               .view = use(live->view)};
+                               .view = stale ? NULL : use(live->view)};
         struct MHD_Response *r =
                 MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, BLOCK, on_room, l, on_gone);
         if (!r) {
@@ -222,6 +226,14 @@ struct MHD_Response *live_listen(struct live *live, struct MHD_Connection *c)
         }
         live->count++;
         return r;
+}
+
+void live_end(struct live *live)
+{
+        for (size_t i = 0; i < LISTENERS_MAX; i++) {
+                live->listener[i].end = INSTANT_LONG_AGO;
+                wake(&live->listener[i]);
+        }
 }
 
 int live_turn(struct live *l)

@@ -13,3 +13,5 @@ struct live *live_new(const char *run_dir, int wires);
 struct MHD_Response *live_listen(struct live *l, struct MHD_Connection *c);
 /* Finds havend again. The time until it has something to do, in ms; -1: nothing. */
 int live_turn(struct live *l);
+/* Ends all streams; browsers then connect again. */
+void live_end(struct live *live);

@@ -4,13 +4,14 @@
  *     haven-web -d RUN_DIR -p PORT [-a ADDRESS]... [-t TRUSTED]... [-n NAME]...
  *               [-s TLS_PORT -c CERTIFICATE -k KEY [-u USERS]]
  *
- * Descriptor 3 is closed at its other end when the core ends. Strangers speak to it, so it has no privileges once it
+ * Descriptor 3 connects it to haven-core; see lifecycle.h. Strangers speak to it, so it has no privileges once it
  * listens; what they can make it hold is bounded, and havend is asked each question once in a while, however many
  * want the answer. One loop: the library waits for nobody and needs no thread. */
 #include "base/log.h"
 #include "base/privilege.h"
 #include "base/text.h"
 #include "child/sandbox.h"
+#include "web/lifecycle.h"
 #include "web/secrets.h"
 #include "web/serve.h"
 #include "web/session.h"
@@ -23,8 +24,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-
-#define CORE_FD 3
 
 static bool add_ip(struct ip *list, size_t most, size_t *count, const char *text)
 {
@@ -65,6 +64,7 @@ static bool read_arguments(struct server *s, int argc, char **argv)
 static int prepare(struct server *s)
 {
         s->secrets = s->web.tls_port ? secrets_open(s->secret_path) : -1;
+        lifecycle_open(s->run_dir);
         if (s->web.logins)
                 session_open(s->run_dir);
         if (s->secrets < -1)
@@ -73,8 +73,8 @@ static int prepare(struct server *s)
         if (error) {
                 char cause[PRIVILEGE_TEXT];
 
-                log_error("web: cannot switch to an unprivileged user: %s",
-                          privilege_explain_user_switch(error, cause));
+                lifecycle_fail("cannot switch to an unprivileged user: %s",
+                               privilege_explain_user_switch(error, cause));
                 return error;
         }
         error = haven_open(s->run_dir, &s->web.haven);
@@ -100,9 +100,9 @@ int main(int argc, char **argv)
                 return 1;
         int error = prepare(&s);
         if (error) {
-                log_error("web: cannot start the dashboard server: %s", strerror(-error));
+                lifecycle_fail("cannot start the dashboard server: %s", strerror(-error));
                 return 1;
         }
-        serve(&s, CORE_FD);
+        serve(&s);
         return 0;
 }

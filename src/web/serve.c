@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/privilege.h"
 #include "base/text.h"
+#include "web/lifecycle.h"
 #include "web/people.h"
 #include "web/secrets.h"
 #include "web/tls.h"
@@ -17,7 +18,8 @@
 
 #define REQUEST_MAX 8192
 #define PATIENCE_S  5U
-#define MEET_MS     1000 /* a file that hangs keeps load balancers waiting no longer */
+#define DRAIN       span_ms(1500) /* longer than a health check waits for havend */
+#define MEET_MS     1000          /* a file that hangs keeps load balancers waiting no longer */
 
 /* How many at one address, */
 static const struct limits {
@@ -115,9 +117,9 @@ static void open_at(struct server *s, const struct ip *ip, uint16_t port, bool t
         if (d)
                 s->daemon[s->count++] = d;
         else
-                log_error("web: cannot listen on %s port %u: %s", ip_format(ip, text), port,
-                          fd < 0 ? privilege_explain(CAP_NET_BIND_SERVICE, fd, cause)
-                                 : "the HTTP server could not be started");
+                lifecycle_fail("cannot listen on %s port %u: %s", ip_format(ip, text), port,
+                               fd < 0 ? privilege_explain(CAP_NET_BIND_SERVICE, fd, cause)
+                                      : "the HTTP server could not be started");
 }
 
 bool serve_open(struct server *s)
@@ -138,7 +140,7 @@ static int sooner(int a, int b)
 static int next_timeout(struct server *s)
 {
         unsigned MHD_LONG_LONG ms;
-        int soonest = sooner(ask_turn(s->web.ask), live_turn(s->web.live));
+        int soonest = sooner(ask_timeout(s->web.ask), live_turn(s->web.live));
 
         for (size_t i = 0; i < s->count; i++)
                 if (MHD_get_timeout(s->daemon[i], &ms) == MHD_YES)
@@ -202,9 +204,50 @@ static bool meet(struct server *s)
         return true;
 }
 
-void serve(struct server *s, int life_fd)
+/* Waits for at most `limit_ms`, and handles what has arrived. False: the server cannot continue. */
+static bool turn(struct server *s, struct pollfd *fds, int limit_ms)
 {
-        struct pollfd fds[SERVE_DAEMONS_MAX + 3] = {{.fd = life_fd, .events = POLLIN},
+        if (poll(fds, s->count + 3, sooner(limit_ms, next_timeout(s))) == -1)
+                return errno == EINTR;
+        if (fds[0].revents) {
+                lifecycle_core_gone();
+                fds[0].fd = -1;
+        }
+        if (fds[2].revents && !take_secrets(s))
+                return false;
+        wires_turn(s->wires);
+        ask_expire(s->web.ask);
+        for (size_t i = 0; i < s->count; i++)
+                MHD_run(s->daemon[i]);
+        return true;
+}
+
+static bool has_connections(const struct server *s)
+{
+        for (size_t i = 0; i < s->count; i++)
+                if (MHD_get_daemon_info(s->daemon[i], MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections)
+                        return true;
+        return false;
+}
+
+/* Leaves new connections to the successor, and completes the requests that were already accepted. */
+static void drain(struct server *s, struct pollfd *fds)
+{
+        instant end = instant_add(instant_now(), DRAIN);
+
+        for (size_t i = 0; i < s->count; i++) {
+                MHD_run(s->daemon[i]);
+                close(MHD_quiesce_daemon(s->daemon[i]));
+        }
+        live_end(s->web.live);
+        while (has_connections(s) && !instant_reached(instant_now(), end))
+                if (!turn(s, fds, 10))
+                        return;
+}
+
+void serve(struct server *s)
+{
+        struct pollfd fds[SERVE_DAEMONS_MAX + 3] = {{.fd = LIFECYCLE_FD, .events = POLLIN},
                                                     {.fd = s->wires, .events = POLLIN},
                                                     {.fd = s->secrets, .events = POLLIN}};
 
@@ -214,13 +257,10 @@ void serve(struct server *s, int life_fd)
                         .events = POLLIN};
         if (!meet(s))
                 return;
-        while (fds[0].revents == 0) {
-                if (poll(fds, s->count + 3, next_timeout(s)) == -1 && errno != EINTR)
+        lifecycle_ready();
+        for (int limit_ms; (limit_ms = lifecycle_turn()) >= 0;)
+                if (!turn(s, fds, limit_ms))
                         return;
-                if (fds[2].revents && !take_secrets(s))
-                        return;
-                wires_turn(s->wires);
-                for (size_t i = 0; i < s->count; i++)
-                        MHD_run(s->daemon[i]);
-        }
+        if (lifecycle_hands_over())
+                drain(s, fds);
 }

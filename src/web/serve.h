@@ -18,5 +18,5 @@ struct server {
 
 /* Listens at every address of its own, those that the machine does not have yet as well. False: at none. */
 bool serve_open(struct server *s);
-/* Returns when `life_fd` is closed at its other end, or nothing goes on. */
-void serve(struct server *s, int life_fd);
+/* Returns when the process must end; see lifecycle.h. */
+void serve(struct server *s);
