@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "core/notify.h"
 #include "takeover/remove.h"
 
 #include <errno.h>
@@ -173,7 +174,10 @@ void core_act(struct core *core, const struct cluster_action *a)
                 engine_adopt(core->engine, a->group, to_engine(a->epoch));
                 break;
         case ACTION_STOP: core_runs_stop(core, a->group); break;
-        case ACTION_ANNOUNCE: engine_announce(core->engine, a->group); break;
+        case ACTION_ANNOUNCE:
+                engine_announce(core->engine, a->group);
+                core_notify_repeat(core, a->group);
+                break;
         case ACTION_ASK: engine_ask(core->engine, a->group); break;
         case ACTION_ASK_NO_MORE: engine_ask_no_more(core->engine, a->group); break;
         case ACTION_FENCE: core_fence(core, a->node); break;

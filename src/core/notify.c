@@ -2,10 +2,11 @@
  *
  * Nothing waits for it. One runs at a time for each group, and the last call always says what is: what comes
  * and goes while one runs is not told. */
-#include "core/core.h"
+#include "core/notify.h"
 
 #include "base/log.h"
 #include "child/child.h"
+#include "core/core.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -23,6 +24,7 @@ struct notified {
         struct core *core;
         uint32_t group; /* 0: free */
         enum part told;
+        bool repeat;         /* MASTER is to be called again */
         struct child *child; /* NULL: none runs */
         instant since;
 };
@@ -129,6 +131,7 @@ static int call(struct core *core, int group, struct notified *n)
 static void tell(struct core *core, int group, struct notified *n, enum part part)
 {
         n->told = part;
+        n->repeat = false;
         n->since = instant_now();
         int error = call(core, group, n);
         if (error)
@@ -150,7 +153,7 @@ static void look(struct core *core, int group)
         if (!n || n->child)
                 return;
         enum part part = part_of(core, group, n->told);
-        if (part != n->told)
+        if (part != n->told || (n->repeat && hold_of(core, g->id) == HOLD_STARTED))
                 tell(core, group, n, part);
 }
 
@@ -163,6 +166,15 @@ void core_notify_turn(struct core *core)
                 if (!core->notifier && !(core->notifier = calloc(1, sizeof(*core->notifier))))
                         return;
                 look(core, (int)g);
+        }
+}
+
+void core_notify_repeat(struct core *core, int group)
+{
+        for (size_t i = 0; core->notifier && i < GROUPS_MAX; i++) {
+                struct notified *n = &core->notifier->group[i];
+                if (n->group == core->config->group[group].id && n->told == PART_MASTER)
+                        n->repeat = true;
         }
 }
 
