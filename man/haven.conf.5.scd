@@ -440,7 +440,8 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	the new state, and the node's score from the *preference* setting. The state is MASTER, BACKUP, FAULT (the node is not eligible to run
 	the group) or STOP (havend is shutting down). haven does not wait for the command to finish. If the state changes several times in quick
 	succession, the last call always reports the current state. If the haven-core process is restarted, it might repeat the last call.
-	Default: none.
+	The active node is called with MASTER again whenever another node comes back online or gives the group up, because that node might have
+	run the group during a split brain. Default: none.
 
 *reads* = _NAME_
 	Places this group on the node of a database replica, for example to provide a virtual IP for read-only queries. _NAME_ is another group,
@@ -464,6 +465,15 @@ In a switchover (a planned move), haven first terminates the TCP connections to 
 instead of waiting for a timeout. Terminating the connections requires kernel support (CONFIG_INET_DIAG_DESTROY). A configuration is
 rejected if any combination of failures could place more than 1024 virtual IPs on one node; see *LIMITS*.
 
+The gateway of a virtual IP is that of its default *route*, or else that of the node's default route on the same interface. After a move,
+haven announces the address until the gateway and all *verify* hosts have replied to it. If there are none of these, the reply of any
+neighbor suffices. The status then shows the address as verified, with the time since these hosts last replied to the node. If one of them
+stops replying, the address is no longer verified.
+
+All nodes of the group probe the gateway periodically. If the active node no longer reaches the gateway and another node does, the group
+moves. This takes a few seconds if the heartbeat link on that interface is down too, and otherwise up to 30 seconds. If no node reaches the
+gateway, the group stays where it is.
+
 If the cluster is the IPv6 router for other hosts, the virtual IP can be a link-local address, such as fe80::1/64. The hosts use this
 address as their gateway, and it moves with the group. A link-local virtual IP requires the *device* setting. Use a different link-local
 address for each interface.
@@ -474,7 +484,8 @@ address for each interface.
 
 *verify* = _LIST_
 	Other hosts on the same network, such as the router. After the virtual IP has moved, haven probes these hosts to verify that they send
-	its traffic to the new node. At most 8 addresses. Default: none.
+	its traffic to the new node. All of them must reply. If the virtual IP has no gateway, a node that reaches none of these hosts counts as
+	cut off from its clients. At most 8 addresses. Default: none.
 
 *probe* = *yes*|*no*
 	Whether a node checks by ARP or neighbor solicitation that no other host answers for the virtual IP before it takes over from a failed

@@ -108,6 +108,7 @@ static void ask_sources(struct core *core, const struct problem_sink *to)
 {
         core_node_problems(core, to);
         core_group_problems(core, to);
+        core_address_problems(core, to);
         core_arbiter_problems(core, to);
         core_link_problems(core, to);
         engine_problems(core->engine, to);

@@ -25,6 +25,7 @@ void core_problems_read(struct core *core, int node, struct reader *r);
 void core_monitoring_problems(struct core *core, const struct problem_sink *to);
 void core_web_problems(struct core *core, const struct problem_sink *to);
 void core_node_problems(const struct core *core, const struct problem_sink *to);
+void core_address_problems(struct core *core, const struct problem_sink *to);
 void core_group_problems(const struct core *core, const struct problem_sink *to);
 void core_fencing_problems(struct core *core, const struct problem_sink *to);
 void core_arbiter_problems(struct core *core, const struct problem_sink *to);

@@ -1,12 +1,37 @@
 /* address.c - the kind `address`: a floating address, done by src/takeover. */
 #include "resource/kind.h"
 
+#include "problem/problem.h"
+#include "takeover/survey.h"
+
 #include <errno.h>
 #include <string.h>
 
 struct address_resource {
         struct resource r;
         struct address *address;
+};
+
+static const struct problem_type address_conflict = {
+        .code = "address-conflict",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "remove the address from that host; if the network itself replies to ARP requests, set 'probe = no' for the address",
+};
+
+static const struct problem_type address_unverified = {
+        .code = "address-unverified",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 15,
+        .remedy = "check that host's subnet and static ARP entries, and the address filters of the switch",
+};
+
+static const struct problem_type address_off_subnet = {
+        .code = "address-off-subnet",
+        .severity = SEVERITY_WARNING,
+        .delay_s = 10,
+        .remedy =
+                "correct the address or its 'device' setting; if this is intended, name the router in the 'verify' setting",
 };
 
 static struct address_resource *of(struct resource *r)
@@ -48,6 +73,11 @@ static void on_address(void *user, struct address *a, enum address_event event, 
         }
 }
 
+static void on_cut_off(void *user, bool cut_off, const char *text)
+{
+        resource_say(user, cut_off ? RESOURCE_EV_LESSER : RESOURCE_EV_EQUAL, "%s", text);
+}
+
 static struct address_routes routes_of(const struct config_resource *c)
 {
         _Static_assert(ROUTES_MAX <= ADDRESS_ROUTES_MAX, "all have room there");
@@ -64,8 +94,13 @@ static int init(struct resource *r)
                                     .verify_count = r->config.verify_count,
                                     .label = r->config.label,
                                     .routes = routes_of(&r->config)};
+        int error = address_new(r->world->setup.takeover, &want, on_address, r, &of(r)->address);
 
-        return address_new(r->world->setup.takeover, &want, on_address, r, &of(r)->address);
+        if (error)
+                return error;
+        address_on_cut_off(of(r)->address, on_cut_off);
+        address_skip_probe(of(r)->address, r->config.skip_probe);
+        return 0;
 }
 
 static void done(struct resource *r)
@@ -76,13 +111,12 @@ static void done(struct resource *r)
 
 static void start(struct resource *r)
 {
-        address_take(of(r)->address, r->probe && !r->config.skip_probe, r->world->lease_end);
+        address_take(of(r)->address, r->probe, r->world->lease_end);
 }
 
 static void prepare(struct resource *r)
 {
-        if (!r->config.skip_probe)
-                address_ask(of(r)->address);
+        address_ask(of(r)->address);
 }
 
 static void stop(struct resource *r)
@@ -129,6 +163,7 @@ static int renew(struct resource *r, const struct config_resource *config)
         r->config.route_count = config->route_count;
         r->config.table = config->table;
         r->config.skip_probe = config->skip_probe;
+        address_skip_probe(of(r)->address, config->skip_probe);
         address_set_routes(of(r)->address, &routes);
         return 0;
 }
@@ -155,6 +190,22 @@ static const char *shown(const struct resource *r)
         return waits && r->state != RESOURCE_STOPPED ? "waiting" : NULL;
 }
 
+/* Interfaces and gateways are shared by many addresses; core/problems_addresses.c reports them. */
+static void readiness(struct resource *r, const struct problem_sink *to)
+{
+        struct problem_sink cluster = *to;
+        struct address_findings found;
+
+        address_findings(of(r)->address, &found);
+        cluster.node = ""; /* all nodes see the same conflict */
+        if (found.conflict[0])
+                problem_raise(&cluster, &address_conflict, "%s", found.conflict);
+        if (found.unverified[0])
+                problem_raise(to, &address_unverified, "%s", found.unverified);
+        if (found.off_subnet[0])
+                problem_raise(to, &address_off_subnet, "%s", found.off_subnet);
+}
+
 struct address *resource_address(const struct resource *r)
 {
         return r->kind == &kind_address ? ((const struct address_resource *)r)->address : NULL;
@@ -175,4 +226,5 @@ const struct kind kind_address = {
         .lapse = lapse,
         .announce = announce,
         .shown = shown,
+        .readiness = readiness,
 };

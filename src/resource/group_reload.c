@@ -290,6 +290,14 @@ bool group_waits_for_prerequisite(const struct group_run *g)
 /* ---- applying a reload ---- */
 
 /* RESOURCE_KINDS stands for any type. */
+static bool has_lesser(const struct group_run *g)
+{
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->lesser)
+                        return true;
+        return false;
+}
+
 static bool has_unfit(const struct group_run *g, enum resource_kind kind)
 {
         for (size_t i = 0; i < g->count; i++)
@@ -323,6 +331,7 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
                 take_limits(list[i], &config->resource[i]);
         }
         bool was_unfit = has_unfit(g, RESOURCE_FILESYSTEM);
+        bool was_lesser = has_lesser(g);
         bool disruptive = adopt_list(g, list, fresh, count);
         changed = changed || g->leaving_count > 0;
         if (changed && (g->state == GROUP_UP || g->state == GROUP_LOOKING))
@@ -336,6 +345,9 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
         if (was_unfit && !has_unfit(g, RESOURCE_KINDS))
                 group_report(g, ENGINE_FIT,
                              "a reload has replaced the file system that could not be mounted");
+        if (was_lesser && !has_lesser(g))
+                group_report(g, ENGINE_EQUAL,
+                             "a reload has replaced the resource that made other nodes preferable");
         group_step(g);
         return 0;
 }

@@ -126,6 +126,7 @@ static void on_due(struct address *a, enum due due, instant now)
         case DUE_OWN: own_first(a); break;
         case DUE_ROUTES: routes_tell(a); break;
         case DUE_REFRESH: lease_refresh(a, now); break;
+        case DUE_CUT_OFF: survey_report_cut_off(a); break;
         case DUE_COUNT: assert(false);
         }
 }
@@ -185,10 +186,10 @@ void address_on_heard(void *user, const struct heard *heard)
         case ADDRESS_HELD:
         case ADDRESS_VERIFIED:
                 /* The kernel answers a probe, and so refuses it; only a claim needs us. */
-                if (heard->kind == HEARD_CLAIM)
+                if (heard->kind == HEARD_CLAIM && !conflict_is_repeated(a, heard))
                         announce_defend(a, heard, instant_now());
                 else if (heard->kind == HEARD_PROOF && a->state == ADDRESS_HELD)
-                        verify_proven(a, &heard->neighbour, instant_now());
+                        verify_reply(a, &heard->neighbour, instant_now());
                 break;
         case ADDRESS_WAITING:
         case ADDRESS_ABSENT:
@@ -379,5 +380,7 @@ unsigned address_ifindex(const struct address *a)
 
 const char *address_text(const struct address *a)
 {
-        return a->carrier ? a->text : a->carrier_text;
+        if (!a->carrier)
+                return a->carrier_text;
+        return a->state == ADDRESS_VERIFIED ? verify_text(a) : a->text;
 }

@@ -9,6 +9,8 @@
 #include "takeover/gate.h"
 #include "takeover/interfaces.h"
 #include "takeover/netlink.h"
+#include "takeover/segment.h"
+#include "takeover/survey.h"
 #include "takeover/takeover.h"
 #include "takeover/watch.h"
 #include "takeover/wire.h"
@@ -16,9 +18,8 @@
 #include <sys/queue.h>
 #include <uv.h>
 
-/* The gateway, the user's list and some whom the kernel knows: one answer is proof, eight questions are still
- * less than one page load. */
-#define ASK_MAX 8
+/* The gateway and the `verify` hosts, filled up with neighbors that the kernel knows. */
+#define ASK_MAX 9
 
 #define RESTORE_LIMIT 5 /* restore.c */
 
@@ -38,7 +39,24 @@ enum due {
         DUE_OWN,      /* the machine's own address is to come before it, and did so a moment ago */
         DUE_ROUTES,   /* its owner is told how setting its routes went */
         DUE_REFRESH,  /* the kernel's lifetime is half over and the lease goes on */
+        DUE_CUT_OFF,  /* the owner is told the result of the survey */
         DUE_COUNT,
+};
+
+/* conflict.c */
+struct conflict {
+        bool asked;      /* in the current round of the survey */
+        unsigned rounds; /* in a row in which another host replied */
+        struct mac mac;  /* of that host */
+        instant seen_at, due;
+};
+
+/* survey.c */
+struct survey {
+        struct segment *segments;
+        struct neighbor *neighbors;
+        instant asked_at;
+        bool round_over;
 };
 
 struct address {
@@ -96,6 +114,19 @@ struct address {
         bool told;   /* that it is proven: the same again is no news */
         struct ip asked[ASK_MAX];
         size_t asked_count;
+        size_t required_count; /* the first entries of `asked`, which must all reply */
+        struct ip replied[ASK_MAX];
+        size_t replied_count;
+        instant verified_at; /* when the verification was last confirmed */
+
+        struct address_role role;
+        struct segment *segment;  /* as of the last round of the survey; NULL: not surveyed */
+        struct neighbor *gateway; /* likewise; NULL: none */
+        bool awaits_neighbor;     /* a required neighbor has stopped replying */
+        bool cut_off;             /* as last reported to on_cut_off */
+        address_cut_off_fn *on_cut_off;
+        bool skip_probe;
+        struct conflict conflict;
 
         instant removed_at[RESTORE_LIMIT]; /* a ring; INSTANT_LONG_AGO in unused places */
         unsigned removals;
@@ -140,7 +171,9 @@ struct takeover {
         uint8_t part;                    /* lease.c: counts round */
         instant began;                   /* nothing in `interfaces` was told before */
         struct share *share;
-        struct local_address *own; /* own.c: the machine's own addresses, */
+        struct survey survey;
+        char aged_text[ADDRESS_TEXT + 40]; /* the result of verify_text() */
+        struct local_address *own;         /* own.c: the machine's own addresses, */
         size_t own_count;
         uint64_t own_seen;     /* as of this state of the tables; 0: none */
         instant telling_since; /* clients of addresses that leave */
@@ -207,12 +240,16 @@ void restore_due(struct address *a, instant now);
 void routes_write(struct address *a, uint32_t valid_s);
 void routes_remove(struct address *a);
 void routes_tell(struct address *a);
+/* The gateway of the address's own default route, or NULL. */
+const struct ip *routes_gateway(const struct address *a);
 
 /* own.c */
 /* Others float than before. */
 void own_forget(struct takeover *t);
 /* An address of the machine's own brings the route to its network, which this one is to leave alone. */
 bool own_brings_route(const struct address *a);
+/* Whether the address is in a network of the node's own addresses on its interface. */
+bool own_covers(const struct address *a);
 /* Puts it behind the machine's own where it is not. */
 void own_first(struct address *a);
 
@@ -229,7 +266,27 @@ void announce_defend(struct address *a, const struct heard *heard, instant now);
 void verify_begin(struct address *a, instant now);
 void verify_ask(struct address *a);
 void verify_alarm(struct address *a);
-void verify_proven(struct address *a, const struct ip *by, instant now);
+/* A neighbor has sent traffic for the address to this node. */
+void verify_reply(struct address *a, const struct ip *by, instant now);
+bool verify_has_replied(const struct address *a, const struct ip *neighbor);
+/* The text of a verified address with the age of the result. Valid until the next call for any address. */
+const char *verify_text(const struct address *a);
+
+/* survey.c */
+/* The host's entry for the interface of the address, or NULL. */
+const struct neighbor *survey_neighbor(const struct address *a, const struct ip *ip);
+void survey_report_cut_off(struct address *a);
+void survey_free(struct survey *survey);
+
+/* conflict.c */
+void conflict_ask(struct address *a, instant now);
+void conflict_evaluate(struct address *a, instant now);
+/* The probe before a failover has found another host. */
+void conflict_confirm(struct address *a, struct mac mac, instant now);
+/* Whether the claim is only a known host's reply to the periodic check. */
+bool conflict_is_repeated(const struct address *a, const struct heard *heard);
+/* Leaves `text` unchanged if there is no conflict. */
+void conflict_describe(const struct address *a, char text[static SURVEY_TEXT]);
 
 /* probe.c */
 void probe_begin(struct address *a, instant now);

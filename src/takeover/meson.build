@@ -17,9 +17,9 @@ test('takeover-gate-path', find_program('sh'), args: ['-c', 'grep -cF "$1" "$2" 
 gate_bytes = custom_target('gate.bpf.inc', input: gate_object, output: 'gate.bpf.inc', capture: true,
                            command: ['sh', '-ec', 'bytes=$(od -An -v -tu1 "$0"); echo "$bytes" | sed "s/[0-9][0-9]*/&,/g"', '@INPUT@'])
 
-takeover_lib = static_library('takeover', 'address.c', 'announce.c', 'arp.c', 'connections.c', 'ears.c', 'filter.c', 'gate.c', 'gate_ahead.c', 'gate_hook.c', 'gate_keep.c',
+takeover_lib = static_library('takeover', 'address.c', 'announce.c', 'arp.c', 'conflict.c', 'connections.c', 'ears.c', 'filter.c', 'gate.c', 'gate_ahead.c', 'gate_hook.c', 'gate_keep.c',
                               'gate_sweep.c', gate_bytes, 'heard.c', 'interfaces.c',
-                              'lease.c', 'locals.c', 'ndp.c', 'netlink.c', 'netlink_route.c', 'own.c', 'place.c', 'probe.c', 'remove.c', 'restore.c', 'routes.c', 'said.c', 'schedule.c', 'share.c', 'take.c', 'takeover.c', 'tcx.c',
+                              'lease.c', 'locals.c', 'ndp.c', 'netlink.c', 'netlink_route.c', 'own.c', 'place.c', 'probe.c', 'remove.c', 'restore.c', 'routes.c', 'said.c', 'schedule.c', 'segment.c', 'share.c', 'survey.c', 'take.c', 'takeover.c', 'tcx.c',
                               'verify.c', 'watch.c', 'wire.c',
                               dependencies: [base, bpf, mnl, uv])
 takeover = declare_dependency(link_with: takeover_lib, dependencies: [base, bpf, mnl, uv], include_directories: inc)

@@ -53,6 +53,17 @@ static bool is_beside(const struct address *a, const struct local_address *own)
         return own->ifindex == a->ifindex && ip_same_network(&own->ip, &a->ip, shorter);
 }
 
+bool own_covers(const struct address *a)
+{
+        size_t count;
+        const struct local_address *own = own_addresses(a->takeover, &count);
+
+        for (size_t i = 0; i < count; i++)
+                if (is_beside(a, &own[i]))
+                        return true;
+        return false;
+}
+
 bool own_brings_route(const struct address *a)
 {
         size_t count;

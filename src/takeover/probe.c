@@ -94,6 +94,8 @@ void probe_heard(struct address *a, const struct heard *heard)
                 address_gone(a, ADDRESS_FOREIGN, text);
                 return;
         }
+        if (heard->kind == HEARD_CLAIM && heard->has_mac)
+                conflict_confirm(a, heard->mac, now);
         address_refuse(a, ADDRESS_FOREIGN, "%s; not assigned", text);
 }
 

@@ -127,3 +127,15 @@ void address_set_routes(struct address *a, const struct address_routes *routes)
         if (address_is_held(a) && !lease_over(a, instant_now()))
                 lease_write(a, instant_now());
 }
+
+const struct ip *routes_gateway(const struct address *a)
+{
+        const struct route *best = NULL;
+
+        for (size_t i = 0; i < a->route_count; i++) {
+                const struct route *r = &a->route[i];
+                if (r->bits == 0 && r->via.family == a->ip.family && (!best || r->metric < best->metric))
+                        best = r;
+        }
+        return best ? &best->via : NULL;
+}

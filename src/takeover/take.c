@@ -109,7 +109,7 @@ void address_take(struct address *a, bool probe, instant lease_end)
         a->lease_end = lease_end;
         a->lapsed = false;
         a->taking = true;
-        a->take_asks = probe || a->foreign;
+        a->take_asks = (probe || a->foreign) && !a->skip_probe;
         take_go_on(a);
 }
 
@@ -117,8 +117,8 @@ void address_ask(struct address *a)
 {
         instant now = instant_now();
 
-        if (!a->ifindex || !a->wire || !a->carrier || address_is_held(a) || a->state == ADDRESS_PROBING ||
-            probe_is_answered(a, now))
+        if (a->skip_probe || !a->ifindex || !a->wire || !a->carrier || address_is_held(a) ||
+            a->state == ADDRESS_PROBING || probe_is_answered(a, now))
                 return;
         probe_begin_early(a, now);
 }

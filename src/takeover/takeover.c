@@ -41,7 +41,7 @@ int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover)
                 return -ENOMEM;
         t->loop = loop;
         t->began = instant_now();
-        t->lease_end = t->telling_since = INSTANT_LONG_AGO;
+        t->lease_end = t->telling_since = t->survey.asked_at = INSTANT_LONG_AGO;
         t->sender = wire_sender_open();
         if (t->sender < 0)
                 log_error("cannot open the packet socket for ARP and IPv6 neighbor discovery: %s",
@@ -70,6 +70,7 @@ void takeover_free(struct takeover *t)
         if (!t)
                 return;
         assert(!t->first);
+        survey_free(&t->survey);
         share_free(t->share);
         watch_free(t->watch);
         gate_ahead_free(t->ahead);

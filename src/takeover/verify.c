@@ -1,13 +1,13 @@
 /* verify.c - proof that the neighbours send to us what they send to the address.
  *
  * A neighbour that is asked in the name of the address must note our MAC for it before it answers (RFC 826,
- * RFC 4861 7.2.3), and its answer comes to us because it did. */
+ * RFC 4861 7.2.3), and its answer comes to us because it did. The gateway and every `verify` host must answer. Only if
+ * there is none of these does the answer of any neighbor suffice. */
 
 #include "base/duration.h"
 #include "base/text.h"
 #include "takeover/address.h"
 
-#include <stdio.h>
 #include <string.h>
 
 /* Five rounds of questions. A neighbour on a LAN answers in less than 1 ms; one which has not by now sends to
@@ -16,9 +16,12 @@
 
 #define NEIGHBOURS_FRESH_MS 10
 
+/* The survey confirms a verification every 10 s, unless there is no gateway and no `verify` host. */
+#define VERIFIED_MAX_AGE span_s(300)
+
 void verify_begin(struct address *a, instant now)
 {
-        a->asked_count = 0;
+        a->asked_count = a->required_count = a->replied_count = 0;
         address_due(a, DUE_ASK, now); /* in the next turn of the loop: the taking shall not wait for it */
         address_due(a, DUE_ALARM, instant_add(now, span_s(VERIFY_ALARM_S)));
 }
@@ -58,13 +61,43 @@ static const struct neighbours *neighbours_of(const struct address *a, instant n
 static void choose_neighbours(struct address *a, instant now)
 {
         const struct neighbours *n = neighbours_of(a, now);
+        const struct ip *own_gateway = routes_gateway(a);
 
         a->asked_count = 0;
-        add_neighbour(a, &n->gateway);
+        if (own_gateway)
+                add_neighbour(a, own_gateway);
+        else if (own_covers(a)) /* the gateway of another network may ignore the address */
+                add_neighbour(a, &n->gateway);
         for (size_t i = 0; i < a->verify_count; i++)
                 add_neighbour(a, &a->verify[i]);
+        a->required_count = a->asked_count;
+        add_neighbour(a, &n->gateway);
         for (size_t i = 0; i < n->count; i++)
                 add_neighbour(a, &n->known[i]);
+}
+
+bool verify_has_replied(const struct address *a, const struct ip *neighbor)
+{
+        for (size_t i = 0; i < a->replied_count; i++)
+                if (ip_equal(&a->replied[i], neighbor))
+                        return true;
+        return false;
+}
+
+/* Lists the neighbors whose reply is still missing. False: there are none. */
+static bool list_missing(const struct address *a, char text[static ADDRESS_TEXT])
+{
+        size_t count = a->required_count ? a->required_count : a->asked_count;
+        char ip[IP_TEXT];
+
+        text[0] = '\0';
+        for (size_t i = 0; i < count; i++) {
+                size_t at = strlen(text);
+                if (!verify_has_replied(a, &a->asked[i]))
+                        text_format(text + at, ADDRESS_TEXT - at, "%s%s", at ? ", " : "",
+                                    ip_format(&a->asked[i], ip));
+        }
+        return text[0] != '\0';
 }
 
 void verify_ask(struct address *a)
@@ -83,16 +116,12 @@ void verify_ask(struct address *a)
 
 void verify_alarm(struct address *a)
 {
-        char text[ADDRESS_TEXT] = "", ip[IP_TEXT];
-        size_t at = 0;
+        char text[ADDRESS_TEXT];
 
         address_due(a, DUE_ALARM, INSTANT_NEVER);
-        if (a->asked_count == 0)
+        if (!list_missing(a, text))
                 return;
         a->silent = a->told = false; /* adopted in the belief that they know: they do not */
-        for (size_t i = 0; i < a->asked_count && at < sizeof(text); i++)
-                at += (size_t)snprintf(text + at, sizeof(text) - at, "%s%s", i ? ", " : "",
-                                       ip_format(&a->asked[i], ip));
         address_set_state(a, ADDRESS_HELD, "assigned to %s, not verified: no reply from %s", a->device, text);
         address_emit(a, ADDRESS_EV_UNVERIFIED,
                      "no reply within %d s from the neighbors %s, which might still send traffic to the "
@@ -100,10 +129,11 @@ void verify_alarm(struct address *a)
                      VERIFY_ALARM_S, text);
 }
 
-void verify_proven(struct address *a, const struct ip *by, instant now)
+static void set_verified(struct address *a, const struct ip *by, instant now)
 {
         char ip[IP_TEXT], time[SPAN_TEXT];
 
+        a->verified_at = now;
         span taken = span_between(a->announce_start, now);
         address_due(a, DUE_ASK, INSTANT_NEVER);
         address_due(a, DUE_ALARM, INSTANT_NEVER);
@@ -116,4 +146,39 @@ void verify_proven(struct address *a, const struct ip *by, instant now)
         if (!a->told)
                 address_emit(a, ADDRESS_EV_VERIFIED, "%s", a->text);
         a->told = true;
+}
+
+void verify_reply(struct address *a, const struct ip *by, instant now)
+{
+        char missing[ADDRESS_TEXT];
+        bool is_news = false;
+
+        if (a->asked_count == 0) /* traffic has arrived before the first request */
+                choose_neighbours(a, now);
+        for (size_t i = 0; i < a->required_count; i++)
+                is_news |= ip_equal(&a->asked[i], by) && !verify_has_replied(a, by);
+        if (is_news && a->replied_count < ASK_MAX)
+                a->replied[a->replied_count++] = *by;
+        if (a->required_count == 0)
+                set_verified(a, by, now);
+        else if (!list_missing(a, missing))
+                set_verified(a, &a->asked[0], now);
+        else if (is_news && a->due[DUE_ALARM].us == INSTANT_NEVER.us)
+                address_set_state(a, ADDRESS_HELD, "assigned to %s, not verified: no reply from %s",
+                                  a->device, missing);
+}
+
+const char *verify_text(const struct address *a)
+{
+        struct takeover *t = a->takeover;
+        span age = span_between(a->verified_at, instant_now());
+        char time[SPAN_TEXT];
+
+        if (age.us > VERIFIED_MAX_AGE.us)
+                text_format(t->aged_text, sizeof(t->aged_text), "assigned to %s, last verified %s ago",
+                            a->device, duration_readable(span_s(age.us / 60000000 * 60), time));
+        else
+                text_format(t->aged_text, sizeof(t->aged_text), "%s, confirmed %d s ago", a->text,
+                            (int)(age.us / 1000000));
+        return t->aged_text;
 }

@@ -156,29 +156,31 @@ int wire_announce(struct wire *w)
         return r < 0 ? r : second;
 }
 
-int wire_probe(struct wire *w, bool early)
+int wire_request(int sender, unsigned ifindex, struct mac own, const struct ip *source,
+                 const struct ip *target)
 {
+        struct wire w = {.sender = sender, .ifindex = ifindex, .ip = *target};
         uint8_t packet[NDP_PACKET_SIZE];
 
-        if (w->ip.family == AF_INET6) {
-                ears_join_askers(&w->ear, early);
-                struct ip group = ndp_probe(&w->ip, w->own, packet);
-                return send_ndp(w, group, packet);
+        if (target->family == AF_INET6) {
+                struct ip group =
+                        source ? ndp_question(target, source, own, packet) : ndp_probe(target, own, packet);
+                return send_ndp(&w, group, packet);
         }
-        struct arp arp = arp_probe(&w->ip, w->own);
-        return send_arp(w, &arp);
+        struct arp arp = source ? arp_question(target, source, own) : arp_probe(target, own);
+        return send_arp(&w, &arp);
+}
+
+int wire_probe(struct wire *w, bool early)
+{
+        if (w->ip.family == AF_INET6)
+                ears_join_askers(&w->ear, early);
+        return wire_request(w->sender, w->ifindex, w->own, NULL, &w->ip);
 }
 
 int wire_ask(struct wire *w, const struct ip *neighbour)
 {
-        uint8_t packet[NDP_PACKET_SIZE];
-
         if (neighbour->family != w->ip.family)
                 return -EAFNOSUPPORT;
-        if (w->ip.family == AF_INET6) {
-                struct ip group = ndp_question(neighbour, &w->ip, w->own, packet);
-                return send_ndp(w, group, packet);
-        }
-        struct arp arp = arp_question(neighbour, &w->ip, w->own);
-        return send_arp(w, &arp);
+        return wire_request(w->sender, w->ifindex, w->own, &w->ip, neighbour);
 }

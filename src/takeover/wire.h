@@ -48,3 +48,6 @@ int wire_probe(struct wire *w, bool early); /* `early`: it is not to be taken ye
 /* Hears what has arrived already, without waiting for the loop to come round to it. */
 void wire_hear(struct wire *w);
 int wire_ask(struct wire *w, const struct ip *neighbour);
+/* Asks for the MAC address of `target` in the name of `source`, or with no source address if that is NULL. */
+int wire_request(int sender, unsigned ifindex, struct mac own, const struct ip *source,
+                 const struct ip *target);

@@ -1,7 +1,7 @@
 /* fake_takeover.c - addresses that exist in this file only, so that orders and reports can be tested alone.
  */
 #include "stage.h"
-#include "takeover/takeover.h"
+#include "takeover/survey.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -111,6 +111,19 @@ void address_announce(struct address *a)
 
 void address_set_routes(struct address *a, const struct address_routes *routes)
 {
+}
+
+void address_on_cut_off(struct address *a, address_cut_off_fn *on_cut_off)
+{
+}
+
+void address_skip_probe(struct address *a, bool skip)
+{
+}
+
+void address_findings(const struct address *a, struct address_findings *ret_findings)
+{
+        *ret_findings = (struct address_findings){0};
 }
 
 void address_clear_routes(struct address *a)

@@ -1,0 +1,65 @@
+/* survey.h - periodic checks of the networks of the virtual IPs, on active and standby nodes alike.
+ *
+ * Each gateway and each `verify` host is probed once per interface, however many addresses depend on it. Each address is
+ * checked for replies from a host other than the active node. The survey has no timer. At least once a second, the caller
+ * sets the role of each address, calls survey_collect(), evaluates the neighbors, and calls survey_ask(). */
+#pragma once
+
+#include "takeover/takeover.h"
+
+#define SURVEY_NODES_MAX 64
+#define SURVEY_TEXT      200
+
+/* A gateway or a `verify` host on one interface. */
+struct neighbor {
+        struct neighbor *next;
+        struct segment *segment;
+        struct ip ip;
+        char device[TAKEOVER_NAME];
+        uint64_t groups; /* that have an address which depends on it */
+        bool is_gateway;
+        bool is_essential; /* the gateway or, without one, a `verify` host while none of them replies */
+        bool serves;       /* this node holds an address that depends on it */
+        bool awaited;      /* such an address is not verified yet */
+
+        bool asked;
+        bool missed;              /* the latest survey_collect() has counted a missing reply */
+        unsigned misses, replies; /* in a row */
+        int error;                /* why it could not be probed, or 0 */
+        instant answered;         /* INSTANT_LONG_AGO: never */
+
+        /* Set by the caller. */
+        bool urgent;  /* probe it in every round */
+        bool cut_off; /* this node does not reach it, but another node does */
+        uint8_t evidence[SURVEY_NODES_MAX];
+};
+
+/* Which host is expected to reply for an address. */
+enum address_holder { HOLDER_UNKNOWN, HOLDER_NOBODY, HOLDER_SELF, HOLDER_PEER };
+
+struct address_role {
+        uint64_t group; /* one bit; 0: the group does not run on this node, and the address is not surveyed */
+        enum address_holder holder;
+        struct ip peer; /* HOLDER_PEER: the active node's own address on this network */
+};
+
+/* Each member is the cause of a problem, or "". */
+struct address_findings {
+        char conflict[SURVEY_TEXT];   /* another host replies for the address */
+        char unverified[SURVEY_TEXT]; /* a required neighbor is reachable, but ignores the address */
+        char off_subnet[SURVEY_TEXT]; /* nothing shows that the address belongs on its interface */
+};
+
+/* Called from the loop when the node has become cut off from the address's clients, or reaches them again. */
+typedef void address_cut_off_fn(void *user, bool cut_off, const char *text);
+
+void address_on_cut_off(struct address *a, address_cut_off_fn *on_cut_off);
+/* Turns all duplicate address detection off or on. */
+void address_skip_probe(struct address *a, bool skip);
+void address_set_role(struct address *a, const struct address_role *role);
+void address_findings(const struct address *a, struct address_findings *ret_findings);
+
+/* Reads the replies. Returns the list of neighbors, which is valid until the next call. */
+struct neighbor *survey_collect(struct takeover *t, instant now);
+/* Applies the results to the addresses, and sends the requests that are due. */
+void survey_ask(struct takeover *t, instant now);
