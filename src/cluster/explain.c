@@ -17,8 +17,12 @@ static void append_names(const struct cluster *c, uint64_t groups, const char *b
 static void append_place(const struct cluster *c, uint8_t g, uint8_t node, enum place p, char *text,
                          size_t size)
 {
-        if (is_self(c, node) && c->tenure[g].lacks[0] && (p == PLACE_UNFIT || p == PLACE_UNABLE))
-                append(text, size, "%s: %s", p == PLACE_UNFIT ? "degraded" : "not ready", c->tenure[g].lacks);
+        const char *cause = is_self(c, node) ? c->tenure[g].lacks : "";
+
+        if (cause[0] && (p == PLACE_UNFIT || p == PLACE_UNABLE))
+                append(text, size, "%s: %s", p == PLACE_UNFIT ? "degraded" : "not ready", cause);
+        else if (cause[0] && (p == PLACE_COPY || p == PLACE_ENDED))
+                append(text, size, "%s; %s", place_text(p), cause);
         else
                 append(text, size, "%s", place_text(p));
 }
