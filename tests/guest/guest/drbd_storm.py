@@ -155,8 +155,12 @@ class DrbdStorm(SharedStorm):
     def disk_full(self, node):
         """Of whoever has it mounted."""
         self.in_guest(node, "mountpoint -q /guest-data && for size in 1M 4k 4k; do dd if=/dev/zero bs=$size >>/guest-data/filler; done")
-        return lambda: [self.in_guest(n, "mountpoint -q /guest-data && rm -f /guest-data/filler") for n in self.cluster.nodes.values()
-                        if n.machine.powered]
+
+        def remove_filler():
+            return any(n.machine.run("mountpoint -q /guest-data && rm -f /guest-data/filler", timeout=120, check=False).returncode == 0
+                       for n in self.cluster.nodes.values() if n.machine.powered)
+        # While the group moves, no node has the file system mounted.
+        return lambda: wait_for(remove_filler, self.bound, "a node has the file system mounted", 0.5)
 
     def disk_lost(self, node):
         self.in_guest(node, "drbdadm detach files")
