@@ -140,6 +140,7 @@ never renamed, but new members might be added.
   nodes:  [{ name, state, code, text, watchdog, power, self, config_differs, boot, core,
              links: [{ name, state, silent_us }] }],
   groups: [{ name, state, node, epoch, code, text, failed_on, failure, since_us, age_us,
+             survives, failover_node, survives_text,
              eligibility: [{ node, code }],
              resources: [{ name, kind, state, text }],
              checks:    [{ name, state, text, age_us }],
@@ -194,8 +195,14 @@ never renamed, but new members might be added.
 	CONTAINER in *havend*(8).
 
 *survives*, *stops*
-	*survives* describes which further failures the cluster can tolerate without losing quorum. *stops* names the groups that those failures
+	In *quorum*, *survives* describes which further failures the cluster can tolerate. It promises no tolerance while a group with several
+	nodes would not fail over. *stops* names the groups that those failures
 	would stop even though quorum is kept, because no other node is allowed to run these groups. *stops* is empty if no group would stop.
+
+*survives*, *failover_node*, *survives_text*
+	For a group, *survives* is true if the group would continue after a failure of its active node, and false if it would stop. It is null
+	if the group is not running, or if a readiness check of the target node has no confirmed result. *failover_node* is the node that would
+	take over, or empty. *survives_text* gives the reason if a running group's *survives* is not true.
 
 *power*
 	*off* if the node was fenced or is confirmed to be off, *fencing* while it is being fenced, and empty otherwise.
@@ -219,7 +226,8 @@ never renamed, but new members might be added.
 	have been tested with *haven drill*.
 
 *locks*
-	*node* is the node of the program that holds the lock. *waiting* names the nodes on which other programs are waiting for it.
+	*node* is the node of the program that holds the lock. *waiting* names the nodes on which other programs are waiting for it. Without a
+	quorum, both members might be outdated.
 
 *haven events --json* prints objects of the form { number, wall_us, kind, code, subject, text }. *number* is the sequence number of the
 event on the node that recorded it. *wall_us* is the time in microseconds since 1970. *code* is a machine-readable identifier for what

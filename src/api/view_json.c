@@ -148,6 +148,14 @@ static void write_eligibility(json_t *group, const struct view_group *g)
         }
 }
 
+static void write_survival(json_t *group, const struct view_survival *s)
+{
+        set(group, "survives",
+            s->answer == SURVIVES_UNKNOWN ? json_null() : json_boolean(s->answer == SURVIVES_YES));
+        set_text(group, "failover_node", s->node);
+        set_text(group, "survives_text", s->text);
+}
+
 static void write_group(json_t *groups, const struct view_group *g)
 {
         json_t *group = add_object(groups);
@@ -163,6 +171,7 @@ static void write_group(json_t *groups, const struct view_group *g)
         set_text(group, "failed_on", g->failed_on);
         set_text(group, "failure", g->failure);
         write_eligibility(group, g);
+        write_survival(group, &g->survival);
         if (g->drill.since_us) {
                 json_t *drill = json_object();
                 assert(drill);
@@ -411,6 +420,17 @@ static void read_eligibility(const json_t *group, struct view_group *g)
         }
 }
 
+static void read_survival(const json_t *group, struct view_survival *s)
+{
+        const json_t *answer = json_object_get(group, "survives");
+
+        s->answer = json_is_true(answer)    ? SURVIVES_YES
+                    : json_is_false(answer) ? SURVIVES_NO
+                                            : SURVIVES_UNKNOWN;
+        GET_STRING(group, "failover_node", s->node);
+        GET_STRING(group, "survives_text", s->text);
+}
+
 static void read_group(const json_t *group, struct view_group *g)
 {
         json_t *places, *resources, *checks;
@@ -420,6 +440,7 @@ static void read_group(const json_t *group, struct view_group *g)
         GET_STRING(group, "code", g->code);
         GET_STRING(group, "failure", g->failure);
         read_eligibility(group, g);
+        read_survival(group, &g->survival);
         GET_STRING(group, "node", g->node);
         GET_STRING(group, "epoch", g->epoch);
         g->since_us = get_integer(group, "since_us", 0);

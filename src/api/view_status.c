@@ -388,6 +388,22 @@ static void print_failure(const struct page *p, const struct view_group *g, int 
         fputc('\n', p->to);
 }
 
+static void print_survival(const struct page *p, const struct view_survival *s, int indent)
+{
+        if (!s->node[0] && !s->text[0])
+                return;
+        print_blanks(p, indent);
+        if (s->answer == SURVIVES_YES) {
+                fputs("would fail over to ", p->to);
+                text_print(p->to, s->node);
+        } else {
+                print_tinted(p, TINT_WARN,
+                             s->answer == SURVIVES_NO ? "would not fail over: " : "failover is uncertain: ");
+                text_print(p->to, s->text);
+        }
+        fputc('\n', p->to);
+}
+
 /* The assignment is not shown while it says nothing about where the group runs. */
 static bool shows_owner(const struct view_group *g)
 {
@@ -427,6 +443,7 @@ static void print_group(const struct page *p, const struct view_group *g, int wi
                 print_group_checks(p, g, indent);
         }
         print_copies(p, g, indent);
+        print_survival(p, &g->survival, indent);
 }
 
 /* Explains the values of "reason" that are not self-explanatory. */
@@ -486,6 +503,10 @@ static void print_locks(const struct page *p, const struct view *v, int width)
                 const struct view_lock *l = &v->lock[i];
                 fputs("  ", p->to);
                 print_cell(p, TINT_NONE, l->name, width);
+                if (!v->quorum_held) {
+                        fputs("unknown: no quorum\n", p->to);
+                        continue;
+                }
                 fputs(l->node[0] ? "held on " : "free", p->to);
                 text_print(p->to, l->node);
                 if (l->waiting[0])

@@ -51,6 +51,19 @@ static bool arbiter_present(const struct cluster *c, instant now)
                span_between(c->arbiter.answered, now).us < patience.us;
 }
 
+/* A weak arbiter votes for any node that asks, in place of half of the nodes. That assumption is dropped if this node has
+ * no leader and no lease, and either was refused or has waited for longer than a failover takes. */
+static bool weak_vote_expected(const struct cluster *c, instant now)
+{
+        instant since = instant_max(c->promise.lease_end, c->started);
+        span limit = span_max(span_s(5), span_times(c->timing.dead, 3));
+
+        if (arbiter_kind(c) != CLUSTER_ARBITER_WEAK)
+                return false;
+        return cluster_has_lease(c, now) || c->leader != NODE_NONE ||
+               (!c->arbiter_refused && instant_before(now, instant_add(since, limit)));
+}
+
 struct survival cluster_survival(const struct cluster *c, instant now)
 {
         uint64_t set = voters_of(c).set[0];
@@ -62,8 +75,7 @@ struct survival cluster_survival(const struct cluster *c, instant now)
                              .arbiter_older = arbiter_is_strong(c) && c->arbiter.older};
 
         count_nodes(c, set, now, &s);
-        /* a weak one votes for whoever asks, in the place of half of the nodes */
-        uint8_t third = arbiter_is_strong(c) ? s.arbiter_present : arbiter_kind(c) == CLUSTER_ARBITER_WEAK;
+        uint8_t third = arbiter_is_strong(c) ? s.arbiter_present : weak_vote_expected(c, now);
         s.votes += third;
         s.answers += third;
         return s;

@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "config/words.h"
+#include "core/problems.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -116,14 +117,11 @@ static void give_order(struct core *core, const struct request *c, struct api_re
 }
 
 /* What cannot be taken back is on record with who wanted it, done or not. */
-static void tell_who(struct core *core, const struct request *c)
+static void tell_who(struct core *core, const struct request *c, const char *action)
 {
         char text[160];
 
-        snprintf(text, sizeof(text),
-                 c->kind == REQUEST_FENCE ? "%s requested that the node be fenced"
-                                          : "%s declared that the node is off",
-                 c->text[0] ? c->text : "an unknown user");
+        text_format(text, sizeof(text), "%s %s", c->text[0] ? c->text : "an unknown user", action);
         core_tell(core, "order", CODE_COMMAND_RECEIVED, c->node, 0, text);
 }
 
@@ -144,15 +142,20 @@ void core_command(void *user, const struct request *c, struct api_reply *reply)
                 break;
         case REQUEST_FENCE:
         case REQUEST_CONFIRM_OFF:
-                tell_who(core, c);
+                tell_who(core, c,
+                         c->kind == REQUEST_FENCE ? "requested that the node be fenced"
+                                                  : "requested that the node be considered off");
                 if (c->kind == REQUEST_CONFIRM_OFF && config_find_node(core->config, c->node) >= 0)
                         core_arbiter_confirmed(core, config_find_node(core->config, c->node));
+                give_order(core, c, reply);
+                break;
+        case REQUEST_CLEAR:
+                core_problems_recheck(core);
                 give_order(core, c, reply);
                 break;
         case REQUEST_MOVE:
         case REQUEST_STOP:
         case REQUEST_START:
-        case REQUEST_CLEAR:
         case REQUEST_UNLOCK:
         case REQUEST_STANDBY:
         case REQUEST_ONLINE:
@@ -267,6 +270,8 @@ void core_order_done(struct core *core, const struct order_done *done)
                 if (done->error == ORDER_DONE && core->order[i].command.kind == REQUEST_MAINTENANCE)
                         core_maintenance_ordered(core, &core->order[i].command);
                 const struct request *c = &core->order[i].command;
+                if (done->error == ORDER_DONE && c->kind == REQUEST_CONFIRM_OFF)
+                        tell_who(core, c, "declared that the node is off");
                 char buffer[NOTE_TEXT];
                 const char *text = order_text(core, c, done->error, buffer, sizeof(buffer));
                 if (done->error == ORDER_DONE)

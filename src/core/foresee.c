@@ -1,6 +1,6 @@
 /* What would happen if a node failed, or stood by, or a group were moved: for people who are about to do it, and for those
  * who want to sleep. */
-#include "core/core.h"
+#include "core/foresee.h"
 
 #include "base/text.h"
 #include "cluster/what_if.h"
@@ -21,8 +21,7 @@ static bool is_there(const struct core *core, uint8_t node, instant now)
         return cluster_node(core->brain, node, now, text, sizeof(text)) != NODE_OFFLINE;
 }
 
-/* Whether those that are left would be a majority. */
-static bool decides_without(const struct core *core, uint8_t node, instant now)
+bool core_has_quorum_without(const struct core *core, uint8_t node, instant now)
 {
         struct survival s = cluster_survival(core->brain, now);
         bool counts = is_there(core, node, now) && cluster_votes(core->brain, node);
@@ -31,11 +30,11 @@ static bool decides_without(const struct core *core, uint8_t node, instant now)
 }
 
 /* Data that a silent node may still write is given to nobody else (rule 15). */
-static bool stays_blocked(const struct core *core, const struct cluster_group *g, uint8_t node)
+bool core_stays_blocked(const struct core *core, const struct cluster_group *g, uint8_t node, bool can_fence)
 {
         bool weak = cluster_arbiter(core->brain) == CLUSTER_ARBITER_WEAK;
 
-        return g->data && !(core->settings->fenceable & 1ULL << node) &&
+        return g->data && !(can_fence && core->settings->fenceable & 1ULL << node) &&
                !(weak ? g->accept_split : cluster_watchdog(core->brain, node).us != 0);
 }
 
@@ -55,7 +54,7 @@ static uint8_t goes_to(const struct core *core, const struct placement *to, int 
 
         *ret_why = placement_reason_text(to[group].why);
         if (to[group].to == NODE_NONE || from == NODE_NONE || !(lost & 1ULL << from) ||
-            !stays_blocked(core, &core->settings->group[group], from))
+            !core_stays_blocked(core, &core->settings->group[group], from, true))
                 return to[group].to;
         *ret_why = "the cluster could not confirm that the failed node has stopped using the data";
         return NODE_NONE;
@@ -89,7 +88,7 @@ static json_t *node_case(const struct core *core, uint8_t node, bool lost)
         const struct what_if what = {.lost = lost ? 1ULL << node : 0,
                                      .standby = lost ? 0 : 1ULL << node,
                                      .group = CLUSTER_GROUPS_MAX};
-        bool quorum = !lost || decides_without(core, node, instant_now());
+        bool quorum = !lost || core_has_quorum_without(core, node, instant_now());
         struct placement to[CLUSTER_GROUPS_MAX];
 
         what_if(core->brain, &what, to, NULL);

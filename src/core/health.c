@@ -1,10 +1,11 @@
 /* This node's own health: while one of its checks is down it is unfit for every group, or less preferred where
  * the check has a penalty, and what can be elsewhere goes there. Machines that answer and do not serve are found so. */
-#include "core/core.h"
+#include "core/health.h"
 
 #include "api/view_json.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "core/problems.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -39,8 +40,11 @@ static void put(struct groups *groups, uint32_t id, bool in)
 
 bool core_health_serves(const struct core *core, int group)
 {
+        const struct health_marks *marks = core_health_marks(core);
         uint32_t id = core->config->group[group].id;
 
+        if (marks && is_in(&marks->disqualified, id))
+                return false;
         return !core->unwell && !is_in(&core->unable, id) && !is_in(&core->behind, id) &&
                !is_in(&core->full, id) && !is_in(&core->lesser, id) && !is_in(&core->written, id) &&
                !core_drills(core, id);
@@ -98,6 +102,75 @@ void core_health_read(struct core *core, int group, enum health_reading is, cons
         put(&core->behind, id, is == READS_NOT);
         put(&core->written, id, is == READS_OWNER);
         core_health_tell(core, group, text);
+}
+
+/* Whether this node runs the group, or a group that must share a node with it. */
+static bool holds_unit(const struct core *core, int group)
+{
+        for (uint64_t unit = core->settings->group[group].with | 1ULL << group; unit; unit &= unit - 1)
+                if (cluster_holds(core->brain, core->settings->group[__builtin_ctzll(unit)].id))
+                        return true;
+        return false;
+}
+
+/* The confirmed problem because of which the group should not come to this node, or NULL. Such a problem predicts that a
+ * start would fail, and so is no reason to stop a group that is running. */
+static const struct problem *disqualifier(const struct core *core, int group)
+{
+        const struct config_group *g = &core->config->group[group];
+        const struct problem_list *list = core_problems(core);
+
+        for (size_t i = 0; i < list->count && list->item[i].confirmed; i++) {
+                const struct problem *p = &list->item[i];
+                if (!p->disqualifies || strcmp(p->node, core->config->node[core->self].name) != 0 ||
+                    (p->group[0] && strcmp(p->group, g->name) != 0))
+                        continue;
+                if (strcmp(p->code, "node-check-down") == 0)
+                        continue; /* judge() applies the node's checks without delay */
+                return g->everywhere || !memchr(g->node, core->self, g->node_count) || holds_unit(core, group)
+                               ? NULL
+                               : p;
+        }
+        return NULL;
+}
+
+static void forget_removed(const struct config *config, struct groups *groups)
+{
+        for (size_t i = groups->count; i-- > 0;) {
+                bool exists = false;
+                for (size_t g = 0; g < config->group_count; g++)
+                        exists |= config->group[g].id == groups->id[i];
+                if (!exists)
+                        put(groups, groups->id[i], false);
+        }
+}
+
+void core_health_turn(struct core *core)
+{
+        struct health_marks *marks = core_health_marks(core);
+        char text[PROBLEM_TEXT_SIZE];
+
+        forget_removed(core->config, &marks->disqualified);
+        forget_removed(core->config, &marks->failed);
+        for (int g = 0; !core->exiting && g < (int)core->config->group_count; g++) {
+                uint32_t id = core->config->group[g].id;
+                const struct assignment *a = document_group_at(cluster_document(core->brain), id, (size_t)g);
+                bool failed = a && a->failed & 1ULL << core->self;
+                /* 'haven clear' usually follows a repair, and may have been run on another node. */
+                if (!failed && is_in(&marks->failed, id))
+                        core_problems_recheck(core);
+                put(&marks->failed, id, failed);
+                const struct problem *p = disqualifier(core, g);
+                if (is_in(&marks->disqualified, id) == (p != NULL))
+                        continue;
+                put(&marks->disqualified, id, p != NULL);
+                text_copy(text, sizeof(text),
+                          p ? p->cause
+                          : holds_unit(core, g)
+                                  ? "the group was placed on this node despite a readiness problem"
+                                  : "the readiness problem has ended");
+                core_health_tell(core, g, text);
+        }
 }
 
 static void tell_all(struct core *core, const char *text)

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "core/health.h"
 #include "problem/exchange.h"
 #include "problem/table.h"
 
@@ -21,6 +22,7 @@ struct problems {
         struct problem_exchange *exchange;
         struct problem_list own, cluster;
         struct incarnation incarnation[NODES_MAX]; /* of each node, when its report was last examined */
+        struct health_marks marks;
         instant due;
         uint32_t recheck;
         bool incomplete; /* memory ran out in the last collection */
@@ -108,6 +110,7 @@ static void ask_sources(struct core *core, const struct problem_sink *to)
 {
         core_node_problems(core, to);
         core_group_problems(core, to);
+        core_survival_problems(core, to);
         core_address_problems(core, to);
         core_arbiter_problems(core, to);
         core_link_problems(core, to);
@@ -159,8 +162,17 @@ static void collect(struct core *core)
 
 void core_problems_turn(struct core *core)
 {
-        if (core->problems && instant_reached(instant_now(), core->problems->due))
+        if (!core->problems)
+                return;
+        if (instant_reached(instant_now(), core->problems->due))
                 collect(core);
+        if (core->problems->due.us != INSTANT_NEVER.us) /* not during a collection */
+                core_health_turn(core);
+}
+
+struct health_marks *core_health_marks(const struct core *core)
+{
+        return core->problems ? &core->problems->marks : NULL;
 }
 
 void core_problems_recheck(struct core *core)

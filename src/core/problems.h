@@ -27,6 +27,7 @@ void core_web_problems(struct core *core, const struct problem_sink *to);
 void core_node_problems(const struct core *core, const struct problem_sink *to);
 void core_address_problems(struct core *core, const struct problem_sink *to);
 void core_group_problems(const struct core *core, const struct problem_sink *to);
+void core_survival_problems(const struct core *core, const struct problem_sink *to);
 void core_fencing_problems(struct core *core, const struct problem_sink *to);
 void core_arbiter_problems(struct core *core, const struct problem_sink *to);
 void core_link_problems(struct core *core, const struct problem_sink *to);

@@ -11,7 +11,7 @@
 #define SAVE_RETRY_MS 1000  /* a full disk stays full for a while; the loop has better to do */
 #define SAVE_SLOW_MS  10000 /* a disk that takes longer does not answer */
 #define SAVE_AGAIN_MS                                                                                        \
-        60000 /* written again, though nothing is new: that it cannot be is known before it matters */
+        45000 /* the unchanged state is rewritten, so that a failure is reported within a minute */
 
 static void tell_failure(struct core *core, int error)
 {

@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/revision.h"
 #include "base/text.h"
+#include "core/foresee.h"
 #include "core/held.h"
 #include "core/problems.h"
 
@@ -409,6 +410,7 @@ void core_view(void *user, struct view *v)
         v->group_count = (int)core->config->group_count;
         for (int i = 0; i < v->group_count; i++)
                 view_group(core, i, now, &v->group[i]);
+        core_survival_view(core, now, v);
         view_locks(core, v);
         core_watch_view(core, v);
         view_refusals(core, v);
