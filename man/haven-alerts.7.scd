@@ -62,10 +62,12 @@ other types report, so an alert that combines both receives two notifications fo
 
 A *problem* notification is sent once for the whole cluster when a problem is confirmed, and again if the problem becomes more severe. A
 restart of havend or a change of the leader does not repeat it. The text begins with the problem's code and severity, and includes the remedy
-if the text then has at most 255 bytes. The subject is the watch or the group that the problem belongs to, or else the affected node.
+if the text then has at most 255 bytes. The subject is the _WATCH_:_SERVICE_ or the group that the problem belongs to, or else the affected
+node. It is empty for a problem of the whole cluster, which an alert with the *for* setting therefore does not report.
 
 A *resolved* notification is sent when the problem has been absent from the list for 5 seconds, or for 40 seconds if it was a warning. It is
-postponed while the affected node is offline or its readiness checks have no result, because the problem might still exist.
+postponed while the affected node is offline or its readiness checks have no result, because the problem might still exist. The failure
+of a watched service also leaves the list when it is acknowledged or silenced.
 
 Like node and group events, problems are not affected by the settings *period*, *after* and *every*, and escalation alerts do not report them.
 

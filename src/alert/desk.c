@@ -152,11 +152,14 @@ void desk_take(struct desk *d, int alert, unsigned on, const char *kind, const c
         desk_look(d);
 }
 
+/* The name of a watch also selects the subjects WATCH:SERVICE. */
 static bool is_about(const struct config_alert *a, const char *subject)
 {
-        for (char **name = a->about; name != NULL && *name != NULL; name++)
-                if (strcmp(*name, subject) == 0)
+        for (char **name = a->about; name != NULL && *name != NULL; name++) {
+                size_t n = strlen(*name);
+                if (strncmp(*name, subject, n) == 0 && (subject[n] == '\0' || subject[n] == ':'))
                         return true;
+        }
         return a->about == NULL;
 }
 

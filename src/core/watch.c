@@ -524,6 +524,7 @@ static void on_tick(uv_timer_t *timer)
         struct watching *w = timer->data;
 
         core_watch_turn(w->core);
+        watching_announce_problems(w, role_now(w, instant_now()));
 }
 
 /* --- life --- */

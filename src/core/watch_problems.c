@@ -49,7 +49,7 @@ static int write_record(struct watching *w, struct problem p)
         return error;
 }
 
-/* The name by which 'haven events' and an alert's `for` setting select the problem. */
+/* The name by which an alert's `for` setting selects the problem: WATCH:SERVICE, a group, a node, or "". */
 static const char *subject_of(const struct problem *p)
 {
         if (strncmp(p->object, "watch ", strlen("watch ")) == 0)
@@ -57,13 +57,14 @@ static const char *subject_of(const struct problem *p)
         return p->group[0] ? p->group : p->node;
 }
 
-static void send_alert(struct watching *w, const struct problem *p, unsigned on, const char *text)
+/* The subject of an event about a watched service is the watch. */
+static void record_event(struct watching *w, const struct problem *p, enum code code, const char *text)
 {
-        char id[80];
+        const char *name = subject_of(p);
+        char subject[NAME_SIZE];
 
-        text_format(id, sizeof(id), "%s %016llx %lld %d", alert_on_name(on), (unsigned long long)key_of(p),
-                    (long long)p->since_us, (int)p->severity);
-        desk_raise(w->desk, on, "problem", subject_of(p), text, id);
+        text_format(subject, sizeof(subject), "%.*s", (int)strcspn(name, ":"), name);
+        core_tell(w->core, "problem", code, subject, 0, text);
         keeper_changed(w->keeper);
 }
 
@@ -81,8 +82,9 @@ static void announce(struct watching *w, const struct problem *p)
         text_format(brief, sizeof(brief), "%s (%s), %s: %s", p->code, problem_severity_name(p->severity),
                     problem_place(p, place), p->cause);
         text_format(full, sizeof(full), "%s; remedy: %s", brief, p->remedy);
-        core_tell(w->core, "problem", CODE_PROBLEM_CONFIRMED, subject_of(p), 0, full);
-        send_alert(w, p, ALERT_PROBLEM, strlen(full) < NOTICE_TEXT ? full : brief);
+        record_event(w, p, CODE_PROBLEM_CONFIRMED, full);
+        core_watch_raise(w->core, ALERT_PROBLEM, "problem", subject_of(p),
+                         strlen(full) < NOTICE_TEXT ? full : brief);
 }
 
 static void announce_end(struct watching *w, const struct problem *p)
@@ -91,8 +93,8 @@ static void announce_end(struct watching *w, const struct problem *p)
 
         board_erase(w->board, key_of(p), (uint32_t)(wall_now_us() / 1000000));
         text_format(text, sizeof(text), "%s has cleared, %s", p->code, problem_place(p, place));
-        core_tell(w->core, "problem", CODE_PROBLEM_CLEARED, subject_of(p), 0, text);
-        send_alert(w, p, ALERT_RESOLVED, text);
+        record_event(w, p, CODE_PROBLEM_CLEARED, text);
+        core_watch_raise(w->core, ALERT_RESOLVED, "problem", subject_of(p), text);
 }
 
 static bool is_offline(const struct core *core, const char *name, instant now)
