@@ -88,7 +88,7 @@ static const struct problem_type brick_offline = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .delay_s = 15,
         .remedy =
-                "check the brick's disk and its log in /var/log/glusterfs/bricks, then run 'gluster volume start VOLUME force'",
+                "check glusterd, the brick's disk and /var/log/glusterfs/bricks on that node, then run 'gluster volume start VOLUME force'",
 };
 
 static const struct problem_type heal_pending = {

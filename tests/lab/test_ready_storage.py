@@ -123,7 +123,8 @@ def test_a_gluster_brick_is_offline(servers):
     c.start(timeout=PATIENCE)
     wait_mounted(c, "alpha", "beta", "gamma")
     wait_healthy(c)
-    c.machine("gamma").kill(c.machine("gamma").pids("glusterfsd")[:1])
+    gamma = c.machine("gamma")
+    gamma.kill(pid for pid, (_, _, arguments) in gamma.processes().items() if "--brick-name" in arguments)
     assert BRICK in wait_problem(c, "gluster-brick-offline", node="gamma")["cause"]
     c["alpha"].sh("gluster --mode=script volume start pictures force")
     wait_healthy(c)

@@ -362,3 +362,44 @@ def test_a_disk_in_use_is_not_released_because_its_name_has_vanished(machines, t
             assert holder.wait(30) < 0
         finally:
             holder.kill()
+
+
+def not_ready(machine, **more):
+    """The problem that the readiness check reports, or "" if it passes."""
+    done = machine.call("ready", **more)
+    assert (done.returncode == 0) == (done.stdout == ""), done
+    return done.stdout
+
+
+def test_the_readiness_check_changes_nothing(machines):
+    alpha, beta = machines("alpha", "beta")
+    before = machines.disk.read_bytes()
+    assert not_ready(beta) == not_ready(beta, fstype="ext4") == ""
+    assert machines.disk.read_bytes() == before
+    assert not os.path.exists(beta.point) and not os.path.exists(beta.record)
+    alpha.start()
+    assert not_ready(beta) == ""
+
+
+def test_the_readiness_check_compares_the_disk_with_the_settings(machines, tmp_path):
+    alpha, = machines("alpha")
+    assert "filesystem-type-unusable::" in not_ready(alpha, fstype="xfs")
+    assert "is not encrypted with LUKS" in not_ready(alpha, key="/dev/null")
+    assert "filesystem-device-unusable::" in not_ready(alpha, lease=str(tmp_path / "absent"))
+    (tmp_path / "other").write_bytes(b"x" * 2 ** 21)
+    beta, = machines("beta", image=tmp_path / "other")
+    assert "kernel does not support nosuchfs" in not_ready(beta, fstype="nosuchfs") or os.path.exists("/proc/modules")
+    (tmp_path / "alpha").symlink_to("absent")
+    assert "dangling symbolic link" in not_ready(alpha)
+
+
+@pytest.mark.skipif(not shutil.which("lvm"), reason="lvm2 is not installed")
+def test_the_readiness_check_finds_an_inactive_logical_volume(machines):
+    alpha, = machines("alpha")
+    group, disk = "ready%d" % os.getpid(), alpha.device
+    only = ("--devices", disk, "--driverloaded", "n")
+    run("lvm", "vgcreate", *only, "--yes", "--force", "--autobackup", "n", group, disk)
+    run("lvm", "lvcreate", *only, "--autobackup", "n", "--activate", "n", "--zero", "n", "--size", "4M", "--name", "data", group)
+    assert not_ready(alpha, device="/dev/%s/data" % group) == not_ready(alpha, device="/dev/mapper/%s-data" % group) == ""
+    assert "LVM does not find such a volume" in not_ready(alpha, device="/dev/%s/other" % group)
+    assert "is an LVM physical volume" in not_ready(alpha)
