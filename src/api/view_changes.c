@@ -1,6 +1,7 @@
 #include "api/view_text.h"
 
 #include "api/print.h"
+#include "base/text.h"
 
 #include <string.h>
 
@@ -53,6 +54,33 @@ static int print_group_changes(const struct view_group *old, const struct view_g
         return 1;
 }
 
+static bool is_confirmed_in(const struct view *v, const struct problem *p)
+{
+        for (int i = 0; i < v->problem_count; i++)
+                if (v->problem[i].confirmed && problem_compare(&v->problem[i], p) == 0)
+                        return true;
+        return false;
+}
+
+/* Prints the confirmed problems of `v` that `other` lacks. */
+static int print_problem_changes(const struct view *v, const struct view *other, bool are_new, FILE *to)
+{
+        char place[PROBLEM_PLACE_SIZE], line[PROBLEM_CODE_SIZE + PROBLEM_PLACE_SIZE + PROBLEM_TEXT_SIZE + 16];
+        int n = 0;
+
+        for (int i = 0; i < v->problem_count; i++) {
+                const struct problem *p = &v->problem[i];
+                if (!p->confirmed || is_confirmed_in(other, p))
+                        continue;
+                text_format(line, sizeof(line), "problem %s, %s: %s", p->code, problem_place(p, place),
+                            are_new ? p->cause : "no longer listed");
+                text_print(to, line);
+                fputc('\n', to);
+                n++;
+        }
+        return n;
+}
+
 int view_print_changes(const struct view *old, const struct view *now, FILE *to)
 {
         int n = 0;
@@ -74,5 +102,6 @@ int view_print_changes(const struct view *old, const struct view *now, FILE *to)
         for (int i = 0; i < now->group_count; i++)
                 n += print_group_changes(view_find_group(old, now->group[i].name), &now->group[i], to) +
                      print_copy_changes(view_find_group(old, now->group[i].name), &now->group[i], to);
-        return n;
+        n += print_problem_changes(old, now, false, to);
+        return n + print_problem_changes(now, old, true, to);
 }

@@ -208,6 +208,28 @@ static void changes_are_told_one_a_line(void **state)
         free(text);
 }
 
+static void a_problem_is_a_change_when_it_is_confirmed_and_when_it_clears(void **state)
+{
+        char *text;
+        size_t n;
+        FILE *to = open_memstream(&text, &n);
+
+        situation_calm(&copy);
+        situation_calm(&view);
+        view.problem[0] = (struct problem){
+                .code = "node-offline", .object = "node beta", .node = "beta", .cause = "no heartbeats"};
+        view.problem_count = 1;
+        assert_int_equal(view_print_changes(&copy, &view, to), 0);
+        view.problem[0].confirmed = true;
+        assert_int_equal(view_print_changes(&copy, &view, to), 1);
+        assert_int_equal(view_print_changes(&view, &view, to), 0);
+        assert_int_equal(view_print_changes(&view, &copy, to), 1);
+        fclose(to);
+        assert_string_equal(text, "problem node-offline, node beta: no heartbeats\n"
+                                  "problem node-offline, node beta: no longer listed\n");
+        free(text);
+}
+
 static void ages_are_short(void **state)
 {
         const struct {
@@ -257,6 +279,7 @@ int main(void)
                 cmocka_unit_test(what_is_no_view_is_refused),
                 cmocka_unit_test(an_older_or_newer_havend_can_be_read),
                 cmocka_unit_test(changes_are_told_one_a_line),
+                cmocka_unit_test(a_problem_is_a_change_when_it_is_confirmed_and_when_it_clears),
                 cmocka_unit_test(ages_are_short),
                 cmocka_unit_test(an_event_is_one_line),
         };
