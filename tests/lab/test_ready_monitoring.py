@@ -109,11 +109,17 @@ def test_failed_watches_and_undelivered_alerts_are_problems(lab, cluster):
     plugin = Path(lab.directory) / "plugin"
     os.chmod(lab.directory, 0o755)
     write_program(plugin, "#!/bin/sh\nexit 0\n")
-    alert = "alert exec { name = pager  on = down  for = farm  command = /bin/false }\n"
+    address = servers[0].address["front"]
+    servers[0].serve("hook", sys.executable, "-c", HOOK.replace("204", "400"), address)
+    alerts = f"""
+alert exec {{ name = pager  on = down  for = farm  command = /bin/false }}
+alert exec {{ name = rare  on = down  for = farm  most = "1 in 1h"  command = /bin/true }}
+alert webhook {{ on = down  for = farm  url = http://{address}:8000/ }}
+"""
     c = cluster(extra="""
 watch farm { hosts = {%s}  service http { check tcp { port = %d  %s } } }
 watch disks { hosts = %s  service raid { check command { style = nagios  command = %s  interval = 2s  fall = 2  rise = 1 } } }
-""" % (", ".join(s.address["front"] for s in servers), WEB, CHECK, servers[0].address["front"], plugin) + alert)
+""" % (", ".join(s.address["front"] for s in servers), WEB, CHECK, address, plugin) + alerts)
     c.start()
     wait_healthy(c)
 
@@ -124,9 +130,15 @@ watch disks { hosts = %s  service raid { check command { style = nagios  command
     assert "refused" in wait_problem(c, "watch-down", object="watch farm:http")["cause"]
     assert "no controller" in wait_problem(c, "watch-unknown", object="watch disks:raid")["cause"]
     assert "exit status 1" in wait_problem(c, "alert-undelivered", object="alert pager")["cause"]
+    wait_problem(c, "alert-rate-limited", object="alert rare")
+    wait_problem(c, "alert-dropped", object="alert webhook")
 
-    reload_all(c, c.text.replace(alert, ""))
-    wait_cleared(c, "alert-undelivered")
+    journal = "alert journal { on = split }\n"  # the nodes have no journald
+    reload_all(c, c.text.replace(alerts, journal))
+    for code in ("alert-undelivered", "alert-rate-limited", "alert-dropped"):
+        wait_cleared(c, code)
+    assert "system log" in wait_problem(c, "alert-not-ready", object="alert journal")["cause"]
+    reload_all(c, c.text.replace(journal, ""))
     c.wait_status(lambda s: s["alerts"]["text"] == "", "the status no longer mentions the removed alert")
     for command in (["ack", "farm:http"], ["silence", "1h", "farm"], ["disable", "farm"]):
         c.haven(*command)
