@@ -120,6 +120,16 @@ resource stopped on that node in any of these cases:
 - The *monitor* action exits with status 5 (not installed).
 - The *monitor* action exits with a status from 2 to 6, and the *stop* action then exits with status 2, 5 or 6.
 
+# READINESS CHECKS
+
+On a node where the resource is stopped, haven probes it every 45s, except during maintenance. The probe is the *monitor* action with
+interval 0 and check level 0. If the agent exits with status 5 (not installed) or 6 (not configured), *haven health* lists the problem
+*agent-cannot-run*, and haven repeats the probe every 20s.
+
+An earlier resource might provide what the agent misses, such as a configuration file on a shared disk. If the resource is not the first in
+its group, or the group has the setting *after* or *with*, haven therefore lists the problem only if the agent reports a missing system
+command. haven does not call *validate-all*, because some agents modify files in that action.
+
 # ENVIRONMENT
 
 As under Pacemaker, agents are given the following:

@@ -84,6 +84,7 @@ struct bus_unit {
         sd_bus_slot *changes;
         sd_bus_slot *look;
         bool look_again; /* wanted while one was under way */
+        sd_bus_slot *load_query;
         sd_bus_slot *call;
         enum bus_order order; /* what `call` is about */
         char *id;             /* its first name, and its object: as systemd last said; NULL before that */
@@ -159,6 +160,7 @@ static void drop(struct bus *b, int error)
         for (struct bus_unit *u = b->units; u; u = u->next) {
                 u->changes = b->lib.sd_bus_slot_unref(u->changes);
                 u->look = b->lib.sd_bus_slot_unref(u->look);
+                u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
                 u->call = b->lib.sd_bus_slot_unref(u->call);
         }
         b->jobs = b->lib.sd_bus_slot_unref(b->jobs);
@@ -384,6 +386,7 @@ void bus_unit_free(struct bus_unit *u)
         if (u->b->lib.handle) {
                 u->b->lib.sd_bus_slot_unref(u->changes);
                 u->b->lib.sd_bus_slot_unref(u->look);
+                u->b->lib.sd_bus_slot_unref(u->load_query);
                 u->b->lib.sd_bus_slot_unref(u->call);
         }
         if (u->b->next == u)
@@ -512,6 +515,24 @@ static int on_looked(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         return 0;
 }
 
+static int on_load_state(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct bus_unit *u = user;
+        const sd_bus_error *error = u->b->lib.sd_bus_message_get_error(m);
+        const char *load = "bad-name"; /* systemd leaves an invalid name out of its reply */
+
+        (void)ret_error;
+        u->load_query = u->b->lib.sd_bus_slot_unref(u->load_query);
+        if (error)
+                u->events->on_load_state(u->user, NULL, error->message ? error->message : error->name);
+        else if (u->b->lib.sd_bus_message_read(m, "a(ssssssouso)", 1, NULL, NULL, &load, NULL, NULL, NULL,
+                                               NULL, NULL, NULL, NULL) < 0)
+                u->events->on_load_state(u->user, NULL, "cannot parse the reply");
+        else
+                u->events->on_load_state(u->user, load, NULL);
+        return 0;
+}
+
 static int on_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
         struct bus_unit *u = user;
@@ -558,6 +579,22 @@ int bus_look(struct bus_unit *u)
         return sent(b,
                     b->lib.sd_bus_call_method_async(b->bus, &u->look, MANAGER, MANAGER_PATH, MANAGER_METHODS,
                                                     "ListUnitsByNames", on_looked, u, "as", 1, u->name));
+}
+
+int bus_query_load(struct bus_unit *u)
+{
+        struct bus *b = u->b;
+
+        if (!b->bus) {
+                int r = connect_bus(b);
+                if (r < 0)
+                        return r;
+                tell_again(b); /* instead of the reconnection timer, which connecting has cleared */
+        }
+        u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
+        return sent(b, b->lib.sd_bus_call_method_async(b->bus, &u->load_query, MANAGER, MANAGER_PATH,
+                                                       MANAGER_METHODS, "ListUnitsByNames", on_load_state, u,
+                                                       "as", 1, u->name));
 }
 
 int bus_order(struct bus_unit *u, enum bus_order order)

@@ -76,6 +76,8 @@ struct group_run {
         struct loop_timer *pause;
         struct loop_timer *turn; /* it goes on in another turn of the loop */
 
+        struct prerequisites *prerequisites; /* of its notify program and command checks */
+
         bool stepping, step_again;
         group_report_fn *on_report;
         void *user;

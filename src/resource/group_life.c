@@ -2,6 +2,7 @@
 #include "resource/group_inside.h"
 
 #include "base/text.h"
+#include "resource/prerequisites.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -75,6 +76,7 @@ void group_run_free(struct group_run *g)
                         resource_free(g->leaving[i].resource);
         loop_timer_free(g->pause);
         loop_timer_free(g->turn);
+        prerequisites_free(g->prerequisites);
         free(g->restarts);
         free(g);
 }

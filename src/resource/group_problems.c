@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "problem/problem.h"
+#include "resource/prerequisites.h"
 
 static void resource_problems(struct resource *r, const struct problem_sink *to)
 {
@@ -17,8 +18,24 @@ static void resource_problems(struct resource *r, const struct problem_sink *to)
         r->kind->readiness(r, &about);
 }
 
+static void program_problems(struct group_run *g, const struct problem_sink *to)
+{
+        const struct config *config = g->world->setup.config;
+        int index = config_find_group(config, g->name);
+        char object[PROBLEM_OBJECT_SIZE];
+        struct problem_sink about = *to;
+
+        if (index < 0)
+                return;
+        text_format(object, sizeof(object), "group %s", g->name);
+        about.group = g->name;
+        about.object = object;
+        prerequisites_check_group(&g->prerequisites, g->world, &config->group[index], &about);
+}
+
 void group_run_problems(struct group_run *g, const struct problem_sink *to)
 {
+        program_problems(g, to);
         for (size_t i = 0; i < g->count; i++)
                 resource_problems(g->resource[i], to);
 }

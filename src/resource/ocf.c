@@ -15,6 +15,8 @@
 #include "resource/mounted.h"
 #include "resource/nfs.h"
 #include "resource/ocf_advice.h"
+#include "resource/ocf_probe.h"
+#include "resource/prerequisites.h"
 #include "resource/storage.h"
 
 #include <errno.h>
@@ -35,6 +37,8 @@ struct ocf {
         instant began;           /* of a start, but for the check of a file system */
         uint64_t written;        /* see filesystem_is_written() */
         char path[AGENT_PATH];
+        struct prerequisites *prerequisites;
+        struct ocf_probe probe;
 };
 
 static struct ocf *of(struct resource *r)
@@ -72,6 +76,7 @@ static void seek_no_more(struct ocf *o)
 /* Agents lie on a disk that may hang. */
 static void seek(struct ocf *o, find_done_fn *on_found)
 {
+        ocf_probe_cancel(&o->probe);
         seek_no_more(o);
         int error = find_program(o->p.r.world->setup.loop, o->path, on_found, o, &o->find);
         if (error) /* then it is seen when it is run */
@@ -80,6 +85,8 @@ static void seek(struct ocf *o, find_done_fn *on_found)
 
 static void done(struct resource *r)
 {
+        prerequisites_free(of(r)->prerequisites);
+        ocf_probe_done(&of(r)->probe);
         seek_no_more(of(r));
         program_done(r);
         ocf_advice_free(of(r)->advice);
@@ -266,6 +273,7 @@ static void on_looked(struct ocf *o, const struct action_result *result)
         enum program_answer answer = judge(&o->p, result);
         char text[PROGRAM_TEXT];
 
+        ocf_probe_record(&o->probe, result);
         if (answer == PROGRAM_RUNS_NOT) {
                 o->p.step = PROGRAM_IDLE;
                 resource_set_seen(&o->p.r, false);
@@ -412,6 +420,28 @@ static int renew(struct resource *r, const struct config_resource *config)
         return 0;
 }
 
+static void probed(struct program *p, const struct action_result *result)
+{
+        ocf_probe_record(&((struct ocf *)p)->probe, result);
+}
+
+static void agent_readiness(struct ocf *o, const struct problem_sink *to)
+{
+        static const struct problem_type resource_degraded = {
+                .code = "resource-degraded",
+                .severity = SEVERITY_WARNING,
+                .remedy = "repair what the agent reports before the resource fails",
+        };
+        const struct resource *r = &o->p.r;
+
+        if (o->degraded && r->state == RESOURCE_STARTED)
+                problem_raise(to, &resource_degraded, "the resource is running, but degraded: %s", r->text);
+        prerequisites_check(&o->prerequisites, r, &(struct prerequisite){PREREQUISITE_PROGRAM, o->path}, 1,
+                            to);
+        if (prerequisites_are_met(o->prerequisites))
+                ocf_probe_check(&o->probe, to);
+}
+
 static const struct program_how how = {
         .stop_tries = 3,
         .call = call,
@@ -423,6 +453,7 @@ static const struct program_how how = {
         .answered = answered,
         .begin_stop = begin_stop,
         .watched = tell_degraded,
+        .probed = probed,
         .stopped = stopped,
 };
 
@@ -431,6 +462,7 @@ static int init(struct resource *r)
         int error = program_init(&of(r)->p, &how);
         const char *program = ours[r->config.kind].program;
 
+        of(r)->probe = (struct ocf_probe){.program = &of(r)->p, .agent = of(r)->path};
         if (!program)
                 agent_path(r->config.agent, of(r)->path);
         else if (!program_find_helper(&r->world->setup, program, of(r)->path))
@@ -446,6 +478,8 @@ static void readiness(struct resource *r, const struct problem_sink *to)
 {
         if (of(r)->storage)
                 storage_readiness(of(r)->storage, to);
+        else
+                agent_readiness(of(r), to);
 }
 
 #define KIND(called)                                                                                         \

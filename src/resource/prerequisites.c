@@ -285,6 +285,34 @@ struct problem *prerequisites_check(struct prerequisites **check, const struct r
         return readiness_report(&p->readiness, to);
 }
 
+void prerequisites_check_group(struct prerequisites **check, struct resource_world *world,
+                               const struct config_group *group, const struct problem_sink *to)
+{
+        struct prerequisite list[CHECKS_MAX + 1];
+        size_t count = 0;
+
+        if (group->notify)
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, group->notify[0]};
+        for (size_t i = 0; i < group->check_count; i++)
+                if (group->check[i].kind == CHECK_COMMAND && !strchr(group->check[i].command.argv[0], '%'))
+                        list[count++] =
+                                (struct prerequisite){PREREQUISITE_PROGRAM, group->check[i].command.argv[0]};
+        if (count == 0) {
+                prerequisites_free(*check);
+                *check = NULL;
+                return;
+        }
+        /* The programs count as a resource that starts after all others. */
+        struct resource last = {.world = world,
+                                .config = {.kind = RESOURCE_KINDS, .environment = (char *[]){NULL}}};
+        text_copy(last.group, sizeof(last.group), group->name);
+        struct problem *p = prerequisites_check(check, &last, list, count, to);
+        if (p) {
+                p->severity = SEVERITY_WARNING;
+                p->disqualifies = false;
+        }
+}
+
 bool prerequisites_are_met(const struct prerequisites *check)
 {
         return check && check->readiness.has_result && check->readiness.failures == 0;

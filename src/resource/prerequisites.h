@@ -28,6 +28,10 @@ struct prerequisites;
 struct problem *prerequisites_check(struct prerequisites **check, const struct resource *r,
                                     const struct prerequisite *list, size_t count,
                                     const struct problem_sink *to);
+/* The same for the `notify` program and the command checks of a group. These do not keep the group from running, so the
+ * problem is a warning. */
+void prerequisites_check_group(struct prerequisites **check, struct resource_world *world,
+                               const struct config_group *group, const struct problem_sink *to);
 /* Whether the last probe found all prerequisites. False for NULL. */
 bool prerequisites_are_met(const struct prerequisites *check);
 /* Does not wait for a running probe. Accepts NULL. */

@@ -332,7 +332,9 @@ void prerequisites_probe_run(struct prerequisites_probe *probe)
 {
         struct account run_as = {0};
 
-        for (size_t i = 0; i < probe->count && !probe->unmet; i++)
-                if (!is_met(probe, &probe->list[i], &run_as))
+        for (size_t i = 0; i < probe->count; i++)
+                if (!is_met(probe, &probe->list[i], &run_as)) {
                         probe->unmet = &probe->list[i];
+                        return;
+                }
 }

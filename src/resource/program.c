@@ -303,6 +303,8 @@ static void on_stop_looked(struct program *p, const struct action_result *result
 {
         enum program_answer answer = p->how->judge(p, result);
 
+        if (p->how->probed)
+                p->how->probed(p, result);
         if (answer == PROGRAM_RUNS)
                 resource_set_seen(&p->r, true);
         p->unusable = answer == PROGRAM_BROKEN && p->how->is_hopeless(p, result->status);

@@ -50,7 +50,9 @@ struct program_how {
         void (*answered)(struct program *p, enum program_step step, const struct action_result *result);
         void (*begin_stop)(struct program *p); /* nothing else is under way */
         void (*watched)(struct program *p, const struct action_result *result); /* it runs; may be NULL */
-        void (*stopped)(struct program *p);                                     /* may be NULL */
+        /* Receives the result of a probe that precedes a stop; may be NULL. */
+        void (*probed)(struct program *p, const struct action_result *result);
+        void (*stopped)(struct program *p); /* may be NULL */
 };
 
 /* The first member of the kind's own struct. */

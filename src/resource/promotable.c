@@ -6,11 +6,13 @@
  * score whether a copy may be promoted: a node without one is not fit for the group. */
 #include "agent/agent.h"
 #include "base/text.h"
+#include "problem/problem.h"
 #include "resource/action.h"
 #include "resource/cgroup.h"
 #include "resource/last_stop.h"
 #include "resource/notify.h"
 #include "resource/ocf_advice.h"
+#include "resource/prerequisites.h"
 #include "resource/tools.h"
 
 #include <errno.h>
@@ -41,6 +43,7 @@ static const char *const action_of[] = {
 struct promotable {
         struct resource r;
         struct ocf_advice *advice;
+        struct prerequisites *prerequisites;
         struct loop_timer *tick;
         struct action *action;
         enum verb verb; /* of the action */
@@ -110,6 +113,20 @@ static const char *hindrance(const struct promotable *p)
                 best = score > best ? score : best;
         }
         return best > own ? "another node has a higher promotion score" : NULL;
+}
+
+/* Some agents give a score to only one of several replicas, so a replica without a score is not a fault by itself. */
+static bool has_promotable_replica(const struct promotable *p)
+{
+        const struct engine_setup *s = &p->r.world->setup;
+        bool found = score_on(p, self_name(p)) >= 0;
+
+        for (int node = 0; !found && node < (int)s->config->node_count; node++) {
+                const char *name = s->config->node[node].name;
+                found = node != s->self && name[0] && !s->is_silent(s->user, node) &&
+                        tools_role(p->r.world, p->r.config.name, name) == 'u' && score_on(p, name) >= 0;
+        }
+        return found;
 }
 
 /* --- running it --- */
@@ -618,6 +635,7 @@ static void done(struct resource *r)
         action_free(p->action);
         loop_timer_free(p->tick);
         ocf_advice_free(p->advice);
+        prerequisites_free(p->prerequisites);
 }
 
 static int init(struct resource *r)
@@ -638,6 +656,30 @@ static const char *shown(const struct resource *r)
         return rests && ((const struct promotable *)r)->role == ROLE_FOLLOWS ? "follows" : NULL;
 }
 
+static void readiness(struct resource *r, const struct problem_sink *to)
+{
+        static const struct problem_type instance_not_promotable = {
+                .code = "instance-not-promotable",
+                .severity = SEVERITY_REDUNDANCY_LOST,
+                .delay_s = 30,
+                .remedy =
+                        "repair the instance on that node; 'haven events' there shows what the agent reports",
+        };
+        struct promotable *p = of(r);
+        bool starting = p->operation.verb && p->doing == VERB_START && p->failures == 0;
+
+        if (prerequisites_check(&p->prerequisites, r, &(struct prerequisite){PREREQUISITE_PROGRAM, p->path},
+                                1, to) ||
+            goal(p) != ROLE_FOLLOWS || r->state == RESOURCE_STOPPING || is_left_alone(p))
+                return;
+        if (p->role != ROLE_FOLLOWS)
+                problem_raise(to, &instance_not_promotable, "the instance is not running as a replica%s%s",
+                              p->why[0] ? ": " : "", p->why)
+                        ->confirmed &= !starting;
+        else if (!has_promotable_replica(p))
+                problem_raise(to, &instance_not_promotable, "%s", hindrance(p));
+}
+
 const struct kind kind_promotable = {
         .name = "ocf",
         .size = sizeof(struct promotable),
@@ -650,4 +692,5 @@ const struct kind kind_promotable = {
         .ready = ready,
         .withdraw = withdraw,
         .shown = shown,
+        .readiness = readiness,
 };

@@ -8,6 +8,7 @@
  * is that when it stays up for a while. */
 #include "base/duration.h"
 #include "base/text.h"
+#include "problem/readiness.h"
 #include "resource/bus.h"
 #include "resource/kind.h"
 
@@ -19,12 +20,14 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#define KILL_GRACE  span_s(5)
-#define ASK_ANEW    span_ms(250) /* of a systemd that is away for a moment: it takes a third of a second */
-#define LOOK_ANEW   span_s(1)
-#define STEADY_MOST span_s(10)
-#define ORDERS_COME span_ms(500) /* after systemd has told a unit and havend to end at the same moment */
-#define JOB_PATH    96
+#define KILL_GRACE    span_s(5)
+#define ASK_ANEW      span_ms(250) /* of a systemd that is away for a moment: it takes a third of a second */
+#define LOOK_ANEW     span_s(1)
+#define STEADY_MOST   span_s(10)
+#define ORDERS_COME   span_ms(500) /* after systemd has told a unit and havend to end at the same moment */
+#define JOB_PATH      96
+#define QUERY_EVERY   span_s(20)
+#define QUERY_TIMEOUT span_s(15)
 
 struct service {
         struct resource r;
@@ -40,6 +43,24 @@ struct service {
         bool stopped;             /* somebody has stopped it, and nothing is under way that starts it */
         int keeps;    /* lock on the file that tells systemd to leave it running; -1: it need not */
         bool meddled; /* a job of somebody else has ended since it was up */
+        struct readiness readiness;
+};
+
+static const struct problem_type systemd_unreachable = {
+        .code = "systemd-unreachable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .disqualifies = true,
+        .remedy =
+                "check that systemd and D-Bus are running on that node, for example with 'systemctl status dbus'",
+};
+
+static const struct problem_type unit_not_loadable = {
+        .code = "unit-not-loadable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy =
+                "install, unmask or correct the unit on that node, then run 'systemctl daemon-reload' there",
 };
 
 static struct service *of(struct resource *r)
@@ -362,7 +383,40 @@ static void on_job(void *user, const char *job, bool own, const char *result)
                 s->meddled = true;
 }
 
+/* ---- readiness ---- */
+
+static void on_load_state(void *user, const char *load_state, const char *error)
+{
+        struct service *s = user;
+
+        if (error)
+                readiness_failed(&s->readiness, instant_now(), &systemd_unreachable,
+                                 "cannot query systemd: %s", error);
+        else if (strcmp(load_state, "loaded") == 0)
+                readiness_passed(&s->readiness, instant_now());
+        else
+                readiness_failed(&s->readiness, instant_now(), &unit_not_loadable,
+                                 "systemd cannot load %s: its load state is '%s'", s->r.config.unit,
+                                 load_state);
+}
+
+static void readiness(struct resource *r, const struct problem_sink *to)
+{
+        struct readiness *check = &of(r)->readiness;
+        struct problem_sink about = *to;
+
+        if (check->running && instant_reached(to->now, instant_add(check->started, QUERY_TIMEOUT)))
+                readiness_failed(check, to->now, &systemd_unreachable,
+                                 "systemd has not answered within 15 s");
+        if (readiness_due(check, to) && bus_query_load(of(r)->unit) < 0)
+                readiness_failed(check, to->now, &systemd_unreachable, "%s", bus_trouble(r->world->bus));
+        if (check->failures > 0 && check->type == &systemd_unreachable)
+                about.object = "program systemd"; /* one problem for all services of the group */
+        readiness_report(check, &about);
+}
+
 static const struct bus_unit_events events = {
+        .on_load_state = on_load_state,
         .on_state = on_state,
         .on_taken = on_taken,
         .on_changed = on_changed,
@@ -446,6 +500,7 @@ static int init(struct resource *r)
         struct service *s = of(r);
 
         s->keeps = -1;
+        s->readiness = (struct readiness){.what = "the systemd unit", .interval = QUERY_EVERY};
         if (!world->bus)
                 world->bus = bus_new(world->setup.loop);
         if (world->bus)
@@ -471,4 +526,5 @@ const struct kind kind_service = {
         .stop = stop,
         .look = look,
         .expired = expired,
+        .readiness = readiness,
 };

@@ -2,6 +2,8 @@
 from lab.hang import Hang
 from lab.haven import CALM
 from lab.health import wait_healthy, wait_problem
+from lab.server import SLEEP
+from lab.switch import Switch
 
 DAEMON = "#!/bin/sh\nexec sleep infinity\n"
 INIT_SCRIPT = """#!/bin/sh
@@ -17,6 +19,22 @@ case $3 in
 start) mount -t tmpfs -o mode=755 tmpfs $2 && cp /mnt/bin/daemon $2/ ;;
 stop) umount $2 || true ;;
 status) if mountpoint -q $2; then echo running; else echo stopped; fi ;;
+esac
+"""
+# /run/NAME.answer replaces the result of the monitor action with an exit status and a reason
+AGENT = """#!/bin/sh
+[ $1 = meta-data ] && exec echo '<resource-agent name="lab"><parameters/><actions/></resource-agent>'
+echo $OCF_RESOURCE_INSTANCE $1 $OCF_RESKEY_CRM_meta_interval >>/run/calls
+it=/run/$OCF_RESOURCE_INSTANCE
+case $1 in
+start) [ -e $it.refuses ] && exit 1
+       echo 0 >$it.runs
+       [ -z "$OCF_RESKEY_CRM_meta_promotable" ] || crm_master -l reboot -v 5 ;;
+promote) echo 8 >$it.runs ;;
+demote) echo 0 >$it.runs ;;
+stop) rm -f $it.runs ;;
+monitor) [ -e $it.answer ] && read -r status reason <$it.answer && echo "ocf-exit-reason:$reason" >&2 && exit $status
+         exit $(cat $it.runs || echo 7) ;;
 esac
 """
 
@@ -42,6 +60,14 @@ def private_files(machine):
     install(machine, "/mnt/bin/daemon", DAEMON)
 
 
+def install_agents(c, names):
+    for node in c.nodes.values():
+        node.wrap = ["env", "OCF_ROOT=/mnt"]
+        private_files(node.machine)
+        for name in names:
+            install(node.machine, "/mnt/resource.d/lab/" + name, AGENT)
+
+
 def test_a_standby_that_cannot_run_a_program_is_reported(cluster):
     # resource: its settings, the fault, the problem's code, and a part of its cause
     rows = {
@@ -56,20 +82,24 @@ def test_a_standby_that_cannot_run_a_program_is_reported(cluster):
         "script init": ("", "sed -i 1s,/bin/sh,/bin/absent, init", "program-unusable", "interpreter /bin/absent"),
     }
     c = cluster(timing=CALM, service=None, groups=[
-        group("web", *('%s { command = "/mnt/bin/%s"  %s }' % (title, title.split()[1], row[0]) for title, row in rows.items()))])
+        group("web", "notify = /mnt/bin/notify",
+              *('%s { command = "/mnt/bin/%s"  %s }' % (title, title.split()[1], row[0]) for title, row in rows.items()))])
     for machine in c.machines():
         private_files(machine)
         machine.run("mkdir", "/mnt/bin/work")
+        install(machine, "/mnt/bin/notify", "#!/bin/sh\n")
         for kind, name in map(str.split, rows):
             install(machine, "/mnt/bin/" + name, DAEMON if kind == "process" else INIT_SCRIPT)
     c.start()
     wait_healthy(c)
     standby = "beta" if c.owner() == "alpha" else "alpha"
 
-    sh(c, standby, "cp -a /mnt/bin /mnt/saved; cp /etc/passwd /mnt/saved/; cd /mnt/bin\n" + "\n".join(row[1] for row in rows.values()))
+    sh(c, standby, "cp -a /mnt/bin /mnt/saved; cp /etc/passwd /mnt/saved/; cd /mnt/bin; rm notify\n"
+       + "\n".join(row[1] for row in rows.values()))
     for title, (_, _, code, cause) in rows.items():
         problem = wait_problem(c, code, object=title, node=standby, group="web")
         assert cause in problem["cause"] and problem["severity"] == "redundancy-lost", problem
+    assert "/mnt/bin/notify" in wait_problem(c, "program-unusable", object="group web", node=standby, severity="warning")["cause"]
     sh(c, standby, "cp -a /mnt/saved/. /mnt/bin/; cat /mnt/saved/passwd >/etc/passwd")
     wait_healthy(c)
 
@@ -96,3 +126,70 @@ def test_files_that_an_earlier_resource_mounts_are_not_missed_and_a_hung_disk_is
     assert [p["object"] for p in c["beta"].status()["problems"]] == ["process slow"]
     hang.mend()
     wait_healthy(c)
+
+
+def test_a_standby_that_cannot_start_a_unit_is_reported(servers):
+    units = {"gone": "not-found", "masked": "masked", "broken": "bad-setting"}
+    c = servers(timing=CALM, units=dict.fromkeys(units, SLEEP), groups=[group("web", *("service %s { }" % unit for unit in units))])
+    c.start()
+    c.wait_group("web", "alpha")
+    wait_healthy(c)
+
+    c["beta"].sh("""cd /usr/lib/systemd/system
+                    rm gone.service; systemctl mask masked; sed -i /ExecStart/d broken.service; systemctl daemon-reload""")
+    for unit, state in units.items():
+        assert state in wait_problem(c, "unit-not-loadable", object="service " + unit, node="beta")["cause"]
+
+    c["beta"].sh("kill -STOP $(systemctl show -P MainPID dbus | tee /run/dbus.pid)")
+    wait_problem(c, "systemd-unreachable", object="program systemd", node="beta")
+    for unit in units:
+        c.server["beta"].add_unit(unit + ".service", SLEEP)
+    c["beta"].sh("kill -CONT $(cat /run/dbus.pid); systemctl unmask masked; systemctl daemon-reload")
+    wait_healthy(c)
+
+
+def test_agents_that_cannot_work_are_reported(cluster):
+    def ocf(name):
+        return "ocf %s { agent = lab:%s  monitor-interval = 1s }" % (name, name)
+
+    names = ["first", "shared", "command", "gone"]
+    c = cluster(timing=CALM, service=None, groups=[group("web", *map(ocf, names))])
+    install_agents(c, names)
+    c.start()
+    c.wait_group("web", "alpha")
+    wait_healthy(c)
+
+    sh(c, "alpha", "echo '190 one path of two' >/run/first.answer")
+    sh(c, "beta", """echo '6 no license key' >/run/first.answer
+                     echo '5 /srv/shared/app.conf not found' >/run/shared.answer
+                     echo "5 Setup problem: couldn't find command: tool" >/run/command.answer
+                     mv /mnt/resource.d/lab/gone /mnt/; : >/run/calls""")
+    assert "one path of two" in wait_problem(c, "resource-degraded", object="ocf first", node="alpha")["cause"]
+    wait_problem(c, "program-unusable", object="ocf gone", node="beta")
+    assert "no license key" in wait_problem(c, "agent-cannot-run", object="ocf first", node="beta")["cause"]
+    assert "command: tool" in wait_problem(c, "agent-cannot-run", object="ocf command", node="beta")["cause"]
+    # an earlier resource may provide the file that "shared" misses
+    assert set(c.machine("beta").run("cat", "/run/calls").stdout.splitlines()) == {name + " monitor 0" for name in names[:3]}
+    status = c["beta"].status()
+    assert not [p for p in status["problems"] + status["unconfirmed"] if p["object"] == "ocf shared"]
+
+    sh(c, "alpha", "rm /run/first.answer")
+    sh(c, "beta", "rm /run/first.answer /run/command.answer; mv /mnt/gone /mnt/resource.d/lab/")
+    wait_healthy(c)
+
+
+def test_a_replica_that_does_not_start_is_reported(cluster, lab):
+    power = Switch(lab)
+    try:
+        c = power.cluster = cluster(timing=CALM, arbiter="none", service=None, extra=power.text(), groups=[
+            group("db", "ocf db { agent = lab:db  promotable = yes  monitor-interval = 1s }")])
+        install_agents(c, ["db"])
+        c.start()
+        c.wait_group("db", "alpha")
+        wait_healthy(c)
+        sh(c, "beta", "touch /run/db.refuses; rm /run/db.runs")
+        assert "not running as a replica" in wait_problem(c, "instance-not-promotable", object="ocf db", node="beta")["cause"]
+        sh(c, "beta", "rm /run/db.refuses")
+        wait_healthy(c)
+    finally:
+        power.end()

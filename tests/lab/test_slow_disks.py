@@ -20,8 +20,9 @@ def program(path, text):
 
 
 def waiting(node, hang):
-    """How many processes and threads of that node wait for the disk."""
-    return sum(hang.waiting(pid) for pid in node.machine.processes())
+    """How many programs of that node wait for the disk. The readiness checks in haven-core do not count."""
+    core = node.pid("core")
+    return sum(hang.waiting(pid) for pid in node.machine.processes() if pid != core)
 
 
 def test_a_takeover_waits_for_no_program_on_a_disk_that_hangs(cluster, lab):

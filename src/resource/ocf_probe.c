@@ -1,0 +1,132 @@
+#include "resource/ocf_probe.h"
+
+#include "agent/agent.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define INTERVAL        span_s(45)
+#define RETRY           span_s(20)
+#define TIMEOUT_MIN     span_s(20)
+#define MISSING_COMMAND "couldn't find command: " /* from check_binary in the agents' shell library */
+
+static const struct problem_type agent_cannot_run = {
+        .code = "agent-cannot-run",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy =
+                "install or configure on that node what the agent asks for, or correct the agent's parameters",
+};
+
+static const struct problem_type agent_probe_failed = {
+        .code = "agent-probe-failed",
+        .severity = SEVERITY_WARNING,
+        .remedy = "find out on that node why the agent's monitor action hangs or cannot be started",
+};
+
+/* Whether anything starts before the resource, and might provide what the agent misses. */
+static bool has_predecessor(const struct resource *r)
+{
+        const struct config *config = r->world->setup.config;
+        int index = config_find_group(config, r->group);
+
+        if (index < 0)
+                return true;
+        const struct config_group *g = &config->group[index];
+        return (g->after && g->after[0]) || (g->with && g->with[0]) || g->resource_count == 0 ||
+               !resource_is(r, &g->resource[0]);
+}
+
+/* A command outside the system's directories may be on shared storage. */
+static bool misses_system_command(const char *output)
+{
+        const char *name = strstr(output, MISSING_COMMAND);
+
+        if (!name)
+                return false;
+        name += strlen(MISSING_COMMAND);
+        return name[0] != '/' || strncmp(name, "/usr/", 5) == 0 || strncmp(name, "/bin/", 5) == 0 ||
+               strncmp(name, "/sbin/", 6) == 0;
+}
+
+void ocf_probe_record(struct ocf_probe *probe, const struct action_result *result)
+{
+        int code = program_exit(result);
+        bool refuses = code == AGENT_NOT_INSTALLED || code == AGENT_NOT_CONFIGURED;
+        char text[AGENT_TEXT];
+
+        if (result->cut_short)
+                return;
+        if (result->timed_out)
+                readiness_failed(&probe->readiness, instant_now(), &agent_probe_failed,
+                                 "the probe of agent %s timed out", probe->program->r.config.agent);
+        else if (refuses && (!has_predecessor(&probe->program->r) || misses_system_command(result->output)))
+                readiness_failed(&probe->readiness, instant_now(), &agent_cannot_run,
+                                 "agent %s cannot work on this node: %s", probe->program->r.config.agent,
+                                 agent_explain(result->status, result->output, result->text, text));
+        else
+                readiness_passed(&probe->readiness, instant_now());
+}
+
+static void on_probed(void *user, const struct action_result *result)
+{
+        struct ocf_probe *probe = user;
+
+        probe->action = NULL;
+        ocf_probe_record(probe, result);
+}
+
+/* The probe runs outside the resource's cgroup, where a stop would take it for a remaining process. */
+static int start_probe(struct ocf_probe *probe)
+{
+        const struct program *p = probe->program;
+        const struct engine_setup *setup = &p->r.world->setup;
+        struct config_resource config = p->r.config;
+        const struct agent_call call = {.resource = &config,
+                                        .action = "monitor",
+                                        .timeout = span_max(p->how->limit(p, PROGRAM_LOOK), TIMEOUT_MIN),
+                                        .node = setup->config->node[setup->self].name};
+
+        config.check_level = 0; /* higher levels may write */
+        agent_make_notes();
+        struct action_want want = {.argv = (char *[]){(char *)probe->agent, "monitor", NULL},
+                                   .env = agent_environment(&call),
+                                   .cgroup = "",
+                                   .timeout = call.timeout};
+        int error = want.env ? action_run(setup->loop, &want, on_probed, probe, &probe->action) : -ENOMEM;
+        strings_free((char **)want.env);
+        return error;
+}
+
+void ocf_probe_check(struct ocf_probe *probe, const struct problem_sink *to)
+{
+        const struct resource *r = &probe->program->r;
+        struct readiness *check = &probe->readiness;
+
+        check->what = "the agent";
+        check->interval = INTERVAL;
+        check->retry = RETRY;
+        if (r->state == RESOURCE_STARTED)
+                readiness_passed(check, to->now);
+        if (r->world->maintenance || (r->state != RESOURCE_STOPPED && !r->unclear))
+                return;
+        int error = !probe->action && readiness_due(check, to) ? start_probe(probe) : 0;
+        if (error)
+                readiness_failed(check, to->now, &agent_probe_failed, "cannot run the probe of agent %s: %s",
+                                 r->config.agent, strerror(-error));
+        readiness_report(check, to);
+}
+
+void ocf_probe_cancel(struct ocf_probe *probe)
+{
+        if (!probe->action)
+                return;
+        action_end(probe->action);
+        readiness_reset(&probe->readiness);
+}
+
+void ocf_probe_done(struct ocf_probe *probe)
+{
+        ocf_probe_cancel(probe);
+        action_free(probe->action);
+}

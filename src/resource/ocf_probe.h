@@ -1,0 +1,25 @@
+/* ocf_probe.h - the readiness check that asks an OCF agent whether it can work on a node where its resource is stopped.
+ *
+ * The check uses the probe (a monitor action with interval 0), which an agent must answer on any node. It does not use
+ * validate-all: some agents change configuration files in that action, and many expect shared storage to be mounted. */
+#pragma once
+
+#include "problem/readiness.h"
+#include "resource/program.h"
+
+/* Set `program` and `agent`, and leave the other members zero. */
+struct ocf_probe {
+        const struct program *program;
+        const char *agent; /* path */
+
+        struct readiness readiness;
+        struct action *action;
+};
+
+/* Starts a probe if one is due, and raises the problem that the last one has found. */
+void ocf_probe_check(struct ocf_probe *probe, const struct problem_sink *to);
+/* Takes the result of a probe that was run for another reason, which postpones the next one. */
+void ocf_probe_record(struct ocf_probe *probe, const struct action_result *result);
+/* Terminates a running probe, because another action is about to begin. */
+void ocf_probe_cancel(struct ocf_probe *probe);
+void ocf_probe_done(struct ocf_probe *probe);
