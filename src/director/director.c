@@ -311,6 +311,8 @@ int director_new(const struct director_setup *setup, struct plan *plan, struct d
                 return -ENOMEM;
         }
         d->setup = *setup;
+        d->readiness =
+                (struct readiness){.what = "the load balancer", .interval = READY_AGAIN, .retry = LOOK_AGAIN};
         text_copy(d->name, sizeof(d->name), setup->name);
         text_copy(d->checker_path, sizeof(d->checker_path), setup->checker);
         d->setup.checker = d->checker_path;
@@ -350,6 +352,7 @@ void director_free(struct director *d)
         if (!d)
                 return;
         checker_free(d->checker);
+        nft_job_free(d->nft_probe);
         director_end_manners(d);
         for (size_t i = 0; i < COUNT(backends); i++)
                 backends[i]->free(d);

@@ -17,6 +17,7 @@
 #include <uv.h>
 
 struct director;
+struct problem_sink;
 
 enum director_event {
         /* answers to director_start(), director_stop(), director_look() */
@@ -84,6 +85,9 @@ void director_look(struct director *d);
 
 /* Drains the server, or no longer; kept across restarts of the daemon. How many places it has in the plan. */
 size_t director_drain(struct director *d, const struct ip *ip, uint16_t port, bool drain);
+
+/* Raises the director's problems on this node, and starts its readiness check when that is due. */
+void director_problems(struct director *d, const struct problem_sink *to);
 
 /* For people. */
 const char *director_name(const struct director *d);

@@ -4,6 +4,7 @@
  * director_checks.c   the checks of its plan
  * director_manners.c  what only ldirectord's files ask for: fallback commands, files that close a server
  * forwarding.c        whether this machine lets packets through to the servers
+ * problems.c          its entries in the cluster's list of problems
  * backend.h           who has the table: ipvs/backend.c, nft/backend.c
  */
 #pragma once
@@ -14,6 +15,7 @@
 #include "director/ldirectord/ldirectord.h"
 #include "director/nft/job.h"
 #include "director/own.h"
+#include "problem/readiness.h"
 
 /* What is being done, in turns. */
 enum task {
@@ -33,7 +35,8 @@ struct number {
 /* How often the table is looked at again: somebody else may have changed it. */
 #define LOOK_AGAIN span_s(10)
 
-#define NFT_DIGEST 17
+#define NFT_DIGEST         17
+#define DIRECTOR_SHUT_TEXT (96 + IP_TEXT)
 
 struct director_ipvs {
         struct ipvs kernel;
@@ -91,13 +94,15 @@ struct director {
         struct table wanted; /* what the task leads to */
         struct table actual; /* the kernel's, as far as we know; ours only, while active */
         char trouble[CHANGE_TEXT + IPVS_WHY + 96];
-        char shut[96 + IP_TEXT]; /* the table stands, and the kernel forwards nothing; "" */
+        char shut[DIRECTOR_SHUT_TEXT]; /* the table stands, and the kernel forwards nothing; "" */
         instant look_again;
         instant counted; /* when the counters that are known were read */
 
         const struct backend *backend;
         struct director_ipvs ipvs;
         struct director_nft nft;
+        struct readiness readiness; /* of a standby */
+        struct nft_job *nft_probe;
 
         instant save_due;  /* verdicts have changed, and are written down then; INSTANT_NEVER: none have */
         bool more;         /* services have changed that have not been followed yet */
@@ -131,6 +136,8 @@ int director_want(struct director *d);
 bool director_tends(const struct director *d);
 /* The table is as it shall be: says when it is of no use, once. */
 void director_look_at_forwarding(struct director *d);
+/* Whether a disabled forwarding sysctl would keep packets from a server of the table. If so, `text` names both. */
+bool director_forwarding_is_off(const struct table *table, char text[static DIRECTOR_SHUT_TEXT]);
 /* What has been changed, for the log and whoever listens. */
 void director_tell(const struct director *d, const struct changes *c);
 

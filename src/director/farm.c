@@ -462,6 +462,19 @@ enum server_state farm_server(const struct farm *f, size_t service, size_t serve
         return s->drained && s->state != SERVER_OFF ? SERVER_DRAINED : state_of(s);
 }
 
+size_t farm_failed_check(const struct farm *f, size_t service, size_t server)
+{
+        const struct plan_server *planned = &f->plan->service[service].server[server];
+        const struct server *s = &f->service[service].server[server];
+
+        if (s->state != SERVER_DOWN || s->drained || s->closed)
+                return SIZE_MAX;
+        for (size_t k = 0; k < planned->check_count; k++)
+                if (f->verdict[planned->check[k]] == VERDICT_DOWN)
+                        return planned->check[k];
+        return SIZE_MAX;
+}
+
 const char *server_state_name(enum server_state state)
 {
         static const char *const names[] = {

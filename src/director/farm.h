@@ -56,4 +56,6 @@ bool farm_service_up(const struct farm *f, size_t service);
 /* How many of its servers are in use. */
 size_t farm_working(const struct farm *f, size_t service);
 enum server_state farm_server(const struct farm *f, size_t service, size_t server);
+/* The index of a check that has taken the server out of use. SIZE_MAX if there is none, or if the server is drained or closed. */
+size_t farm_failed_check(const struct farm *f, size_t service, size_t server);
 const char *server_state_name(enum server_state state); /* "unknown", "up", "slow-start", ... */

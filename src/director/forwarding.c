@@ -1,8 +1,9 @@
 /* Whether this machine lets through what its table sends elsewhere. The kernel takes the table either way, and says nothing. */
 #include "director/director_inside.h"
 
+#include "base/text.h"
+
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -32,26 +33,36 @@ static const struct real_server *find_behind(const struct table *t, sa_family_t 
         return NULL;
 }
 
-void director_look_at_forwarding(struct director *d)
+bool director_forwarding_is_off(const struct table *table, char text[static DIRECTOR_SHUT_TEXT])
 {
         static const struct {
                 sa_family_t family;
                 const char *name, *path;
         } setting[] = {{AF_INET, "net.ipv4.ip_forward", "/proc/sys/net/ipv4/ip_forward"},
                        {AF_INET6, "net.ipv6.conf.all.forwarding", "/proc/sys/net/ipv6/conf/all/forwarding"}};
-        char text[sizeof(d->shut)] = "", ip[IP_TEXT];
+        char ip[IP_TEXT];
         struct own own = {0};
 
-        for (size_t i = 0; d->active && !text[0] && i < sizeof(setting) / sizeof(setting[0]); i++) {
+        text[0] = '\0';
+        for (size_t i = 0; !text[0] && i < sizeof(setting) / sizeof(setting[0]); i++) {
                 if (!is_off(setting[i].path) || (own.count == 0 && own_read(&own) < 0))
                         continue;
-                const struct real_server *r = find_behind(&d->actual, setting[i].family, &own);
+                const struct real_server *r = find_behind(table, setting[i].family, &own);
                 if (r)
-                        snprintf(text, sizeof(text),
-                                 "sysctl %s is 0, so clients cannot reach %s; set it to 1", setting[i].name,
-                                 ip_format(&r->ip, ip));
+                        text_format(text, DIRECTOR_SHUT_TEXT,
+                                    "sysctl %s is 0, so clients cannot reach %s; set it to 1",
+                                    setting[i].name, ip_format(&r->ip, ip));
         }
         own_free(&own);
+        return text[0];
+}
+
+void director_look_at_forwarding(struct director *d)
+{
+        char text[sizeof(d->shut)] = "";
+
+        if (d->active)
+                director_forwarding_is_off(&d->actual, text);
         if (strcmp(text, d->shut) == 0)
                 return;
         memcpy(d->shut, text, sizeof(text));

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "problem/problem.h"
 #include "resource/director_kept.h"
 #include "resource/director_look.h"
 #include "resource/kind.h"
@@ -23,10 +24,19 @@ struct director_resource {
         struct resource r;
         struct director *director;
         char why[PLAN_WHY]; /* what is wrong with the only plan it was given; "": it has had a good one */
-        struct plan files;  /* they alone, as they were last read, good or wrong */
-        bool unread;        /* the configuration has come without them */
-        struct director_look *look; /* NULL: there have never been any */
+        char file_error[PROBLEM_TEXT_SIZE]; /* found when the files were last read */
+        struct plan files;                  /* they alone, as they were last read, good or wrong */
+        bool unread;                        /* the configuration has come without them */
+        struct director_look *look;         /* NULL: there have never been any */
         struct loop_timer *watch;
+};
+
+static const struct problem_type ldirectord_file_invalid = {
+        .code = "ldirectord-file-invalid",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 10,
+        .disqualifies = true,
+        .remedy = "restore or correct the file on that node; 'haven check' lists all of its errors",
 };
 
 static struct director_resource *of(struct resource *r)
@@ -96,6 +106,8 @@ static int take_plan(struct resource *r, struct plan *plan, int error, const cha
         if (remember_files(d, plan) < 0)
                 error = error ? error : -ENOMEM;
         d->unread = error == PLAN_UNREAD;
+        if (!d->unread)
+                text_copy(d->file_error, sizeof(d->file_error), error && d->files.file_count ? why : "");
         if (!error) {
                 d->why[0] = '\0';
                 director_keep(r, plan);
@@ -197,6 +209,8 @@ static void on_looked(void *user, struct looked *l)
                                 "%s has changed; the change takes effect at the next reload ('haven reload')",
                                 file->path);
         }
+        if (changed && l->read)
+                text_copy(d->file_error, sizeof(d->file_error), l->error ? l->why : "");
         if (!counts || !l->read)
                 return;
         int error = plan_join(config, &l->plan, l->error, l->why);
@@ -370,6 +384,25 @@ static int renew(struct resource *r, const struct config_resource *config)
         return error;
 }
 
+static void readiness(struct resource *r, const struct problem_sink *to)
+{
+        struct director_resource *d = of(r);
+
+        if (d->why[0]) {
+                problem_raise(to, &ldirectord_file_invalid, "the director cannot start: %s", d->why);
+                return;
+        }
+        if (d->file_error[0]) {
+                struct problem *p = problem_raise(
+                        to, &ldirectord_file_invalid,
+                        "the previous configuration stays in effect only until the node reboots: %s",
+                        d->file_error);
+                p->severity = SEVERITY_WARNING;
+                p->disqualifies = false;
+        }
+        director_problems(d->director, to);
+}
+
 bool director_resource_is(const struct config_director *a, const struct config_director *b)
 {
         return !a == !b &&
@@ -393,4 +426,5 @@ const struct kind kind_director = {
         .renew = renew,
         .ready = ready,
         .withdraw = withdraw,
+        .readiness = readiness,
 };

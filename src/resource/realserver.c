@@ -1,9 +1,11 @@
 /* realserver.c - the kind `realserver`: a virtual address that this node serves behind a director, on its
  * loopback interface (src/director/loopback.h). It is no floating address: several nodes have it at once. */
 #include "director/loopback.h"
+#include "problem/problem.h"
 #include "resource/kind.h"
 
 #include <errno.h>
+#include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -14,6 +16,14 @@ struct realserver {
         struct resource r;
         char keep[256];
         char user[192]; /* GROUP/ADDRESS, and the interface's name */
+};
+
+static const struct problem_type realserver_interface_missing = {
+        .code = "realserver-interface-missing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .disqualifies = true,
+        .remedy = "create the interface on that node, or correct the setting 'device'",
 };
 
 static struct loopback of(struct resource *r)
@@ -94,6 +104,15 @@ static bool expired(struct resource *r)
         return true;
 }
 
+/* Only IPv4 needs the interface, for its ARP settings. While the resource is started, expired() checks them. */
+static void readiness(struct resource *r, const struct problem_sink *to)
+{
+        if (r->state != RESOURCE_STARTED && r->config.ip.family == AF_INET && r->config.device[0] &&
+            if_nametoindex(r->config.device) == 0 && errno == ENODEV)
+                problem_raise(to, &realserver_interface_missing, "interface %s does not exist",
+                              r->config.device);
+}
+
 const struct kind kind_realserver = {
         .name = "realserver",
         .size = sizeof(struct realserver),
@@ -103,4 +122,5 @@ const struct kind kind_realserver = {
         .stop = stop,
         .look = look,
         .expired = expired,
+        .readiness = readiness,
 };
