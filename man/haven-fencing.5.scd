@@ -161,7 +161,7 @@ the other node is unreachable runs no groups until the other node appears or you
 
 Each node periodically queries each fence device about every other node that is online, so that a fault is found before a failover depends
 on the device. The results appear in the list of problems (see *haven health* in *haven*(8)). A failed query is repeated after a few
-seconds, and only the second failure confirms the problem.
+seconds, and the second failure confirms the problem. A query that fails after 15 s or more confirms it at once.
 
 *Action*
 	The query is the action *status*, with the same options, password, user and timeout as real fencing. The agent can recognize the query

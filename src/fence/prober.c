@@ -14,7 +14,8 @@
 #define DEVICE_SPACING   span_s(4) /* mean time between the queries of all nodes to one device, at least */
 #define CONFIRM_AFTER    span_s(4) /* the first failure may be due to the session of another node */
 #define RETRY            span_s(30)
-#define REFUSALS_AT_ONCE 3 /* logins that may be refused before the retries become rare */
+#define LONG_FAILURE     span_s(15) /* a query that fails after this long needs no second one */
+#define REFUSALS_AT_ONCE 3          /* logins that may be refused before the retries become rare */
 #define REFUSED_RETRY    span_s(900)
 #define FAILOVER_PAUSE   span_s(30) /* after a node has gone offline, because it may be fenced next */
 #define PACKAGED_AGENTS  "/usr/sbin/fence_"
@@ -116,22 +117,34 @@ static void rest_device(const struct probe *done, instant now)
                         q->not_before = instant_max(q->not_before, instant_add(now, done->rest));
 }
 
-static void on_answer(void *user, enum agent_result result, const char *text)
+static void record_failure(struct probe *q, enum agent_result result, const char *text, instant now)
 {
-        struct probe *q = user;
-        instant now = instant_now();
-
-        if (result == AGENT_DONE)
-                readiness_passed(&q->check, now);
-        else if (result == AGENT_IS_OFF)
+        if (result == AGENT_IS_OFF)
                 readiness_failed(&q->check, now, &outlet_off,
                                  "the device reports that the node is off, although the node is online (%s)",
                                  text);
         else
                 readiness_failed(&q->check, now, q->agent->proves ? &pill_failed : &device_failed, "%s",
                                  text);
+}
+
+static void on_answer(void *user, enum agent_result result, const char *text)
+{
+        struct probe *q = user;
+        instant now = instant_now();
+        span took = span_between(q->check.started, now);
+
+        if (result == AGENT_DONE)
+                readiness_passed(&q->check, now);
+        else
+                record_failure(q, result, text, now);
+        if (result != AGENT_DONE && took.us >= LONG_FAILURE.us)
+                record_failure(q, result, text, now); /* confirms the problem */
         q->refusals = result == AGENT_FAILED && may_be_refused_login(q, text) ? q->refusals + 1 : 0;
-        q->check.retry = q->refusals >= REFUSALS_AT_ONCE ? REFUSED_RETRY : span_max(RETRY, q->check.interval);
+        q->check.retry =
+                q->refusals >= REFUSALS_AT_ONCE
+                        ? REFUSED_RETRY
+                        : span_max(CONFIRM_AFTER, span_sub(span_max(RETRY, q->check.interval), took));
         q->not_before =
                 instant_add(now, span_add(q->check.failures == 1 ? CONFIRM_AFTER : SPAN_ZERO, jitter()));
         rest_device(q, now);
@@ -308,7 +321,8 @@ static void report(const struct probe *q, const struct problem_sink *own)
         text_format(check.cause, sizeof(check.cause), "%s cannot fence %s with this device: %s", own->node,
                     q->node, q->check.cause);
         to.object = object;
-        to.node = q->node;
+        if (check.failures > 0) /* a query that hangs is a problem of the node that runs it */
+                to.node = q->node;
         struct problem *problem = readiness_report(&check, &to);
         if (!problem)
                 return;
