@@ -86,7 +86,7 @@ haven powers a node off automatically at most three times in ten minutes. After 
 	needs no entry. Default: none.
 
 	*haven check* refuses a file in which two nodes have the same plug of one device, or the same BMC (management controller), because
-	fencing one node would power off the other. havend logs the error but still starts with such a file.
+	fencing one node would power off the other. havend still starts with such a file, and reports the problem *fence-config-unsafe*.
 
 *password-file* = _PATH_
 	File whose first line is passed to the agent as *password*. The file must be owned by root and must not be readable by other users.

@@ -5,6 +5,7 @@
 #include "config/fence_agents.h"
 #include "config/strict.h"
 
+#include <stdarg.h>
 #include <string.h>
 
 #define ADDRESS_KEYS "ip,ipaddr"
@@ -20,6 +21,25 @@ struct target {
         const struct config_fence *fence;
         const char *node;
 };
+
+struct reporter {
+        fence_error_fn *on_error;
+        void *user;
+};
+
+__attribute__((format(printf, 3, 4))) static void report(const struct reporter *to,
+                                                         const struct config_fence *f, const char *format,
+                                                         ...)
+{
+        char text[512];
+        va_list args;
+
+        va_start(args, format);
+        vsnprintf(text, sizeof(text), format, args);
+        va_end(args);
+        text_cut(text);
+        to->on_error(to->user, f, text);
+}
 
 static bool has_key(const char *entry, const char *keys)
 {
@@ -71,18 +91,17 @@ static const char *plugs_of(struct target t)
         return plugs ? plugs : t.node;
 }
 
-static void judge_pair(struct tree *t, struct target a, struct target b)
+static void judge_pair(const struct reporter *to, struct target a, struct target b)
 {
         const struct config_fence *f = b.fence;
         const char *address = value_of(f->option, ADDRESS_KEYS);
         char plug[256];
 
         if (address && fence_agent_is_bmc(f->agent)) {
-                tree_mistake(
-                        t, f->place,
-                        "fence %s: the BMC %s is used for both %s and %s, but a BMC controls only one machine; "
-                        "write one fence section for each node, with the address of that node's BMC",
-                        f->name, address, a.node, b.node);
+                report(to, f,
+                       "fence %s: the BMC %s is used for both %s and %s, but a BMC controls only one machine; "
+                       "write one fence section for each node, with the address of that node's BMC",
+                       f->name, address, a.node, b.node);
                 return;
         }
         for (const char *at = plugs_of(a); *at; at += strspn(at, ",")) {
@@ -91,16 +110,15 @@ static void judge_pair(struct tree *t, struct target a, struct target b)
                 at += n;
                 if (n == 0 || !text_has_word(plugs_of(b), plug))
                         continue;
-                tree_mistake(
-                        t, f->place,
-                        "fence %s: plug %s is used for both %s and %s, so fencing one node could power off the "
-                        "other; give each node its own plug in the 'plug' setting",
-                        f->name, plug, a.node, b.node);
+                report(to, f,
+                       "fence %s: plug %s is used for both %s and %s, so fencing one node could power off the "
+                       "other; give each node its own plug in the 'plug' setting",
+                       f->name, plug, a.node, b.node);
                 return;
         }
 }
 
-static void judge_sections(struct tree *t, const struct config *c, const struct config_fence *a,
+static void judge_sections(const struct reporter *to, const struct config *c, const struct config_fence *a,
                            const struct config_fence *b)
 {
         if (config_fence_is_pill(a) || fence_agent_is_fabric(a->agent) || !is_same_device(a, b))
@@ -108,7 +126,7 @@ static void judge_sections(struct tree *t, const struct config *c, const struct 
         for (size_t i = 0; i < a->node_count; i++)
                 for (size_t k = a == b ? i + 1 : 0; k < b->node_count; k++)
                         if (a->node[i] != b->node[k])
-                                judge_pair(t, (struct target){a, c->node[a->node[i]].name},
+                                judge_pair(to, (struct target){a, c->node[a->node[i]].name},
                                            (struct target){b, c->node[b->node[k]].name});
 }
 
@@ -122,27 +140,39 @@ static bool level_switches_power(const struct config *c, int level, int node)
 }
 
 /* The success of any one level gives the vote to the surviving node. */
-static void judge_tiebreaker(struct tree *t, const struct config *c, const struct config_fence *f)
+static void judge_tiebreaker(const struct reporter *to, const struct config *c, const struct config_fence *f)
 {
         for (size_t i = 0; i < f->node_count; i++) {
                 if (level_switches_power(c, f->level, f->node[i]))
                         continue;
-                tree_mistake(
-                        t, f->place,
-                        "fence %s: %s disconnects node %s but leaves it running, and arbiter fence requires "
-                        "that the node is powered off; add a power fence device at level %d, or use "
-                        "arbiter witness, disk or etcd",
-                        f->name, fence_agent_name(f->agent), c->node[f->node[i]].name, f->level);
+                report(to, f,
+                       "fence %s: %s disconnects node %s but leaves it running, and arbiter fence requires "
+                       "that the node is powered off; add a power fence device at level %d, or use "
+                       "arbiter witness, disk or etcd",
+                       f->name, fence_agent_name(f->agent), c->node[f->node[i]].name, f->level);
                 return;
         }
 }
 
+void fence_targets_check(const struct config *c, fence_error_fn *on_error, void *user)
+{
+        const struct reporter to = {on_error, user};
+
+        for (size_t i = 0; i < c->fence_count; i++) {
+                for (size_t k = 0; k <= i; k++)
+                        judge_sections(&to, c, &c->fence[k], &c->fence[i]);
+                if (c->arbiter.kind == ARBITER_FENCE)
+                        judge_tiebreaker(&to, c, &c->fence[i]);
+        }
+}
+
+static void refuse(void *tree, const struct config_fence *f, const char *text)
+{
+        tree_mistake(tree, f->place, "%s", text);
+}
+
 void judge_fence_targets(struct tree *t, const struct config *c)
 {
-        for (size_t i = 0; strict() && i < c->fence_count; i++) {
-                for (size_t k = 0; k <= i; k++)
-                        judge_sections(t, c, &c->fence[k], &c->fence[i]);
-                if (c->arbiter.kind == ARBITER_FENCE)
-                        judge_tiebreaker(t, c, &c->fence[i]);
-        }
+        if (strict())
+                fence_targets_check(c, refuse, t);
 }

@@ -2,6 +2,7 @@
 #include "fence/prober.h"
 
 #include "base/text.h"
+#include "config/judge_fence_targets.h"
 #include "fence/agent.h"
 #include "problem/readiness.h"
 
@@ -43,6 +44,10 @@ struct prober {
         const struct known *known;
         struct probe *first;
         instant offline_pause[NODES_MAX]; /* until when each offline node suspends the queries */
+        /* The first error in the fence sections, as of the last reload. */
+        bool validated;
+        uint32_t recheck;
+        char invalid_device[NAME_SIZE], error[PROBLEM_TEXT_SIZE];
 };
 
 static const struct problem_type device_failed = {
@@ -71,6 +76,12 @@ static const struct problem_type pill_failed = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .remedy =
                 "make sure that both nodes can read and write the disk and have an armed watchdog; see 'haven disk show' and the log of havend",
+};
+
+static const struct problem_type config_unsafe = {
+        .code = "fence-config-unsafe",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy = "correct the errors that 'haven check' lists, on all nodes, and run 'haven reload'",
 };
 
 /* --- one query --- */
@@ -336,12 +347,41 @@ static void report(const struct probe *q, const struct problem_sink *own)
                         own->node);
 }
 
+static void on_config_error(void *user, const struct config_fence *f, const char *text)
+{
+        struct prober *p = user;
+
+        if (p->error[0])
+                return;
+        text_copy(p->invalid_device, sizeof(p->invalid_device), f->name);
+        text_copy(p->error, sizeof(p->error), text);
+}
+
+static void report_config(struct prober *p, const struct config *c, struct problem_sink to)
+{
+        char object[PROBLEM_OBJECT_SIZE];
+
+        if (!p->validated || p->recheck != to.recheck) {
+                p->validated = true;
+                p->recheck = to.recheck;
+                p->error[0] = '\0';
+                fence_targets_check(c, on_config_error, p);
+        }
+        if (!p->error[0])
+                return;
+        text_format(object, sizeof(object), "fence %s", p->invalid_device);
+        to.object = object;
+        to.node = "";
+        problem_raise(&to, &config_unsafe, "%s", p->error);
+}
+
 void prober_run(struct prober *p, const struct prober_view *view, const struct fencer_pill *pill,
                 const struct problem_sink *to)
 {
         const struct config *c = view->config;
         bool paused = must_pause(p, view, to->now);
 
+        report_config(p, c, *to);
         if (paused)
                 prober_yield(p);
         for (struct probe *q = p->first; q; q = q->next)

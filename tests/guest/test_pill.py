@@ -7,6 +7,7 @@ import pytest
 from guest.cluster import SLOW
 from lab import wait_for
 from lab.haven import Cluster, haven_program, havend_program
+from lab.health import wait_cleared, wait_problem
 from lab.tools import run
 
 EXTRA = """watchdog {
@@ -32,7 +33,7 @@ GROUP = """group db {
 class Trio:
     """alpha is a guest with a watchdog; the disk is a file, and one of alpha's block devices."""
 
-    def __init__(self, lab, guest):
+    def __init__(self, lab, guest, prepare):
         self.path = os.path.join(lab.directory, "pills.disk")
         with open(self.path, "wb") as f:
             f.truncate(4 << 20)
@@ -51,6 +52,8 @@ class Trio:
         # under the name that it has on the host
         self.alpha.run("ln -sfn /dev/ubda %s" % self.path)
         self.alpha.run("mkdir -p /tmp/run")
+        if prepare:
+            self.alpha.run(prepare)
         self.alpha.serve("havend", "%s -c %s -n alpha -f --run-dir /tmp/run --state-dir %s" % (
             havend_program(), self.c.config_path("alpha"), self.c["alpha"].state_dir), append=False)
 
@@ -72,8 +75,8 @@ class Trio:
 def trio(lab, guest):
     made = []
 
-    def make():
-        made.append(Trio(lab, guest))
+    def make(prepare=None):
+        made.append(Trio(lab, guest, prepare))
         return made[-1]
 
     yield make
@@ -98,3 +101,13 @@ def test_a_node_that_is_cut_off_takes_its_pill_and_its_data_starts_elsewhere(lab
     t.c.wait_group("db", names=["beta", "gamma"], timeout=40)
     wait_for(lambda: "the node acknowledged the poison pill and was reset" in t.events(), 40, lambda: "who gave it tells that:\n" + t.events())
     assert all(node.running() for node in t.others)
+
+
+def test_the_problems_of_a_missing_watchdog_clear_when_it_appears(trio):
+    t = trio("mv /dev/watchdog1 /dev/elsewhere")
+    others = ["beta", "gamma"]
+    wait_problem(t.c, "watchdog-not-armed", others, node="alpha")
+    wait_problem(t.c, "fence-pill-failed", others, node="alpha")
+    t.alpha.run("mv /dev/elsewhere /dev/watchdog1")
+    wait_cleared(t.c, "watchdog-not-armed", others, node="alpha")
+    wait_cleared(t.c, "fence-pill-failed", others, node="alpha")

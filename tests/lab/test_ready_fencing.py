@@ -147,3 +147,24 @@ def test_a_file_with_one_outlet_for_two_nodes_is_refused_but_still_starts(lab, c
     c.start()
     checked = c.machine("alpha").run(haven_program(), "check", c.config_path("alpha"), check=False)
     assert checked.returncode != 0 and "plug 1 is used for both alpha and beta" in checked.stdout + checked.stderr
+    assert "plug 1" in wait_problem(c, "fence-config-unsafe", object="fence pdu")["cause"]
+    c.reconfigure(c.text.replace("beta=1", "beta=2"))
+    for node in c.running():
+        node.haven("reload")
+    wait_healthy(c)
+
+
+def test_a_packaged_agent_without_a_status_query_is_monitored(lab, cluster):
+    device = Device(lab, "fence_lab", "alpha", "confirm = no")
+    c = cluster(timing=NO_DEATH, extra=device.text.replace(device.agent, "fence_lab"))
+    sbin = os.path.join(lab.directory, "sbin")
+    os.mkdir(sbin)
+    write(os.path.join(sbin, "fence_lab"), "#!/bin/sh\nexec %s\n" % device.agent, 0o755)
+    c.machine("beta").run("mount", "-t", "overlay", "overlay", "-o", "lowerdir=%s:/usr/sbin" % sbin, "/usr/sbin")
+    write(device.agent + ".unreachable")
+    c.start()
+    wait_problem(c, "fence-device-failed", node="alpha")
+    os.unlink(device.agent + ".unreachable")
+    c["beta"].haven("reload")
+    wait_healthy(c)
+    assert set(device.calls()) == {"monitor"}
