@@ -75,7 +75,8 @@ static bool prevents_failover(const struct core *core, const struct problem *p, 
                 return false;
         if (has_prefix(p->object, "arbiter "))
                 return (!p->node[0] || strcmp(p->node, target) == 0) && needs_arbiter(core, now);
-        if (!has_prefix(p->object, "fence ") || strcmp(p->node, core->config->node[active].name) != 0)
+        if (!has_prefix(p->object, "fence ") ||
+            (p->node[0] && strcmp(p->node, core->config->node[active].name) != 0))
                 return false;
         return (core->config->arbiter.kind == ARBITER_FENCE && needs_arbiter(core, now)) ||
                core_stays_blocked(core, &core->settings->group[group], active, false);
