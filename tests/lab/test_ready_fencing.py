@@ -143,12 +143,13 @@ def test_an_interface_without_the_lease_filter_is_reported(cluster, gate, code):
 
 
 def test_a_file_with_one_outlet_for_two_nodes_is_refused_but_still_starts(lab, cluster):
-    c = cluster(timing=NO_DEATH, arbiter="arbiter fence { }", extra=Device(lab, "pdu", "{alpha, beta}", 'plug = {"alpha=1", "beta=1"}').text)
+    pdu = Device(lab, "pdu", "{alpha, beta}", 'plug = {"alpha=1", "beta=1"}')
+    c = cluster(timing=NO_DEATH, arbiter="arbiter fence { }", extra=pdu.text)
     c.start()
     checked = c.machine("alpha").run(haven_program(), "check", c.config_path("alpha"), check=False)
     assert checked.returncode != 0 and "plug 1 is used for both alpha and beta" in checked.stdout + checked.stderr
     assert "plug 1" in wait_problem(c, "fence-config-unsafe", object="fence pdu")["cause"]
-    c.wait_status(lambda s: s["groups"][0]["survives"] is False and "plug 1" in s["groups"][0]["survives_text"], "no failover is promised")
+    c.wait_status(lambda s: s["groups"][0]["survives"] is False and "plug 1" in s["groups"][0]["survives_text"], "survives is false")
     c.reconfigure(c.text.replace("beta=1", "beta=2"))
     for node in c.running():
         node.haven("reload")
