@@ -57,6 +57,9 @@ bool pg_may_replicate(const struct data *of)
 void data_event(struct data *of, const char *format, ...)
 {
 }
+void data_warn(struct data *of, enum data_warning kind, const char *text)
+{
+}
 int data_side_start(struct data *of, const char *name, char *const argv[])
 {
         return 0;

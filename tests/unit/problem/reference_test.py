@@ -14,7 +14,8 @@ def defined():
 
 def documented():
     text = (ROOT / "docs/problems.md").read_text(encoding="utf-8").split("\n## Problem codes\n")[1].split("\n## ")[0]
-    return re.findall(r"(?m)^\| `([^`]+)` \| ([^|]+) \|", text)
+    rows = "".join(re.findall(r"(?m)^\| Code \|.*\n(?:\|.*\n)+", text + "\n"))
+    return re.findall(r"(?m)^\| `([^`]+)` \| ([^|]+) \|", rows)
 
 
 def test_every_code_is_defined_once_and_documented_once():
