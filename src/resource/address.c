@@ -1,6 +1,7 @@
 /* address.c - the kind `address`: a floating address, done by src/takeover. */
 #include "resource/kind.h"
 
+#include "base/text.h"
 #include "problem/problem.h"
 #include "takeover/survey.h"
 
@@ -190,6 +191,20 @@ static const char *shown(const struct resource *r)
         return waits && r->state != RESOURCE_STOPPED ? "waiting" : NULL;
 }
 
+/* One problem stands for all addresses of the same network, in all groups. */
+static void raise_for_network(const struct resource *r, const struct problem_sink *to,
+                              const struct problem_type *type, const char *cause)
+{
+        char object[PROBLEM_OBJECT_SIZE], ip[IP_TEXT];
+        struct ip network = ip_network(&r->config.ip, r->config.prefix);
+        struct problem_sink about = *to;
+
+        text_format(object, sizeof(object), "network %s/%u", ip_format(&network, ip), r->config.prefix);
+        about.group = "";
+        about.object = object;
+        problem_raise(&about, type, "%s", cause);
+}
+
 /* Interfaces and gateways are shared by many addresses; core/problems_addresses.c reports them. */
 static void readiness(struct resource *r, const struct problem_sink *to)
 {
@@ -201,9 +216,9 @@ static void readiness(struct resource *r, const struct problem_sink *to)
         if (found.conflict[0])
                 problem_raise(&cluster, &address_conflict, "%s", found.conflict);
         if (found.unverified[0])
-                problem_raise(to, &address_unverified, "%s", found.unverified);
+                raise_for_network(r, to, &address_unverified, found.unverified);
         if (found.off_subnet[0])
-                problem_raise(to, &address_off_subnet, "%s", found.off_subnet);
+                raise_for_network(r, to, &address_off_subnet, found.off_subnet);
 }
 
 struct address *resource_address(const struct resource *r)

@@ -243,7 +243,7 @@ void address_on_cut_off(struct address *a, address_cut_off_fn *on_cut_off)
 
 void address_findings(const struct address *a, struct address_findings *ret_findings)
 {
-        char ip[IP_TEXT];
+        char ip[IP_TEXT], neighbor[IP_TEXT];
 
         ret_findings->conflict[0] = ret_findings->unverified[0] = ret_findings->off_subnet[0] = '\0';
         if (!a->wire || !a->carrier)
@@ -253,8 +253,8 @@ void address_findings(const struct address *a, struct address_findings *ret_find
                 const struct neighbor *n = survey_neighbor(a, &a->asked[i]);
                 if (n && n->replies > 0 && !verify_has_replied(a, &n->ip))
                         text_format(ret_findings->unverified, SURVEY_TEXT,
-                                    "%s on %s replies to this node, but not to requests from the virtual IP",
-                                    ip_format(&n->ip, ip), a->device);
+                                    "%s on %s replies to this node, but not to requests from %s",
+                                    ip_format(&n->ip, neighbor), a->device, ip_format(&a->ip, ip));
         }
         if (a->wanted_device[0] && a->verify_count == 0 && !routes_gateway(a) && !own_covers(a))
                 text_format(

@@ -70,7 +70,7 @@ def test_faults_of_interfaces_neighbors_and_addresses_are_named_and_clear(lab, c
     lab.cut_gateway(machine=beta)
     assert wait_problem(c, "interface-missing", node="beta", group="extra")["object"] == "interface extra"
     assert "carrier" in wait_problem(c, "interface-down", node="beta", group="spare")["cause"]
-    wait_problem(c, "address-off-subnet", node="beta", group="other")
+    wait_problem(c, "address-off-subnet", node="beta", object="network 10.90.0.0/24")
     wait_problem(c, "neighbor-unreachable", node="alpha", object="neighbor 10.77.0.77")
     wait_problem(c, "gateway-unreachable", node="beta", object="gateway " + GATEWAY)
     assert host.mac("front") in wait_problem(c, "address-conflict", group="web")["cause"]
@@ -95,6 +95,32 @@ def test_an_active_node_that_is_cut_off_from_its_clients_gives_up_the_group(lab,
     assert "another node" in wait_problem(c, "gateway-unreachable", node="alpha")["cause"]
     lab.heal()
     c.wait_group("web", "alpha")
+    wait_healthy(c)
+
+
+@pytest.mark.parametrize("address, neighbor", [(VIP6 + "/64 { }", "gateway fd77::254"),
+                                               ("10.77.1.111/24 { verify = {10.77.1.254} }", "neighbor 10.77.1.254")])
+def test_the_group_moves_when_only_the_active_node_loses_the_router(lab, cluster, address, neighbor):
+    """All heartbeat links keep working. The second network has no default route, so its `verify` host decides."""
+    c = cluster(service=None, arbiter="none", groups=[group("address " + address)])
+    for machine in c.machines():
+        machine.run("ip", "-6", "route", "add", "default", "via", "fd77::254")
+    c.start()
+    wait_healthy(c)
+    for net in lab.networks:
+        lab.cut_gateway(net, c.machine("alpha"))
+    assert wait_problem(c, "gateway-unreachable", node="alpha")["object"] == neighbor
+    c.wait_group("web", "beta", timeout=40)
+    lab.heal()
+    c.wait_group("web", "alpha")
+    wait_healthy(c)
+
+
+def test_a_gateway_that_ignores_the_virtual_ip_is_reported(lab, cluster):
+    lab.nft("table bridge inspection { chain input { type filter hook input priority 0; arp saddr ip %s drop; }; }\n" % VIP)
+    c = started(cluster)
+    assert GATEWAY in wait_problem(c, "address-unverified", node="alpha")["cause"]
+    lab.nft("delete table bridge inspection\n")
     wait_healthy(c)
 
 
