@@ -5,7 +5,8 @@ it was started. What must hold, whatever was done to the cluster:
 
   - no write is accepted by two owners;
   - once a write was accepted under an epoch, none is accepted under an older one: its owner has been released;
-  - after each fault is over, writes are accepted again, within a bound.
+  - after each fault is over, writes are accepted again, within a bound;
+  - if the cluster's health was "ok" before one node failed, writes are accepted again without a repair or a command.
 
 Truth is what reached the client, by its kernel's stamps: what a frozen machine believes of itself harms nobody."""
 import collections
@@ -100,6 +101,7 @@ class Storm:
         for name in names:
             self.cluster.configure(name, self.cluster.text)
         self.address, self.faults, self.writer = address, [], None
+        self.survived = 0  # faults that followed a health of "ok" and lasted until the service had returned
 
     def make_cluster(self, names, address, **named):
         named.setdefault("groups", [group_text("register", names, address, first=register_text())])
@@ -201,19 +203,33 @@ class Storm:
              machine_frozen, cable_pulled, port_dead, nodes_apart, one_way, partition, lossy, moved, standby, left,
              reloaded]
 
+    # Faults of a single node, which a healthy cluster must survive however long they last.
+    SURVIVABLE = [power_cut, all_killed, supervisor_killed, core_frozen, haven_frozen, machine_frozen, cable_pulled, partition,
+                  standby, left]
+
+    def is_healthy(self):
+        return all((node.status() or {}).get("health") == "ok" for node in self.cluster.nodes.values())
+
     def forgive(self):
         """What haven blames on a node is the storm's doing."""
         self.cluster.haven("clear", "register", check=False)
 
     # the storm
 
-    def one(self):
-        kind, node = self.random.choice(self.KINDS), self.pick()
-        lasts = self.random.choice(self.LASTS)
+    def one(self, kind=None, lasts=None):
+        kind, node = kind or self.random.choice(self.KINDS), self.pick()
+        lasts = lasts or self.random.choice(self.LASTS)
+        # Shorter faults must stay short: they test a repair in the middle of a failover.
+        promised = kind in self.SURVIVABLE and lasts == max(self.LASTS) and self.is_healthy()
         start = now()
         undo = kind(self, node)
         if undo:
             time.sleep(lasts)
+            if promised:
+                during = now()
+                wait_for(lambda: self.writer.since(during), self.bound, "the healthy cluster survives %s on %s" % (
+                    kind.__name__, node.name), exactly=True)
+                self.survived += 1
             undo()
         end = now()
         wait_for(lambda: self.writer.since(end), self.bound, "after %s on %s, writes are accepted again" % (
