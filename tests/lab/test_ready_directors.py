@@ -76,3 +76,13 @@ def test_a_node_without_the_files_or_the_interface_is_reported(cluster):
     beta.run("sh", "-ec", install, input=FILE)
     wait_cleared(c, "ldirectord-file-invalid")
     wait_healthy(c)
+
+
+@pytest.mark.skipif(os.path.exists("/proc/net/ip_vs"), reason="this kernel has IPVS")
+def test_a_standby_without_ipvs_is_reported(cluster):
+    """The process keeps the group starting, so that no node gets as far as starting the director."""
+    c = cluster(timing=CALM, service=None, groups=[group_text("lb", ["alpha", "beta"], "10.77.0.111", first="""
+        process slow { command = "/bin/sleep infinity"  ready-after = 1h  start-timeout = 1h }
+        director front { backend = ipvs  pool farm { real 10.77.0.201:80 { } }  virtual 10.77.0.111:80 { pool = farm } }""")])
+    c.start(wait=False)
+    assert "does not support IPVS" in wait_problem(c, "director-not-ready", object="director front", node="beta")["cause"]
