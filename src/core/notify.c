@@ -17,6 +17,9 @@
 #define RUN_MAX_MS 60000 /* then it is ended */
 #define END_MAX_MS 5000  /* how long a node that leaves waits for the last calls */
 
+/* When a split ends, both nodes still run the group for a moment. Only the one that keeps it may repeat MASTER. */
+#define REPEAT_AFTER span_s(1)
+
 enum part { PART_UNTOLD, PART_BACKUP, PART_MASTER, PART_FAULT, PART_STOP };
 static const char *const part_names[] = {"", "BACKUP", "MASTER", "FAULT", "STOP"};
 
@@ -24,7 +27,8 @@ struct notified {
         struct core *core;
         uint32_t group; /* 0: free */
         enum part told;
-        bool repeat;         /* MASTER is to be called again */
+        bool repeat; /* MASTER is to be called again at `repeat_at` */
+        instant repeat_at;
         struct child *child; /* NULL: none runs */
         instant since;
 };
@@ -153,7 +157,9 @@ static void look(struct core *core, int group)
         if (!n || n->child)
                 return;
         enum part part = part_of(core, group, n->told);
-        if (part != n->told || (n->repeat && hold_of(core, g->id) == HOLD_STARTED))
+        bool repeats = n->repeat && instant_reached(instant_now(), n->repeat_at) &&
+                       hold_of(core, g->id) == HOLD_STARTED;
+        if (part != n->told || repeats)
                 tell(core, group, n, part);
 }
 
@@ -173,8 +179,10 @@ void core_notify_repeat(struct core *core, int group)
 {
         for (size_t i = 0; core->notifier && i < GROUPS_MAX; i++) {
                 struct notified *n = &core->notifier->group[i];
-                if (n->group == core->config->group[group].id && n->told == PART_MASTER)
-                        n->repeat = true;
+                if (n->group != core->config->group[group].id || n->told != PART_MASTER)
+                        continue;
+                n->repeat = true;
+                n->repeat_at = instant_add(instant_now(), REPEAT_AFTER);
         }
 }
 

@@ -180,15 +180,16 @@ def test_notify_is_repeated_after_a_split(lab, cluster):
         f.write('#!/bin/sh\n[ "$3" != MASTER ] || echo "$HAVEN_NODE" >> %s\n' % log)
     os.chmod(program, 0o755)
 
-    def last_master():
+    def masters():
         with open(log, "a+", encoding="ascii") as f:
             f.seek(0)
-            return f.read().split()[-1:]
+            return f.read().split()
 
     c = started(cluster, group('notify = "%s"' % program, "address 192.0.2.10/32 { device = lo }"), watch=False)
-    wait_for(lambda: last_master() == ["alpha"], 10, "alpha is notified")
+    wait_for(lambda: masters()[-1:] == ["alpha"], 10, "alpha is notified")
     lab.cut_pair(*c.machines())
-    wait_for(lambda: last_master() == ["beta"], 20, "beta is notified")
+    wait_for(lambda: masters()[-1] == "beta", 20, "beta is notified")
     lab.heal()
     c.wait_group("web", "alpha")
-    wait_for(lambda: last_master() == ["alpha"], 10, "alpha is notified again")
+    wait_for(lambda: masters()[-1] == "alpha", 10, "alpha is notified again")
+    assert masters().count("beta") == 1
