@@ -73,6 +73,8 @@ static bool prevents_failover(const struct core *core, const struct problem *p, 
                 return true;
         if (p->severity == SEVERITY_WARNING)
                 return false;
+        if (strcmp(p->code, "address-conflict") == 0) /* on every node, but a switchover still works */
+                return concerns(core, p, "", to->unit);
         if (has_prefix(p->object, "arbiter "))
                 return (!p->node[0] || strcmp(p->node, target) == 0) && needs_arbiter(core, now);
         if (!has_prefix(p->object, "fence ") ||

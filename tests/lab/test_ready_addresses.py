@@ -166,6 +166,7 @@ def test_a_network_that_replies_to_arp_is_reported_and_needs_the_probe_turned_of
     lab.add_client("fabric").start("proxy", "/usr/bin/python3", "-c", ARP_PROXY, c.machine("alpha").address["front"])
     problem = wait_problem(c, "address-conflict")
     assert PROXY_MAC in problem["cause"] and "probe = no" in problem["remedy"]
+    c.wait_status(lambda s: s["groups"][0]["survives"] is False, "the group would not survive a failure")
     c.reconfigure(c.text.replace("/24 { }", "/24 { probe = no }"))
     for node in c.running():
         node.haven("reload")
