@@ -123,7 +123,7 @@ static void a_stop_names_the_position_that_a_replica_needs(void **state)
 
         n->m.watch = watch_new(&n->m.tree);
         if (!n->m.watch)
-                skip(); /* without fanotify, every stop scans the whole tree */
+                skip();       /* without fanotify, every stop scans the whole tree */
         n->lead.whole_at = 0; /* events cover only what follows a full scan */
         sh(0, "ln a/x ../outside");
         play_level(&p);
