@@ -2,9 +2,11 @@
 import base64
 import os
 import shutil
+import sys
 
 import pytest
 
+from lab import wait_for
 from lab.etcd import Etcd
 from lab.haven import CALM, haven_program
 from lab.health import problems, wait_healthy, wait_problem
@@ -12,6 +14,22 @@ from lab.tools import run
 from lab.witness import Witness
 
 pytestmark = pytest.mark.memory
+
+# Forwards requests to the URL argv[1]. While the file argv[2] exists, it refuses transactions as etcd does for a read-only user.
+READ_ONLY_PROXY = """
+import http.server, os, socketserver, sys, urllib.request
+opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+class Proxy(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        request = self.rfile.read(int(self.headers["Content-Length"]))
+        refused = self.path.endswith("/txn") and os.path.exists(sys.argv[2])
+        body = b'{"code":7,"message":"etcdserver: permission denied"}' if refused else opener.open(sys.argv[1] + self.path, request).read()
+        self.send_response(403 if refused else 200)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+socketserver.ThreadingTCPServer(("", 2479), Proxy).serve_forever()
+"""
 
 
 def wait_on_both(c, code):
@@ -89,12 +107,30 @@ def test_a_witness_that_cannot_write_or_has_lost_its_state(witnessed):
     wait_healthy(c)
 
 
+def test_a_witness_that_was_restored_from_a_backup(witnessed):
+    c, witness = witnessed
+    witness.keep_state()
+    c.power_cut("alpha")
+    c.wait_status(lambda s: s["leader"] == "beta" and s["groups"][0]["state"] == "started", "beta leads with the witness's vote")
+    witness.kill()
+    witness.restore_state()
+    witness.start()
+    wait_problem(c, "arbiter-state-outdated")
+    c.power_on("alpha")
+    wait_healthy(c)
+
+
 @pytest.fixture
-def with_etcd(lab, cluster):
+def etcd(lab):
     if not shutil.which("etcd"):
         pytest.skip("etcd-server is not installed")
-    etcd = Etcd(lab)
-    etcd.start()
+    server = Etcd(lab)
+    server.start()
+    return server
+
+
+@pytest.fixture
+def with_etcd(cluster, etcd):
     c = cluster(arbiter=etcd.arbiter(), timing=CALM)
     c.start()
     wait_healthy(c)
@@ -124,6 +160,42 @@ def test_an_etcd_without_a_quorum(with_etcd):
     c.wait_status(lambda s: any("no leader" in p["cause"] for p in problems(s, "arbiter-unreachable")), "etcd's error is quoted")
     etcd.daemon.kill()
     etcd.start("--force-new-cluster")
+    wait_healthy(c)
+
+
+def test_an_etcd_that_permits_only_reading(lab, cluster, etcd):
+    """The write test finds this in normal operation, and changes nothing in etcd."""
+    read_only = os.path.join(lab.directory, "read-only")
+    etcd.machine.serve("proxy", sys.executable, "-c", READ_ONLY_PROXY, etcd.url, read_only)
+    c = cluster(arbiter=etcd.arbiter().replace(":2379", ":2479"), timing={"heartbeat": "2s", "dead": "10s"})
+    c.start()
+    wait_healthy(c)
+    with open(read_only, "w", encoding="ascii"):
+        pass
+    assert "permission denied" in wait_on_both(c, "arbiter-unwritable")
+    before = etcd.ask("range")["kvs"][0]["value"]
+    os.unlink(read_only)
+    wait_healthy(c)
+    assert etcd.ask("range")["kvs"][0]["value"] == before
+
+
+def test_a_disk_with_records_of_another_key(lab, cluster):
+    image = os.path.join(lab.directory, "arbiter.disk")
+    c = cluster(arbiter="arbiter disk { device = %s  dead = 3s  link = no }" % image, timing=CALM)
+    run(haven_program(), "disk", "init", image, "-c", c.config_path("alpha"), "--nodes", "2")
+    c.start()
+    c.power_cut("beta")
+    wait_for(lambda: "renewal" in run(haven_program(), "disk", "show", "--json", image), 30, "alpha has written a record")
+    c.power_cut("alpha")
+    os.rename(c.key_path, c.key_path + ".old")
+    run(haven_program(), "keygen", c.key_path)
+    for name in c.nodes:
+        c.power_on(name)
+    assert "different cluster key" in wait_on_both(c, "arbiter-key-mismatch")
+    c.power_cut_all()
+    os.rename(c.key_path + ".old", c.key_path)
+    for name in c.nodes:
+        c.power_on(name)
     wait_healthy(c)
 
 

@@ -14,11 +14,11 @@ def link_problems(c):
 
 def test_a_link_that_is_down_one_way_or_without_its_address(lab, pair):
     c = pair(timing=CALM)
-    alpha, beta = c.machines()
+    beta = c.machine("beta")
     wait_healthy(c)
-    lab.cut_way(alpha, beta, "back")
+    lab.nft("add rule bridge lab lossy ip daddr 10.77.1.2 drop\n")  # like a firewall, this lets ARP pass
     assert "from alpha (10.77.1.1) do not reach beta" in wait_problem(c, "link-one-way", object="link 2")["cause"]
-    lab.cut_way(beta, alpha, "back")
+    lab.cut_pair(*c.machines(), "back")
     wait_problem(c, "link-down", object="link 2", severity="redundancy-lost")
     assert link_problems(c) == [("link-down", "link 2")]
     lab.heal()
@@ -54,7 +54,7 @@ def test_a_link_that_drops_large_packets(lab, pair):
     assert link_problems(c) == [("link-drops-large-packets", "link 2")]
     for node in c.running():
         assert node.status()["refused"] == []
-    lab.nft("flush chain bridge lab lossy\n")
+    lab.heal()
     wait_healthy(c)
 
 
@@ -66,7 +66,7 @@ def test_many_groups_on_a_path_without_fragments(lab, cluster):
     c.start(wait=False)
     for link in "link 1", "link 2":
         wait_problem(c, "link-drops-large-packets", object=link)
-    lab.nft("flush chain bridge lab lossy\n")
+    lab.heal()
     c.wait_status(lambda s: not problems(s, "link-drops-large-packets"), "the problem has cleared", timeout=DETECTION)
     c.wait_well()
 

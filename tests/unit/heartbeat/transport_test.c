@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "heartbeat/seal.h"
+#include "heartbeat/size_test.h"
 #include "message_sample.h"
 
 #include <assert.h>
@@ -572,6 +573,27 @@ static void an_address_that_comes_late_is_waited_for(void **state)
         scene_free(s);
 }
 
+static void a_size_test_neither_adds_nor_loses_a_message(void **state)
+{
+        struct scene *s = scene_new();
+
+        end_open(s, 0);
+        end_open(s, 1);
+        say(s, 1, 0, 1);
+        wait_until(s, &s->end[0].copies, 1);
+        transport_set_test_padding(s->end[0].transport, 5000);
+        say(s, 0, 1, 1);
+        wait_until(s, &s->end[1].copies, 1);
+        say(s, 1, 0, 2); /* with the announcement, and followed by the test packets */
+        say(s, 1, 0, 3);
+        wait_until(s, &s->end[0].copies, 3);
+        drain(s);
+        assert_int_equal(s->end[0].messages, 3);
+        assert_int_equal(s->end[0].copies, 3);
+        assert_int_equal(s->end[0].refused + s->end[1].refused, 0);
+        scene_free(s);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -587,6 +609,7 @@ int main(void)
                 cmocka_unit_test(a_port_in_use_is_waited_for),
                 cmocka_unit_test(nobody_shares_our_port),
                 cmocka_unit_test(a_long_document_travels),
+                cmocka_unit_test(a_size_test_neither_adds_nor_loses_a_message),
                 cmocka_unit_test(an_address_that_comes_late_is_waited_for),
         };
 
