@@ -15,14 +15,14 @@ written at the top level of the file, outside any group.
 ## watchdog
 
 With a *watchdog* { } section, every node uses a watchdog: a device that resets the machine when it stops receiving keepalives. The kernel's
-software watchdog (*softdog*) works, but a hardware watchdog such as iTCO_wdt is better. haven sends keepalives to the watchdog in two
-situations: while the node has a valid lease from the cluster, and while the node runs no exclusive resource (a resource that must never be
-active on two nodes). A node that hangs sends no keepalives and is therefore reset.
+software watchdog (*softdog*) works, but a hardware watchdog such as iTCO_wdt is better. haven sends keepalives to the watchdog as long as
+the node has a valid lease, which is the cluster's time-limited permission to run groups. Without a lease, haven sends keepalives only if
+the node runs no resource that must never be active on two nodes. A node that hangs sends no keepalives and is therefore reset.
 
 When a node stops responding, the other nodes know whether its watchdog was armed. If the watchdog was armed, the other nodes wait until the
 reset must have happened, and can then start the node's groups that have *exclusive = data*. The waiting time is twice the *timeout*
-setting, plus the *reset* setting, plus a margin for clock differences. The timeout is included twice because Linux sends one more keepalive
-when the process that has the watchdog device open is killed.
+setting, plus the *reset* setting, plus a margin for clock differences. The *timeout* counts twice because the watchdog's countdown can
+start over once: if the process that has the device open is killed, Linux itself sends one last keepalive.
 
 Some watchdog drivers disarm the watchdog when the process that has the device open is killed. If a node uses one of these drivers,
 *haven status* reports the problem *watchdog-unreliable*, and the other nodes do not rely on that node's watchdog. To fix the problem, load the driver module with
@@ -38,7 +38,7 @@ be changed while havend runs. Once armed, the watchdog is disarmed only by a cle
 
 *timeout* = _TIME_
 	The watchdog resets the machine if it gets no keepalive for this long. The value must be whole seconds, and the device may support only
-	certain values. The timeout is also the time that a node has to stop its groups with *exclusive = data* after its lease has expired. If
+	certain values. A node whose lease has expired must stop its groups with *exclusive = data* within this timeout. If
 	stopping takes longer, the watchdog resets the node. With a shorter timeout, these groups can start sooner on another node after a
 	failure. Range: 1s to 1h. Default: 10s.
 
@@ -55,9 +55,9 @@ If a node stops responding and might still be running a group with *exclusive = 
 another node once the power-off is confirmed: the agent's *off* action has succeeded, and a subsequent *status* query reports that the power
 is off.
 
-haven is more cautious with a node from which the local havend has received nothing since it started. With a weak arbiter (*ping* or
-*none*), haven does not fence that node. With any other arbiter, haven fences the node only after the time in the cluster's *start-wait*
-setting has passed.
+A newly started havend does not immediately fence a node from which it has not yet received a heartbeat. If the quorum tiebreaker is
+*arbiter ping* or *arbiter none*, havend does not fence such a node automatically. With any other arbiter, havend fences such a node only
+after havend has been running for the time in the cluster's *start-wait* setting.
 
 haven powers a node off automatically at most three times in ten minutes. After the third time, the node is powered off only if you run
 *haven fence*.
@@ -74,8 +74,9 @@ haven powers a node off automatically at most three times in ten minutes. After 
 	necessary for a node with two power supplies. If any device of a level fails, haven tries the devices of the next level. Range: 1 to 9.
 	Default: 1.
 
-	When a later level succeeds, haven also switches on again the devices that a failed level has switched off, under the conditions that
-	*action* describes. These devices stay off if the successful level has *action* = off.
+	A level can fail after some of its devices have already cut the power. If a later level then fences the node, haven switches those
+	devices on again, provided that their agents support it (see *action*). haven leaves them off if the level that fenced the node has
+	*action* = off.
 
 *option* = _LIST_
 	Quoted *KEY=VALUE* parameters for the agent, such as *"ip=192.168.7.21"* or *"lanplus=1"*. See the manual page of the fence agent for
@@ -99,27 +100,30 @@ haven powers a node off automatically at most three times in ten minutes. After 
 	Timeout for one call of the agent. A call that takes longer is treated as a failure of the device. Range: 1s to 1h. Default: 60s.
 
 *delay* = _TIME_
-	Delay that keeps two nodes from powering each other off at the same time, which is possible with a weak arbiter. In a two-node cluster,
-	the waiting time before a node fences the other node depends on the alphabetical order of the node names:
+	Time to wait before fencing, so that two nodes that have lost contact do not power each other off at the same time. This can happen with
+	*arbiter ping* or *arbiter none*. In a two-node cluster, the waiting time before a node fences the other node depends on the
+	alphabetical order of the node names:
 
-	- The first node fences immediately if it runs a group with *exclusive = data*.
-	- The first node waits for twice the *delay* if it runs no group with *exclusive = data*.
-	- The second node waits for the *delay*.
+	- The node whose name sorts first fences immediately if it runs a group with *exclusive = data*.
+	- The node whose name sorts first waits for twice the *delay* if it runs no group with *exclusive = data*.
+	- The node whose name sorts second always waits for the *delay*.
 
-	In a larger cluster, each node waits for a different multiple of the *delay*. Nodes that run a group with exclusive data have the
-	shortest waits. Among otherwise equal nodes, the alphabetical order of the names decides. Range: 0s to 1h. Default: 5s.
+	In a larger cluster, each node waits for a different multiple of the *delay*. Nodes that run a group with *exclusive = data* wait less
+	than nodes that do not. Within each of these two sets, a node whose name sorts earlier waits less. Range: 0s to 1h. Default: 5s.
 
 *action* = *reboot*|*off*
 	With *reboot*, the node is powered on again once it is confirmed to be off. With *off*, the node stays powered off. Default: reboot.
 
 	haven powers a node on again only if the agent's metadata meets two conditions: it lists both the *reboot* and the *on* action, and it
-	does not request unfencing (reconnecting a node to its storage). A node therefore stays fenced if the agent has no metadata, or if it is
-	a storage or fabric agent such as fence_scsi, fence_mpath, fence_brocade or fence_ifmib. *haven events* on the leader shows what each
-	fence device has done.
+	does not request unfencing (reconnecting a node to its storage). A node therefore stays fenced if the agent has no metadata. The node
+	also stays fenced if the agent cuts off access to storage or to a switch instead of power. Such agents are called storage or fabric
+	agents; examples are fence_scsi, fence_mpath, fence_brocade and fence_ifmib. *haven events* on the leader shows what each fence device
+	has done.
 
 	A storage or fabric agent disconnects the node from its storage or network, but the node keeps running. Reboot the node before you
 	reconnect it. A storage or fabric agent protects only the data on the storage from which the node was disconnected. Do not rely on such
-	an agent for replicated data. With *arbiter fence*, *haven check* refuses a level that consists only of storage or fabric agents.
+	an agent for replicated data. With *arbiter fence*, *haven check* refuses a configuration in which all fence devices of one *level* use
+	storage or fabric agents.
 
 *confirm* = *yes*|*no*
 	Whether haven queries the power status after the *off* action, to confirm that the node is off. Use *no* for devices that have no status
@@ -138,8 +142,8 @@ The other nodes consider the target node fenced when either of these conditions 
 - The node reports that it has rebooted since the pill was written.
 
 A node cannot read its poison pill if it has crashed or has lost access to the disk. In that case the node is not considered fenced, and
-haven tries the fence devices of the next *level*. Even without successful fencing, a group fails over if waiting for the node's watchdog is
-enough to prove that the group has stopped (see *watchdog* above).
+haven tries the fence devices of the next *level*. Even if all fence devices fail, the node's groups can fail over once its watchdog must
+have reset it, provided that the other nodes can rely on that watchdog (see *watchdog* above).
 
 The poison pill requires a *watchdog* section. The *timeout* of the *fence* section must be at least twice the watchdog's *timeout*, plus
 the watchdog's *reset* time, plus ten seconds. No hardware other than the disk is needed. In the *option* setting, only the *device*
@@ -153,26 +157,29 @@ responding, the other node powers it off, and runs the groups once the power-off
 group to run on both nodes. The drawback is that whenever the nodes lose contact, all groups stop until one node is confirmed to be powered
 off.
 
-If all links fail, the node that was the leader fences first, because the other node must wait before it fences. That wait is the time in
-the *delay* setting on the node whose name is first in alphabetical order, and twice that time on the second node. A node that starts while
-the other node is unreachable runs no groups until the other node appears or you run *haven confirm-off*. This arbiter has no settings.
+If all links fail, the node that was the leader fences first, because the other node must wait before it fences. The node that was not the
+leader waits for the time in the *delay* setting if its name sorts first alphabetically, and otherwise for twice that time. A node that
+starts while the other node is unreachable runs no groups until the other node appears or you run *haven confirm-off*. This arbiter has no
+settings.
 
 # READINESS CHECKS
 
-Each node periodically queries each fence device about every other node that is online, so that a fault is found before a failover depends
-on the device. The results appear in the list of problems (see *haven health* in *haven*(8)). A failed query is repeated after a few
-seconds, and the second failure confirms the problem. A query that fails after 15 s or more confirms it at once.
+A readiness check finds a faulty fence device before a failover depends on it. For this check, each node periodically asks the fence devices
+for the power status of the other online nodes. The results appear in the list of problems (see *haven health* in *haven*(8)). A failed
+query is repeated after a few seconds, and haven reports a problem if it fails again. If a query takes 15 s or more to fail, haven reports
+the problem without waiting for a second failure.
 
 *Action*
 	The query is the action *status*, with the same options, password, user and timeout as real fencing. The agent can recognize the query
-	by the environment variable *HAVEN_READINESS_CHECK=1*. With *confirm* = no, the query is the action *monitor*, and only agents named
-	/usr/sbin/fence\_\* are called, because a script without a status query might switch the power off whatever the action is. For any
-	other such agent, haven checks only that the program, its user and its password file are usable.
+	by the environment variable *HAVEN_READINESS_CHECK=1*. For a device with *confirm* = no, which has no status query, haven uses the
+	action *monitor* instead, and only if the agent's path matches /usr/sbin/fence\_\*. haven does not call any other agent of such a
+	device, because a custom script might ignore the action and switch the power off. haven then checks only that the agent's program, user
+	account and password file are usable.
 
 *Rate*
-	A node queries a device every 22 s for each node of the device, one query at a time. In larger clusters the interval is longer, so that
-	a device receives at most one query in 4 s on average from all nodes together. A device that has failed is queried every 30 s, or at
-	the normal interval if that is longer.
+	Every 22 s, a node sends a fence device one query about each node that the device controls, one query at a time. In larger clusters the
+	interval is longer, so that a device receives at most one query in 4 s on average from all nodes together. A device that has failed is
+	queried every 30 s, or at the normal interval if that is longer.
 
 *Refused logins*
 	Many devices lock an account after several refused logins. If a device has a password, and three queries in a row fail with anything
@@ -180,12 +187,14 @@ seconds, and the second failure confirms the problem. A query that fails after 1
 	query within 20 s, and *haven reload* causes one at once.
 
 *Fencing has priority*
-	Running queries are killed when a node is being fenced. No queries start during fencing, or in the first 30 s after a node has gone
-	offline.
+	When haven starts to fence a node, it kills any status queries of the readiness check that are still running. No queries start during
+	fencing, or in the first 30 s after a node has gone offline.
 
 *Poison pill*
-	With *agent* = disk, the check reads the disk and rewrites one block of the local node unchanged. It then verifies that haven-pill on
-	the other node is writing its disk heartbeat, and that the other node has an armed watchdog that fits the *timeout* setting.
+	With *agent* = disk, the check tests access to the shared disk: it reads a block that belongs to the local node and writes the same data
+	back. The check then verifies that the other node's haven-pill process is running, from the heartbeat that this process writes to the
+	disk. Finally, it verifies that the other node's watchdog is armed and would reset that node within the *timeout* of the *fence*
+	section.
 
 # EXAMPLES
 

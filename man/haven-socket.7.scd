@@ -11,8 +11,8 @@ object. A request is either a query, which changes nothing, or a command that ch
 *lockers* in *haven.conf*(5) control access.
 
 _haven.sock_
-	Accepts commands and queries from root and from the users in the *operators* setting. If the configuration has an *operators* setting,
-	the users in the *viewers* setting can also send queries to this socket.
+	Accepts commands and queries from root and from the users in the *operators* setting. The users in the *viewers* setting can send
+	queries to this socket too, but only if the configuration also has an *operators* setting.
 
 _view.sock_
 	Accepts queries but no commands, even from root. Root and the users in the *viewers* and *operators* settings can connect to this
@@ -22,8 +22,8 @@ _locks.sock_
 	Accepts lock requests from root and from the users in the *lockers* and *operators* settings. See *LOCKS*.
 
 _haven.sock_ and _view.sock_ each serve up to 32 clients at a time. A client that neither sends a request nor reads a response for 30 s is
-disconnected. A client is not disconnected while it is waiting for further responses from havend, as after a *watch* query, provided that it
-has read all earlier responses. The requests of each client are answered in order.
+disconnected. This timeout does not apply to a client that has read all responses so far and is waiting for more, for example after a
+*watch* query. The requests of each client are answered in order.
 
 A program that only needs to know whether a group is active on this node does not need a socket. It can use *haven active* (see *haven*(8))
 or the libhaven library (_haven.h_).
@@ -64,8 +64,9 @@ In an *events* query, the member *count* is the number of most recent events to 
 response to events with a higher sequence number than the given one. If *all* is true, the events of all nodes are returned. The member
 *all* cannot be combined with *follow* or *after*.
 
-The *foresee* query simulates changes to the cluster, and reports which groups would move to which nodes, and why. The response contains one
-case for each simulated change. The member *what* of a case gives the type of change. The members of the request select the cases:
+The *foresee* query simulates changes to the cluster, and reports which groups would move to which nodes, and why. In the response, the
+array *cases* has one object (a _case_) for each simulated change. In each case, the member *what* names the simulated change: "loss",
+"standby" or "move". The members *node* and *group* of the request select what is simulated:
 
 - With only *node*, the query simulates the failure of that node (*what* is "loss") and putting that node in standby (*what* is "standby").
 - With neither *node* nor *group*, the query simulates the failure and the standby of every node.
@@ -155,25 +156,26 @@ never renamed, but new members might be added.
 ```
 
 *health*
-	*ok*, *warning*, *critical* or *unknown*; see *health* in *haven*(8). Earlier releases send neither this member nor the list of problems.
+	*ok*, *warning*, *critical* or *unknown*; see *health* in *haven*(8). Old releases of havend send neither *health* nor *problems*.
 
 *problems*, *unconfirmed*, *problems_omitted*
-	The confirmed problems of the whole cluster, the most severe first, and the conditions that have not lasted long enough to count as
-	problems. *severity* is *service-down*, *redundancy-lost* or *warning*. *object* is a type and a name, such as "service nginx". *group* and
-	*node* are empty if the problem does not belong to one group or node. *since_us* is the time at which the condition was first observed.
-	The document _problems.md_ lists the values of *code*. The two lists together have at most 256 entries, and *problems_omitted* counts
-	the rest.
+	*problems* lists the problems of the whole cluster, the most severe first. *unconfirmed* lists the faults that have not yet lasted long
+	enough to count as problems. *severity* is *service-down*, *redundancy-lost* or *warning*. *object* is a type and a name, such as
+	"service nginx". *group* and *node* are empty if the problem does not belong to one group or node. *since_us* is the time at which the
+	condition was first observed. The document _problems.md_ lists the values of *code*. *problems* and *unconfirmed* together have at most
+	256 entries; *problems_omitted* is the number of entries that were left out.
 
 *version*, *revision*
 	The release of the havend that answered the query, and its git revision, if known.
 
 *state*
-	For a node: *online*, *standby*, *offline* or *leaving*.
+	For a node: *online*, *standby*, *offline* or *leaving* (havend is stopping on the node).
 
-	For a link: *up*, *late*, *one-way-in* (this node receives from the peer, but the peer does not receive from this node),
-	*one-way-out* (the reverse) or *down*.
+	For a heartbeat link: *up*, *late* (no heartbeat for the time in the *warn* setting), *one-way-in* (this node receives from the peer,
+	but the peer does not receive from this node), *one-way-out* (the reverse) or *down*.
 
-	For a group: *started*, *starting*, *stopping*, *stopped*, *failed* or *blocked*.
+	For a group: *started*, *starting*, *stopping*, *stopped*, *failed* or *blocked* (haven cannot start the group safely, for example
+	because an unreachable node might still be running it).
 
 	For *gate*, the eBPF lease filter of this node: *in-force* (active), *incomplete* (not attached to every interface), *impossible*
 	(unavailable on this node) or *off* (disabled in the configuration).
@@ -184,7 +186,8 @@ never renamed, but new members might be added.
 	document _events-and-metrics.md_ lists all codes.
 
 *failure*
-	The cause of the group's last failure on this node. The cause is given only if it is known and if the member *failed_on* lists this node.
+	The cause of the group's last failure on this node. The cause is given only if it is known and this node is in *failed_on*, the list of
+	nodes on which the group has failed.
 
 *timing_pending*
 	True if the configuration sets a heartbeat interval (*heartbeat*) or failure timeout (*dead*) that the cluster has not applied yet.
@@ -195,28 +198,32 @@ never renamed, but new members might be added.
 	CONTAINER in *havend*(8).
 
 *survives*, *stops*
-	In *quorum*, *survives* describes which further failures the cluster can tolerate. It promises no tolerance while a group with several
-	nodes would not fail over. *stops* names the groups that those failures
-	would stop even though quorum is kept, because no other node is allowed to run these groups. *stops* is empty if no group would stop.
+	In *quorum*, *survives* describes which further failures the cluster can tolerate. If the quorum has a spare vote, but a group that is
+	configured for several nodes could not fail over, the text says that the cluster cannot tolerate every node failure. *stops* names the
+	groups that would stop after a node failure even though the cluster keeps its quorum, because no other node is allowed to run them.
+	*stops* is empty if no group would stop.
 
 *survives*, *failover_node*, *survives_text*
-	For a group, *survives* is true if the group would continue after a failure of its active node, and false if it would stop. It is null
-	if the group is not running, or if a readiness check of the target node has no confirmed result. *failover_node* is the node that would
-	take over, or empty. *survives_text* gives the reason if a running group's *survives* is not true.
+	For a group, *survives* is true if the group would continue after a failure of its active node, and false if it would stop. *survives*
+	is null if the group is not running, or if the node that would take over has not finished its readiness checks (periodic tests of what a
+	failover needs). *failover_node* is the node that would take over, or empty. If *survives* is false or null for a running group,
+	*survives_text* explains why.
 
 *power*
 	*off* if the node was fenced or is confirmed to be off, *fencing* while it is being fenced, and empty otherwise.
 
 *silent_us*, *age_us*
-	The time that has passed since an occurrence, in microseconds; for *silent_us*, since the last heartbeat on the link. The value is -1 if
-	there has been no occurrence.
+	Elapsed times in microseconds. *silent_us* is the time since the last heartbeat on the link. *age_us* is the time since the group
+	started, since the check changed its state or, in *quorum*, since the arbiter last replied. The value is -1 if that has not happened yet
+	or the time is unknown.
 
 *since_us*
 	For a group, the time at which it started on its current node, in microseconds since 1970. The value is 0 if the group is not running
 	or the time is unknown.
 
 *leader*, *node*, *epoch*
-	*leader* is empty if the cluster has no leader. A group's *node* and *epoch* are empty if no node owns the group.
+	*leader* is empty if the cluster has no leader. A group's *node* is the node that the group is assigned to, and its *epoch* is an
+	identifier that changes whenever a node takes over the group. Both are empty if the group is not assigned to any node.
 
 *everywhere*
 	The state of the group on each node. This member is present only for groups that have the setting *everywhere = yes*.
@@ -226,12 +233,12 @@ never renamed, but new members might be added.
 	have been tested with *haven drill*.
 
 *locks*
-	*node* is the node of the program that holds the lock. *waiting* names the nodes on which other programs are waiting for it. Without a
-	quorum, both members might be outdated.
+	*node* is the node of the program that holds the lock. *waiting* names the nodes on which other programs are waiting for it. If this
+	node has no quorum, *node* and *waiting* might be outdated.
 
 *haven events --json* prints objects of the form { number, wall_us, kind, code, subject, text }. *number* is the sequence number of the
 event on the node that recorded it. *wall_us* is the time in microseconds since 1970. *code* is a machine-readable identifier for what
-happened, which does not change between releases. Events that were recorded by a release of haven without codes have no *code* member.
+happened, which does not change between releases. Events that an old release of haven recorded have no *code* member.
 *subject* is the name of the node or group that the event is about, or is empty. With *--all*, the additional member *node* names the node
 that recorded the event.
 
@@ -253,25 +260,26 @@ one hour, and the default is 10000. havend responds with { lock, state }, where 
 	free.
 
 *held*
-	The program holds the lock. The member *token* is the fencing token, a number encoded as a JSON string. The token increases each time
-	the lock is granted.
+	The program holds the lock. The member *token* is a number, encoded as a JSON string, that increases each time the lock is granted. It
+	is called the fencing token, because other systems can use it to reject writes from a former holder of the lock.
 
 *leaving*
 	The lock is being revoked. The program must finish its work within its *grace* time and close the connection.
 
 On an error, havend sends { ok: false, error, code } and closes the connection. After a restart of havend, a program that holds a lock must
-reconnect within 5 s to keep the lock. The program repeats its request and adds the member *token* with the token that it was granted.
+reconnect within 5 s to keep the lock. After reconnecting, the program sends its lock request again, with the additional member *token* set
+to the token that it received with the lock.
 
 A process can ask havend to kill it when a lock is lost. To do so, the process sends the request { *confine*: "@_NAME_" } on a separate
 connection, where _NAME_ is a lock that is held on this node. havend then moves the process into the cgroup of that lock. havend kills all
-processes in that cgroup before the lock can pass to another holder. A client that runs as root can give the name of a group instead of
-"@_NAME_", to be moved into the cgroup of that group. The response is { ok, confine }, with *error* on failure. *haven lock* and *haven run*
-use this request if they cannot create a cgroup.
+processes in that cgroup before the lock can pass to another holder. A client that runs as root can send the name of a resource group
+instead of "@_NAME_"; havend then moves the client into that group's cgroup. The response is { ok, confine }, with *error* on failure.
+*haven lock* and *haven run* use this request if they cannot create a cgroup.
 
 A lock is valid only for a limited time unless havend keeps renewing it, and the socket protocol does not report the expiry time. havend
-publishes that time in shared memory, where *haven_lock()* in libhaven reads it (see _haven.h_). If havend hangs, a program that uses only
-the socket might therefore continue to work after its lock has expired. The only protection in that case is the fencing token: the system
-that the program writes to should reject a token that is lower than the highest token it has seen.
+publishes the expiry time only in shared memory, where *haven_lock()* in libhaven reads it (see _haven.h_). If havend hangs, a program that
+uses only the socket might therefore continue to work after its lock has expired. To be safe in that case, the program should send the
+fencing token with each write. The system that receives the writes should reject a token that is lower than the highest token it has seen.
 
 # EXAMPLES
 

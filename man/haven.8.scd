@@ -31,29 +31,33 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 # STATUS AND HEALTH CHECKS
 
 *status* [*--json*] [*--links*]
-	Prints an overview of the cluster. Confirmed problems come first, as *health* prints them, but they do not affect the exit status. The
-	output then shows the leader, whether the cluster has quorum, and how well the quorum protects against split brain. It also lists every
-	node, and every group with the time at which the group started on its current node. In maintenance mode, the output also shows who
-	enabled the mode and why.
+	Prints an overview of the cluster. The output begins with the cluster's current problems, in the format of *haven health*. Problems do
+	not affect the exit status of *haven status*. The output then shows the leader, whether the cluster has quorum, and whether the quorum
+	rules out split brain (strong) or not (weak). It also lists every node, and every group with the time at which the group started on its
+	current node. In maintenance mode, the output also shows who enabled the mode and why.
 
 	*--links* shows for each heartbeat link whether heartbeats get through in both directions or in only one. *--json* prints
 	machine-readable output; see *JSON*.
 
 *health* [*--json*] [*--timeout* _DURATION_]
-	Prints a summary line and the problems of the whole cluster, the most severe first. Each problem has a severity, an object, an age, a
-	code, a cause and a remedy. The document _problems.md_ describes all codes. The command can be used as a Nagios plugin. Its exit status is:
+	Prints a summary line and the problems of the whole cluster, the most severe first. For each problem, the output gives its severity,
+	what is affected (such as a node or a service), its age, an identifying code, the cause and the remedy. The document _problems.md_
+	describes all codes. The command can be used as a Nagios plugin. Its exit status is:
 
-	- *0* (OK): there is no problem, and all readiness checks have passed.
+	- *0* (OK): there is no problem, and all readiness checks (periodic tests of what a failover would need) have passed.
 	- *1* (WARNING): there is a warning, or redundancy is lost.
 	- *2* (CRITICAL): a service is down.
-	- *3* (UNKNOWN): the list has only unconfirmed entries, havend is not running or is too old to list problems, or the command failed.
+	- *3* (UNKNOWN): all problems in the list are still unconfirmed (see below), havend is not running or is too old to list problems, or
+	  the command failed.
 
-	Unconfirmed entries are normal for a few seconds after a start or a switchover. The command therefore waits up to _DURATION_ for them to
-	clear or to be confirmed. Default: 8s. With *0*, the command does not wait.
+	A problem is _unconfirmed_ until it has lasted long enough to count. Unconfirmed problems are normal for a few seconds after havend
+	starts or a group moves. The command therefore waits up to _DURATION_ for them to disappear or to be confirmed. Default: 8s. With *0*,
+	the command does not wait.
 
-	*--json* prints an object with the members *health*, *problems*, *unconfirmed* and *problems_omitted* of the status. If the list is not
-	available, the object also has the member *error*. In text output that does not go to a terminal, a broken bar replaces each vertical
-	bar, which Nagios would take for the start of performance data.
+	*--json* prints an object with the members *health*, *problems*, *unconfirmed* and *problems_omitted*, which *haven-socket*(7)
+	describes. If the command cannot obtain the list of problems, the object also has the member *error*. Nagios treats a vertical bar (|)
+	as the start of performance data. Unless the text output goes to a terminal, the command therefore prints a similar character, the
+	broken bar, in its place.
 
 *watch*
 	Displays a continuously updated view of the cluster status and of the load balancers (directors) on this node; see *status* and *lvs*.
@@ -83,9 +87,10 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 
 *checks* [*--json*]
 	Lists the health checks of every group, with the state of each check and how long it has been in that state. Next, it lists the checks
-	in this node's own *node* section. The command then lists every service of every monitored host, together with operators' comments and
-	anything that suppresses alerts for the service. The state *unknown* means that the check has no result yet; it does not mean that the
-	check has failed. For checks that run on another node, the output shows only failures.
+	in this node's own *node* section. The command then lists the services that *watch* sections monitor on each host. For each service, it
+	shows any *ack*, *silence* or *disable* command that suppresses its alerts, with the operator's comment. The state *unknown* means that
+	the check has no result yet; it does not mean that the check has failed. For checks that run on another node, the output shows only
+	failures.
 
 *checks* *--try* _CHECK_ [*--json*]
 	Runs a health check once and prints the result. _CHECK_ is written as described in *haven-checks*(7). havend need not be running. The
@@ -103,8 +108,8 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 *lvs* [*--json*]
 	Prints the load-balancing tables of this node's directors (see *haven-director*(5)). For each virtual service, it lists the real servers
 	with their weights, connections and rates, and, for a server that is not in use, the reason. The command also reports any differences
-	between the table in the kernel and the table that haven intends to set up. On a standby node, the command shows the entries that haven
-	has prepared in the kernel for a failover.
+	between the table in the kernel and the table that haven intends to set up. On a node that is not running the director, the command
+	shows the load-balancing entries that haven has set up in advance for a failover.
 
 	If the table is large, or if the director uses nftables, the connection counters can be up to two seconds old. With *--json*, the member
 	*read_ms_ago* gives the age of the counters in milliseconds.
@@ -116,10 +121,11 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 
 # ACKNOWLEDGING AND SILENCING ALERTS
 
-In the following commands, the argument _WHAT_ selects services that a *watch* section monitors (see *haven-alerts*(7)). _WHAT_ has the form
-_WATCH_, _WATCH_:_SERVICE_, _WATCH_:_SERVICE_@_HOST_ or @_HOST_. These commands apply to the whole cluster, and their effect survives
-restarts and failovers. The argument _TEXT_ is a comment. In these commands and in *haven maintenance*, it must be a single line of at most
-63 bytes. A non-ASCII character takes two to four bytes.
+In the following commands, the argument _WHAT_ selects services that a *watch* section monitors (see *haven-alerts*(7)). _WHAT_ is _WATCH_
+(all services of that section), _WATCH_:_SERVICE_ (one service on all hosts), _WATCH_:_SERVICE_@_HOST_ (one service on one host) or @_HOST_
+(all services of one host). These commands apply to the whole cluster, and their effect survives restarts and failovers. The argument _TEXT_
+is a comment. In these commands and in *haven maintenance*, it must be a single line of at most 63 bytes. A non-ASCII character takes two to
+four bytes.
 
 *ack* _WHAT_ [_TEXT_]
 	Acknowledges the current failures of _WHAT_. haven sends no further alerts about these failures until the services have recovered.
@@ -154,8 +160,8 @@ restarts and failovers. The argument _TEXT_ is a comment. In these commands and 
 	running are terminated.
 
 	_COMMAND_ receives the environment variables *HAVEN_GROUP* (the group name) and *HAVEN_EPOCH*, as the group's own processes do. The
-	_epoch_ is an identifier that changes whenever a node takes over the group. The variable *HAVEN_TOKEN* contains the epoch as a single
-	number, which increases at each takeover.
+	_epoch_ is an identifier that changes whenever a node takes over the group. The variable *HAVEN_TOKEN* contains the same identifier in
+	the form of an integer, which increases each time a node takes over the group.
 
 	The exit status is normally that of _COMMAND_. If a signal terminated _COMMAND_, the status is 128 plus the signal number. These
 	statuses have a special meaning:
@@ -168,7 +174,7 @@ restarts and failovers. The argument _TEXT_ is a comment. In these commands and 
 *lock* [*-w*|*--wait* _SECONDS_] [*--grace* _DURATION_] _NAME_ *--* _COMMAND_...
 	Acquires the cluster-wide exclusive lock _NAME_, runs _COMMAND_, and releases the lock when _COMMAND_ exits. Locks are not declared in
 	the configuration. _NAME_ consists of up to 30 letters, digits, '.', '\_' and '-'. A free lock is granted to the first program that
-	requests it, on any node. If programs on several nodes are waiting for the lock, the nodes take turns in a fixed order.
+	requests it, on any node. If programs on several nodes are waiting, the lock passes from node to node in a fixed order.
 
 	If another program already holds the lock, *haven lock* exits without running _COMMAND_. With *--wait*, it waits for the lock for up to
 	the given time, which is a number of seconds or a duration such as _5m_ or _2h_.
@@ -177,10 +183,10 @@ restarts and failovers. The argument _TEXT_ is a comment. In these commands and 
 	SIGTERM, followed by SIGKILL after _DURATION_. If this node hangs or loses contact with the cluster, _COMMAND_ is killed before the lock
 	is granted to another program.
 
-	_COMMAND_ runs in a cgroup that havend controls, regardless of which user starts it. The cgroup allows havend to kill _COMMAND_ if the
-	*haven* process itself is killed or suspended. The resource limits of the caller's own cgroup therefore do not apply to _COMMAND_. If
-	havend has no cgroup, as in some containers, *lock* and *run* print a warning, because only the *haven* process can then terminate
-	_COMMAND_, and havend cannot.
+	_COMMAND_ runs in a cgroup that havend controls, regardless of which user starts it. The cgroup allows havend to kill _COMMAND_ even if
+	the *haven lock* process that started it is killed or suspended. Because _COMMAND_ leaves the cgroup from which you started it, the
+	resource limits of that cgroup do not apply to it. If havend has no cgroup, as in some containers, havend cannot kill _COMMAND_; only
+	the *haven lock* or *haven run* process can. Both commands print a warning in that case.
 
 	_COMMAND_ receives the environment variables *HAVEN_LOCK* (the lock name) and *HAVEN_TOKEN*. *HAVEN_TOKEN* is a fencing token: a number
 	that increases each time the lock is granted. If _COMMAND_ passes the token to the systems that it writes to, those systems should
@@ -199,9 +205,10 @@ restarts and failovers. The argument _TEXT_ is a comment. In these commands and 
 
 *files* [*--json*] [*--accept-loss* _DIRECTORY_|*--force* _DIRECTORY_]
 	Lists the quarantined files of the mirrored directories on this node. A quarantined file is a local version that haven has set aside
-	because it conflicts with the mirrored data. This happens if the file was changed on this node while another node was running the group.
-	It also happens if the node that was running the group failed before it had replicated a change. See *haven-mirror*(5). Snapshots of
-	DRBD disks are also listed; see *haven-databases*(5).
+	because it conflicts with the mirrored data. A file is quarantined if it was changed on this node while another node was running the
+	group. A file is also quarantined if the active node changed it and then failed before it had replicated the change. See
+	*haven-mirror*(5). The command also lists the LVM snapshots that haven has taken to save conflicting data on DRBD disks; see
+	*haven-databases*(5).
 
 	*--accept-loss* lets the group run with this node's copy of _DIRECTORY_, even though that copy is outdated. Newer changes that exist only
 	on other nodes are lost. *--force* tells haven that _DIRECTORY_ is on a new disk, so that haven copies all files into the directory again.
@@ -221,8 +228,8 @@ restarts and failovers. The argument _TEXT_ is a comment. In these commands and 
 	the cluster has recorded the request.
 
 	*--accept-loss* is for a database whose latest writes exist only on unreachable nodes (see *haven-databases*(5)). The database continues
-	with the data that _NODE_ has, and the missing writes are lost. haven refuses the option if an instance of the database that has all
-	writes is still in service, because no data needs to be lost in that case.
+	with the data that _NODE_ has, and the missing writes are lost. haven refuses *--accept-loss* while a database server with all writes is
+	still available, because the group can then run without losing data.
 
 *switchover* _GROUP_ [_NODE_] [*--no-wait*] [*--accept-loss*]
 	Another name for *move*.
@@ -233,9 +240,9 @@ restarts and failovers. The argument _TEXT_ is a comment. In these commands and 
 	as for a real failure. *haven status* shows the time, the nodes and the result of the last drill.
 
 	The test client opens TCP connections to the first virtual IP of the group. The client connects to _PORT_ or, if you give no port, to
-	the port of the group's first *tcp* or *tls* check. If the group has neither check, the client treats any response from the node as
-	success. The measured time does not include the failure timeout (the *dead* setting). After a real node crash, the outage is therefore
-	the measured time plus the failure timeout.
+	the port of the group's first *tcp* or *tls* check. If you give no port and the group has no such check, any response from the virtual
+	IP counts as success. The measured time does not include the failure timeout (the *dead* setting). After a real node crash, the outage
+	is therefore the measured time plus the failure timeout.
 
 	A drill is refused, and nothing is changed, in these cases:
 
@@ -263,9 +270,9 @@ restarts and failovers. The argument _TEXT_ is a comment. In these commands and 
 *fence* _NODE_ [*-y*, *--yes*]
 	Makes the leader power off the node through its fence devices (see *haven-fencing*(5)), and waits until a status query confirms that the
 	node is off. The node's groups then start on other nodes. The command asks for confirmation unless *--yes* is given. If the fence agent
-	controls storage or a fabric switch, such as fence_scsi, it only disconnects the node and does not power it off. *haven status* on the
-	leader shows whether the fence device has switched the node on again. To fence the leader, run the command on another node. The leader
-	then resigns, and the next leader fences it.
+	controls storage or a fabric switch, such as fence_scsi, it only disconnects the node and does not power it off. To see whether the node
+	was powered on again after fencing, run *haven status* on the leader. To fence the leader, run the command on another node. The leader
+	then gives up its role, and the newly elected leader fences the former one.
 
 *confirm-off* _NODE_ [*-y*, *--yes*]
 	Tells the cluster that an unreachable node is powered off. Make sure that the node really is off before you run the command. If the node
@@ -287,8 +294,8 @@ restarts and failovers. The argument _TEXT_ is a comment. In these commands and 
 	failure. With _DURATION_, the mode ends automatically. _TEXT_ and the user who enabled the mode appear in the status of every node and
 	are recorded in an event.
 
-	In maintenance mode, a node refuses a reload that changes the resources of one of its groups. If the automatic rollback after
-	*haven reload --confirm* would change the resources of one of these groups, the rollback is postponed until maintenance ends.
+	In maintenance mode, a node refuses a reload that changes the resources of one of its groups. For the same reason, a rollback of
+	*haven reload --confirm* that would change such resources waits until maintenance ends.
 
 	Even in maintenance mode, haven stops resources in the following three cases, because it could not otherwise prevent split brain:
 
@@ -296,22 +303,23 @@ restarts and failovers. The argument _TEXT_ is a comment. In these commands and 
 	  The groups start again when maintenance ends. To restart or upgrade havend while the resources keep running, use *haven restart*.
 	- A node loses its lease (its time-limited permission to run groups), for example because it has no quorum. The node stops every group
 	  that must not run on two nodes at once.
-	- havend starts, or a reload adds a group. If the group is new to havend and some of its resources are already running on the node,
-	  havend stops those resources.
+	- havend starts, or a reload adds a group. If havend finds running resources of a group that it was not managing before, havend stops
+	  those resources.
 
 	When maintenance ends, every node checks which resources are actually running locally, for all groups that the node is allowed to run.
 	If a resource was started manually on a node that does not own its group, haven stops the resource there; for a file system, this means
-	unmounting it. haven does not stop systemd units or resources with *warm = yes* in this way, unless the group has *exclusive = data*.
-	The node that owns the group restarts any stopped resources, but only after the other online nodes have confirmed that they are not
-	running the group.
+	unmounting it. Manually started systemd units, and resources with *warm = yes*, are left running unless the group has
+	*exclusive = data*. The node that owns the group restarts any stopped resources, but only after the other online nodes have confirmed
+	that they are not running the group.
 
-	If a manually started resource cannot be stopped on another node, the node that owns the group reports the problem and waits. The
-	following rules apply until the resource has stopped, even if you turn maintenance mode on again:
+	If haven fails to stop a resource that was started manually on the wrong node, the group's owner (the node that should run it) reports
+	the problem and waits for the resource to stop. The following rules apply until the resource has stopped, even if you turn maintenance
+	mode on again:
 
 	- The owner starts neither that resource nor the resources that are listed after it in the group.
-	- A switchover of the group to a third node does not begin.
+	- A switchover to a node other than these two does not begin.
 	- The owner refuses a reload that changes the resources of the group.
-	- The owner still restarts a failed resource if that resource had been running on the owner since maintenance ended.
+	- A resource that has been running on the owner since maintenance ended is still restarted there if it fails.
 
 	Nodes that are offline when maintenance ends are not checked for running resources.
 
@@ -331,8 +339,8 @@ restarts and failovers. The argument _TEXT_ is a comment. In these commands and 
 	dependent groups, applies the change, and then starts the dependent groups again. If only virtual IPs have changed, the dependent groups
 	keep running. If the changed group does not start again, the dependent groups fail as well. If a dependent group cannot be stopped, the
 	change is postponed until that dependent group has stopped. In the meantime, the changed group keeps its previous resources, and the
-	other dependent groups are started again. If a resource of the changed group fails while the change is postponed, haven marks the group
-	as failed and does not restart it.
+	other dependent groups are started again. If a resource of the changed group fails during this wait, haven does not restart the
+	resource, and marks the group as failed.
 
 	With *--confirm*, the previous configuration is restored automatically unless you run *haven confirm* within _DURATION_. This rollback
 	does not include the ldirectord configuration files that directors use.
@@ -351,14 +359,15 @@ restarts and failovers. The argument _TEXT_ is a comment. In these commands and 
 	- A group that runs on this node is missing from the configuration file.
 	- A database has been renamed in the configuration file.
 	- An ldirectord configuration file is invalid.
-	- The cluster depends on the vote of the etcd arbiter because the other node is offline, and etcd's storage is full.
+	- etcd's storage is full while the other node is offline, so that the cluster needs the vote of *arbiter etcd* for quorum.
 
 ## Adding and removing nodes
 
 To add a node, add it to the configuration, copy the configuration and the key to the new node, and start *havend* there. Do not run
 *haven init* on the new node. Then run *haven reload* with the new configuration on the other nodes, in any order. To remove a node, stop
 *havend* on that node, delete the node from the configuration, and run *haven reload* on the other nodes. At least two nodes must remain.
-The set of voting nodes changes once all remaining nodes are online and have the same configuration. An event reports the change.
+An added node starts to count toward quorum, and a removed node stops counting, once all remaining nodes are online and have the same
+configuration. An event reports the change.
 
 With *arbiter disk*, the arbiter's area on the shared disk must have room for the new nodes (see *haven disk init --nodes*). With
 *arbiter fence*, you can add or remove nodes only while havend is stopped on all nodes.
@@ -386,9 +395,10 @@ and reload after each step:
 
 Two nodes can communicate as long as they have one key in common, regardless of which node received the new key first.
 
-A witness reads its key files only at startup. Restart the witness before the second step, before the third step, and after the third step.
-With all nodes up, these restarts do not interrupt the cluster. With *arbiter disk*, keep all nodes up and wait at least one second between
-the second and the third step. Each node needs this time to rewrite its data on the disk with the new key.
+A witness reads its key files only at startup. If the cluster uses a witness, restart the witness after each of the three steps, so that it
+reads the changed key file. With all nodes up, these restarts do not interrupt the cluster. With *arbiter disk*, keep all nodes up and wait
+at least one second between the second and the third step. During that second, each node rewrites its records on the arbiter's shared disk
+with the new key.
 
 # VALIDATING AND IMPORTING A CONFIGURATION
 
@@ -397,10 +407,11 @@ the second and the third step. Each node needs this time to rewrite its data on 
 	_FILE_:_LINE_, the problem and the correction. The command also validates the ldirectord files that the directors use, the key file and
 	any password files, if you have permission to read those files.
 
-	For a valid configuration, the command summarizes what the groups and watches do and how the directors handle connections. It also warns
-	about settings that are valid but might be mistakes. Lines on standard error that begin with *on this machine* list the addresses,
-	interfaces, units and files that the configuration requires but that this machine currently lacks. On a cluster node, the command also
-	pings the targets of *arbiter ping*, and warns about those that do not answer within a second.
+	For a valid configuration, the command summarizes what each group runs, what each *watch* section monitors, and how the directors (load
+	balancers) handle connections. It also warns about settings that are valid but might be mistakes. Lines on standard error that begin
+	with *on this machine* list the addresses, interfaces, units and files that the configuration requires but that this machine currently
+	lacks. On a cluster node, the command also pings the targets of *arbiter ping*, and warns about those that do not answer within a
+	second.
 
 	*--print* prints the complete configuration, including all defaults. Passwords, and values that might contain a password, are replaced
 	by three asterisks so that the output can be shared. If you add *--secrets*, the passwords are printed, and the output is a usable
@@ -409,18 +420,19 @@ the second and the third step. Each node needs this time to rewrite its data on 
 
 *check* *--against-running* [*-n*|*--node* _NODE_] [_FILE_]
 	Compares the configuration with what is currently running on this machine. Use it before you migrate from another program, such as
-	keepalived, heartbeat or ldirectord, that still manages the machine. The command verifies that this machine has the groups that haven
-	would place on it, with the same addresses, prefix lengths, interfaces and IPVS table. It also lists the local IP addresses that are not
-	part of any group. The exit status is 1 if there is a difference. Nothing is changed, and havend need not be running.
+	keepalived, heartbeat or ldirectord, that still manages the machine. The command determines which groups haven would run on this
+	machine. It then verifies that the machine already has the addresses, prefix lengths, interfaces and IPVS table that those groups
+	specify. It also lists the local IP addresses that are not part of any group. The exit status is 1 if there is a difference. Nothing is
+	changed, and havend need not be running.
 
 *prove* [*--json*] [_FILE_]
 	Simulates the failure of each node, and of each pair of nodes one after the other. The simulation starts from a healthy cluster and
 	places the groups as havend would. It assumes that a *disk*, *witness*, *etcd* or *fence* arbiter keeps working.
 
 	For each case, one line shows which node runs each group, how much of each node's capacity is used, and which groups stop and why. If
-	the order of two failures matters, there is a line for each order. For a group with *exclusive = data*, the output also states what
-	proof haven needs that the failed node has stopped writing. It also states whether haven obtains that proof automatically or an operator
-	must provide it.
+	the order of two failures matters, there is a line for each order. For a group with *exclusive = data*, the output also states how haven
+	makes sure that the failed node has stopped writing, for example by fencing. It also states whether this happens automatically or an
+	operator must confirm that the node is off.
 
 	The exit status is 1 if a group cannot run on any node, either in the healthy cluster or after the failure of a single node.
 
@@ -430,10 +442,10 @@ the second and the third step. Each node needs this time to rewrite its data on 
 	_NODE_ is the host name of the node. The VRRP priorities in the files determine the order in which each group prefers the nodes. See
 	_docs/from-keepalived.md_.
 
-	The command prints a report on standard error, with the file and line of each item. The report lists the settings that behave
-	differently after the conversion, the settings that were omitted and why, and what you must still add. Passwords are not imported. Node
-	addresses that the files do not contain are taken from _/etc/hosts_ and from this machine's interfaces. If a node's address cannot be
-	found there either, run *haven check* on the generated file to see where you must add the address.
+	The command prints a conversion report on standard error; each entry names the input file and line that it refers to. The report lists
+	the settings that behave differently after the conversion, the settings that were omitted and why, and what you must still add.
+	Passwords are not imported. Node addresses that the files do not contain are taken from _/etc/hosts_ and from this machine's interfaces.
+	If a node's address is still unknown, you must add it to the generated file; *haven check* shows where.
 
 	The exit status is 1 if an input file could not be read, or if the generated configuration is incomplete or less safe than the original.
 	"Less safe" means that a resource, a virtual IP or a mandatory constraint was not converted, or that fencing or quorum is weaker. The
@@ -490,17 +502,17 @@ the second and the third step. Each node needs this time to rewrite its data on 
 	line to the users file of the dashboard (the *users* setting in *haven-web*(5)).
 
 *init* [*-n*|*--node* _NODE_] [*--state-dir* _DIR_] [*--force*]
-	Creates the node's persistent state in _DIR_ (default: _/var/lib/haven_). Run it once, before havend starts for the first time. If
-	havend finds no persistent state, it must assume that the node has lost the record of its earlier votes in leader elections. The node
-	then waits until the other nodes allow it to vote again.
+	Creates the node's persistent state in _DIR_ (default: _/var/lib/haven_). Run it once, before havend starts for the first time. The
+	persistent state records how the node has voted in leader elections, so that it never votes twice in one election. A node that starts
+	without this state does not vote until the other nodes allow it to vote again.
 
-	*--force* replaces existing state, provided that no havend is using it. The node's database files are not deleted, but haven treats them
-	like a database that existed before haven was installed.
+	*--force* replaces existing state, provided that no havend is using it. The files of a replicated database on the node are not deleted,
+	but haven treats them as existing data that it has never managed (see *First start* in *haven-databases*(5)).
 
 *invite* [*--within* _DURATION_] [*-n*|*--node* _NODE_]
 	Allows a new server to join the cluster. The command prints a *haven join* command line, with an address and a one-time token, to run on
 	that server. The command then waits for the new server to join, for at most _DURATION_ (default: ten minutes; maximum: one hour). *-n*
-	specifies the node name of the local server. If the cluster has no key yet, one is created.
+	gives the name that the inviting server has in the configuration. If the cluster has no key yet, one is created.
 
 	The new server receives the configuration file, all included files, and the key. The host name of the new server must match a *node*
 	section in the configuration, and that node must not currently be active in the cluster. Afterwards, *invite* prints what you still have
@@ -511,8 +523,8 @@ the second and the third step. Each node needs this time to rewrite its data on 
 	heartbeat link. haven also appends the node to the *nodes* setting of each group that lists all existing nodes. The configuration is
 	changed only after the node has joined.
 
-	If *havend* is running on the local server, it reloads the configuration. The other nodes also need the new configuration file, and
-	*invite* prints the command to run for each of them.
+	After the node has joined, *havend* on the inviting server, if it is running, reloads the changed configuration. The other nodes also
+	need the new configuration file, and *invite* prints the command to run for each of them.
 
 	If a two-node cluster has an arbiter, you must stop *havend* on both nodes before you add a third node. The reason is that a three-node
 	cluster does not use an arbiter, and the arbiter cannot be removed while the cluster is running. *haven invite* tells you about this
@@ -521,16 +533,17 @@ the second and the third step. Each node needs this time to rewrite its data on 
 *join* _ADDRESS_ [_WORD_]
 	Run this command on the new server. It fetches the configuration and the key from the server on which *invite* is waiting, installs
 	them, validates them as *check* does, and prints the next steps. _WORD_ is the one-time token; if it is omitted, it is read from
-	standard input. If the server already has a key, a configuration or persistent state from another cluster, haven keeps each under its
-	old name with the suffix .before-join. If there is any error, nothing is changed.
+	standard input. If the server already has a key, a configuration or persistent state from another cluster, haven keeps the old files and
+	appends .before-join to their names. If there is any error, nothing is changed.
 
 	The token can be used once, and five wrong tokens cancel the invitation. The token itself is never sent over the network; instead, each
 	server proves to the other that it knows the token. The two servers also negotiate session keys (X25519) that encrypt and authenticate
 	the transfer, so a third party can neither read nor modify the data.
 
-	On the inviting node, the unprivileged program _haven-join_ accepts connections, but only while an invitation is open. It listens on the
-	node's first address, and on the TCP port with the number in the cluster's *port* setting (default: 694). If that port is in use,
-	haven-join chooses another port, which then appears in the printed command line. Firewalls must allow the new server to reach this port.
+	On the inviting node, the unprivileged program _haven-join_ accepts connections, but only while an invitation is open. haven-join
+	listens on the first address in the node's *address* setting. Its TCP port has the same number as the UDP heartbeat port (the *port*
+	setting, default: 694). If that port is in use, haven-join chooses another port, which then appears in the printed command line.
+	Firewalls must allow the new server to reach this port.
 
 # QUORUM DISK
 
@@ -540,20 +553,23 @@ the second and the third step. Each node needs this time to rewrite its data on 
 	one node, while havend is stopped on all nodes, because formatting erases the votes and leases that running nodes rely on.
 
 	The area takes 64 KiB, plus 576 KiB per node. *--nodes* reserves room for more nodes than the configuration has, up to 16, so that nodes
-	can be added while the cluster is running. Each node that is ever added takes a new slot in the area. Removing a node does not free its
-	slot.
+	can be added while the cluster is running. Every node that you add uses up the room reserved for one node. Removing a node does not make
+	its room available again.
 
 	The command refuses to format a device that is mounted or too small, or to which a cluster node is currently writing. If the device
 	contains a file system, a partition table, an existing arbiter area or any other data, the command overwrites it only with *--force*.
 
 *disk* *show* _DEVICE_ [*--json*]
-	Prints which cluster the arbiter area on _DEVICE_ belongs to, and the last record that each node wrote there. A record is either a ballot
-	in a leader election or the renewal of a lease. For each record, the output shows the type, the election term (the number of the leader
-	election), the record's number and its age. The output also shows which version of the replicated cluster state the record contains.
+	Prints which cluster the arbiter area on _DEVICE_ belongs to, and the last record that each node wrote there. A node writes a record
+	when it asks for the disk's vote in a leader election (a ballot), and when it renews that vote as the leader (a lease renewal). For each
+	record, the output shows the type, the election term (the number of the leader election), the record's sequence number and its age. Each
+	record also contains a copy of the state that all nodes share, such as which node runs each group; the output shows the version of that
+	copy.
 
 *disk* *measure* _DEVICE_ [*-c*|*--config* _FILE_] [*--json*]
-	Measures the latency of the device by writing and reading in the same way as the disk arbiter. The test stops after 200 rounds or after
-	ten seconds. It uses a separate block, so you can run it while the cluster is using the device.
+	Measures the latency of the device by writing and reading in the same way as the disk arbiter. The test stops after 200 rounds of
+	writing and reading, or after ten seconds. The test writes to a disk block that the cluster does not use, so you can run it while the
+	cluster is using the device.
 
 	The command prints the median, the 99th percentile and the maximum of the latency. It also reports whether the device is fast enough for
 	three timing settings: *heartbeat* and *dead* in the *cluster* section, and *dead* in the *arbiter* section. If the device is too slow,
@@ -561,10 +577,10 @@ the second and the third step. Each node needs this time to rewrite its data on 
 	another. To measure this worst case, disconnect one storage path during the test.
 
 *disk* *clear* _DEVICE_ _NUMBER_ [*-c*|*--config* _FILE_]
-	Removes the pending poison pills (see *agent = disk* in *haven-fencing*(5)) that are addressed to the node _NUMBER_. *haven disk show*
-	lists the node numbers. You normally do not need this command: a pill becomes invalid once the target node has rebooted, and the sending
-	node withdraws a pill that the target does not act on. Use the command if the sending node failed before it could withdraw the pill. Do
-	not run the command while another node is trying to fence the target node.
+	Removes from the disk the pending poison pills for the node _NUMBER_. A poison pill is a message that tells a node to reset itself (see
+	*agent = disk* in *haven-fencing*(5)). *haven disk show* lists the node numbers. You normally do not need this command: a pill becomes
+	invalid once the target node has rebooted, and the sending node withdraws a pill that the target does not act on. Use the command if the
+	sending node failed before it could withdraw the pill. Do not run the command while another node is trying to fence the target node.
 
 # HELP
 
@@ -577,8 +593,8 @@ A duration is a number followed by one of the units *us*, *ms*, *s*, *m*, *h* or
 
 # JSON
 
-*haven status --json* prints one object, and *haven events --json* prints one object per event. Members are never renamed, but new members
-might be added. *STATUS AND EVENT OBJECTS* in *haven-socket*(7) describes the members.
+*haven status --json* prints one object, and *haven events --json* prints one object per event. Later releases might add members (keys) to
+these objects, but never rename existing ones. *STATUS AND EVENT OBJECTS* in *haven-socket*(7) describes the members.
 
 # EXIT STATUS
 

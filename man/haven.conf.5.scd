@@ -40,8 +40,8 @@ characters that only look like a space. haven rejects these characters unless th
 file or an included file if it is world-writable, because haven acts on the configuration as root.
 
 *Values.* A value that contains a space or one of *= , ; # { } ( ) + \** must be enclosed in double quotes. Within double quotes, *\\"* is a
-quote, *\\\\* a backslash and *\\$* a dollar sign. Within single quotes, *\\'* and *\\\\* are the only escape sequences. Variables are not
-expanded.
+quote, *\\\\* a backslash and *\\$* a dollar sign. In a value that is enclosed in single quotes, *\\'* and *\\\\* are the only escape
+sequences. Variables are not expanded.
 
 *Lists.* A list is enclosed in braces, with commas between the values. The braces are optional for a single value.
 
@@ -91,16 +91,16 @@ remove nodes, replace the cluster key, and change the heartbeat links of a node 
 	arrive. The node keeps these measurements for eight days.
 
 	Automatic tuning aims for less than one false failure detection in ten years. A false detection occurs when a healthy node is declared
-	offline because its heartbeats were delayed. As long as the measured delays are short enough for this goal, the cluster lowers the
-	failure timeout by one step per minute. When a measured delay is too long for this goal, the cluster raises the timeout immediately.
-	*haven status* shows what prevents a shorter timeout, and *haven events* shows each change. Automatic tuning never lowers the failure
-	timeout below 500ms if the configuration has a *disk*, *etcd* or *fence* arbiter, a *fence* or *watchdog* section, or a database. Tuning
-	pauses while a node is offline.
+	offline because its heartbeats were delayed. As long as the measured delays show that a shorter timeout would keep false detections that
+	rare, the cluster lowers the timeout a little each minute. When a measured delay shows that false detections would be more frequent, the
+	cluster raises the timeout immediately. *haven status* shows what prevents a shorter timeout, and *haven events* shows each change.
+	Automatic tuning never lowers the failure timeout below 500ms if the configuration has a *disk*, *etcd* or *fence* arbiter, a *fence* or
+	*watchdog* section, or a database. Tuning pauses while a node is offline.
 
 	The profile of a new cluster defaults to *auto*, provided that its configuration contains none of the timing settings *profile*,
-	*heartbeat*, *dead* and *warn*. A cluster that uses *auto* by default suspends automatic tuning while the configuration file of any node
-	contains a timing setting. It also suspends tuning while any node runs an old release of haven in which *auto* is not the default. While
-	tuning is suspended, the cluster uses a heartbeat interval of 100ms and a failure timeout of 500ms.
+	*heartbeat*, *dead* and *warn*. If *auto* is in effect only as the default, adding one of these settings to any node's file suspends
+	automatic tuning until you remove it. Such a cluster also suspends tuning while any node runs an old release of haven in which *auto* is
+	not the default. While tuning is suspended, the cluster uses a heartbeat interval of 100ms and a failure timeout of 500ms.
 
 	If *profile* is omitted, the fixed *default* profile is used instead of *auto* in these cases:
 
@@ -119,11 +119,11 @@ remove nodes, replace the cluster key, and change the heartbeat links of a node 
 	heartbeat intervals. A timeout of five intervals is recommended, because a busy machine occasionally sends a heartbeat late. For a
 	timeout below 100ms, each node needs a CPU core that is not busy with other work.
 
-	All nodes use the same heartbeat interval and the same failure timeout, even if their configuration files differ. A new value in one
-	node's file does not take effect by itself. When all nodes are online and have reloaded the same file, the leader applies the new value
-	in steps, without interrupting service. If you lower the failure timeout, the cluster waits for the length of the old timeout before it
-	uses the new one. Until the change is complete, *haven status* shows the old and the new value, and *haven events* shows which node the
-	leader is waiting for.
+	All nodes use the same heartbeat interval and the same failure timeout, even if their configuration files differ. Changing *heartbeat*
+	or *dead* in the file of only one node has no effect. When all nodes are online and have reloaded the same file, the leader applies the
+	new value in steps, without interrupting service. If you lower the failure timeout, the cluster waits for the length of the old timeout
+	before it uses the new one. Until the change is complete, *haven status* shows the old and the new value, and *haven events* shows which
+	node the leader is waiting for.
 
 	Range: 30ms to 5m. Default: 500ms. With the *auto* profile, which is the default for a new cluster, the failure timeout starts at 500ms
 	and is then tuned automatically. The default is 100ms with the *fast* profile and 5s with the *wan* profile.
@@ -134,9 +134,10 @@ remove nodes, replace the cluster key, and change the heartbeat links of a node 
 	*watchdog* section, or a database. Shorter timeouts cause more traffic: a timeout of 30ms requires more than 100 heartbeats per second,
 	and a timeout of 80ms requires as many heartbeats as the *fast* profile sends.
 
-	The value 0s lets haven choose the lower limit. haven normally chooses 170ms, which requires only ten heartbeats per second. If there
-	are more than about 170 virtual IPs, haven chooses a higher limit, up to 500ms. The higher limit gives the haven-core process enough
-	time to resume managing all addresses after that process is restarted. Range: 0s to 1s. Default: 0s.
+	With the value 0s, haven itself chooses the lowest failure timeout. haven normally chooses 170ms, which requires only ten heartbeats per
+	second. If there are more than about 170 virtual IPs, haven chooses a higher limit, up to 500ms. The reason is that haven-core, the
+	process that manages resources, needs more time to resume managing that many addresses after it is restarted. Range: 0s to 1s.
+	Default: 0s.
 
 *warn* = _TIME_
 	Warning threshold for a heartbeat link. haven issues a warning when no heartbeat has arrived on a link for this long. The value must lie
@@ -151,7 +152,7 @@ remove nodes, replace the cluster key, and change the heartbeat links of a node 
 
 *multicast-group* = _LIST_
 	Multicast address to which heartbeats are sent on multicast links. Give one IPv4 address, one IPv6 address, or one of each. Several
-	clusters may share a multicast group. A default address is used only if a node has a multicast link of that IP version.
+	clusters may share a multicast group. The default IPv4 address is used only if a node has an IPv4 multicast link, and likewise for IPv6.
 	Default: 239.255.6.94 and ff12::694, each only if a node needs it.
 
 *multicast-ttl* = _NUMBER_
@@ -180,9 +181,9 @@ remove nodes, replace the cluster key, and change the heartbeat links of a node 
 	With *try*, haven uses the filter if the kernel permits it. With *require*, a node does not bring up any virtual IP if the filter is
 	unavailable. *off* disables the filter. *haven status* shows whether the filter is in use.
 
-	Without the filter, the kernel removes a virtual IP when the lifetime that haven has set for the address expires. The kernel measures
-	this lifetime in whole seconds. If all haven processes on a node hang, the node might therefore still answer on the virtual IP for up to
-	2 s after its lease has expired. Default: try.
+	haven gives each virtual IP a short lifetime; without the filter, the node answers on the address until the kernel removes it as
+	expired. The kernel measures this lifetime in whole seconds. If all haven processes on a node hang, the node might therefore still
+	answer on the virtual IP for up to 2 s after its lease has expired. Default: try.
 
 *ungated-wait* = _TIME_
 	Additional failover delay for clusters in which the eBPF lease filter (see *gate*) might be unavailable. After the lease of an
@@ -198,8 +199,8 @@ given with *havend -n*.
 
 Like a group, a node may contain *check* sections (see *haven-checks*(7)). The node runs these health checks on itself. While one of these
 checks is down, the groups on the node move to other nodes, and no group that can run elsewhere is placed on the node. However, a group
-moves only if another node is in a better condition to run the group. If the same check fails on all nodes at once, no group moves. On the
-affected node, *haven status* shows which check is down.
+moves only if a healthier node is available for it. If the same check fails on all nodes at once, no group moves. On the affected node,
+*haven status* shows which check is down.
 
 The settings *address*, *multicast*, *broadcast* and *serial* define the heartbeat links. A node needs at least one link. Two links that
 share no cable and no switch are recommended. A node can have at most 8 links of all types together. *haven status* shows each link.
@@ -264,15 +265,15 @@ A strong arbiter for an even number of nodes that share a disk. A small area of 
 the tie-breaking vote. If two nodes cannot communicate, at most one of them obtains this vote, so a group never runs on both. A failure of
 the disk does not affect the groups as long as the nodes can communicate with each other.
 
-The cluster asks for the disk's vote only when a voting node is unreachable. To obtain the vote, the leader writes to the disk and then
-reads from it. The first write and read must complete before the cluster lease expires. The time available is the duration of the lease
-minus one and a half heartbeat intervals, which is 290 ms with the default timing. If the disk needs longer, the running groups stop until
-the disk responds.
+The disk's tie-breaking vote is used only while a node is unreachable. To obtain the vote, the leader writes to the disk and then
+reads from it. This first write and read must complete before the nodes' lease (their permission to run groups) expires. With the default
+timing, the disk has 290 ms for this: the duration of the lease minus one and a half heartbeat intervals. If the disk needs longer, the
+running groups stop until the disk responds.
 
-After the leader has obtained the vote, each further write and read can take up to 2.4 s with the default timing. More time is available
-because the lease on the disk (the *dead* setting of this section) is longer than the failure timeout of the cluster. *haven check* reports
-both time limits, and *haven disk measure* reports the latency of the device. A separate process, _haven-disk_, reads the disk once per
-heartbeat interval, so a slow disk blocks no other haven process.
+The leader keeps the disk's vote by repeating the write and read, and each repetition may take up to 2.4 s with the default timing. This
+limit is higher because the vote stays valid for the *dead* time of this section, which is longer than the cluster's failure timeout.
+*haven check* reports both time limits, and *haven disk measure* reports the latency of the device. A separate process, _haven-disk_, reads
+the disk once per heartbeat interval, so a slow disk blocks no other haven process.
 
 Nodes can be added and removed while the cluster runs, as long as the arbiter's area on the disk has room for the new nodes; see
 *haven disk init --nodes*.
@@ -285,9 +286,10 @@ Nodes can be added and removed while the cluster runs, as long as the arbiter's 
 	Duration of the disk lease. The leader records this lease on the disk, and no other node can obtain the disk's vote until the lease has
 	expired. A longer lease gives multipath storage more time to switch paths while a node is unreachable.
 
-	A longer lease slows down the failover after a second node failure. If the leader fails while it needs the disk's vote for quorum, the
-	next leader must wait for the disk lease to expire before it takes over the groups. The failover after the first node failure is not
-	affected: it occurs within the cluster's failure timeout (the *dead* setting in the *cluster* section).
+	The drawback of a longer disk lease is a slower failover when a second node fails while the first is still down. If the leader fails
+	while it needs the disk's vote for quorum, the next leader must wait for the disk lease to expire before it takes over the groups. The
+	failover after the first node failure is not affected: it occurs within the cluster's failure timeout (the *dead* setting in the
+	*cluster* section).
 
 	The disk lease must not be shorter than the cluster's failure timeout. The value 0s selects 5s or the cluster's failure timeout,
 	whichever is longer. This setting cannot be changed while the cluster runs. Range: 0s to 1h. Default: 0s.
@@ -314,14 +316,13 @@ a majority of its nodes have contacted each other. In a two-node cluster, both n
 
 A strong arbiter for an even number of nodes, using an external etcd cluster of version 3.4 or later. The tie-breaking vote is stored in an
 etcd key. The key is updated by compare-and-swap, so a node can change the key only if the node has read the key's latest value. A separate
-unprivileged process, _haven-etcd_, communicates with etcd. haven also uses a second etcd key, which stores the vote for most of the time
-that a node is down. The name of the second key is the name of the first key followed by _!_.
+unprivileged process, _haven-etcd_, communicates with etcd. While a node stays down, haven moves the vote to a second key, where it is
+renewed by reads alone so that etcd's storage does not grow. The name of the second key is the name of the first key followed by _!_.
 
-If the vote's key is deleted from etcd, etcd provides no vote until haven has written the key again. The leader can write the key again only
-while the cluster has quorum without etcd's vote. If etcd is restored from an old backup, the key has an outdated value. haven detects this
-as soon as a node that has seen a newer value reads the key, and then treats the key as deleted. etcd authentication (users and roles) is
-not supported. An etcd cluster whose storage is full cannot grant a new vote, so enable automatic compaction
-(_--auto-compaction-retention_).
+If the vote's key is deleted from etcd, etcd provides no vote until haven has written the key again. The leader can recreate the key only
+while enough nodes are online to form a quorum without etcd. If etcd is restored from an old backup, the key has an outdated value. haven
+treats the restored key as deleted as soon as it is read by a node that has seen a newer value. etcd authentication (users and roles) is not
+supported. An etcd cluster whose storage is full cannot grant a new vote, so enable automatic compaction (_--auto-compaction-retention_).
 
 *endpoint* = _LIST_
 	URLs of members of one etcd cluster, such as https://10.0.0.9:2379. haven tries the URLs one after another. Required.
@@ -358,9 +359,9 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 
 *preference* = _LIST_
 	One score for each node in the *nodes* setting, in the same order. The group runs on the node with the highest score. While a health
-	check in a *node* section is down, the check's *penalty* setting is subtracted from the score of that node. The *failback* setting
-	controls when the group returns to a node whose score is the highest again. If *preference* is not set, all scores are 0, and the group
-	prefers the nodes in the order of the *nodes* list. Range: 0 to 10000 each. Default: none.
+	check in a *node* section is down, the check's *penalty* setting is subtracted from the score of that node. When a node regains the
+	highest score, the *failback* setting controls when the group moves back to it. If *preference* is not set, all scores are 0, and the
+	group prefers the nodes in the order of the *nodes* list. Range: 0 to 10000 each. Default: none.
 
 *failback* = *auto*|*manual*|*"after* _TIME_*"*
 	Whether the group returns to a preferred node that has recovered: immediately (*auto*), never automatically (*manual*), or after the node
@@ -377,7 +378,7 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 *exclusive* = *address*|*data*
 	Specifies what must never be active on two nodes at once: only the group's addresses, or also its access to data. Use *address* if it is
 	harmless for the group's services to run on two nodes briefly. Use *data* if running on two nodes is harmful, as with a database or a
-	disk. If a node stops responding while it runs a group with exclusive data, the group does not start elsewhere immediately. The node
+	disk. If a node stops responding while it runs a group with *exclusive = data*, the group does not start elsewhere immediately. The node
 	must first be powered off by a fence device, reset by its watchdog, or declared off with *haven confirm-off* (see *haven-fencing*(5)).
 
 	haven rejects *exclusive = data* if a network partition could cause the group to run on two nodes. This is the case in a cluster with an
@@ -394,8 +395,8 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	that request fails, the watchdog resets the node. The reset also interrupts everything else that runs on the node. Default: block.
 
 *load* = _NUMBER_
-	How much of a node's capacity (the *capacity* setting) the group uses while it runs there. Choose any unit for both settings, such as
-	CPU cores, gigabytes or percent of a machine. Range: 0 to 65535. Default: 1.
+	How much of a node's capacity (the *capacity* setting) the group uses while it runs there. *load* and *capacity* must use the same unit,
+	which you can choose freely: for example CPU cores, gigabytes or percent of a machine. Range: 0 to 65535. Default: 1.
 
 *priority* = _NUMBER_
 	When the nodes do not have enough capacity for all groups, groups with a higher priority are placed first. See *CAPACITY AND PLACEMENT*.
@@ -403,31 +404,31 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 
 *with* = _LIST_
 	Groups that must run on the same node as this group (colocation). Groups that are linked by *with* settings form a set that always moves
-	together. One group of the set has no *with* setting of its own. The *nodes* and *failback* settings of that group, and any *haven move*
-	request for it, determine where the whole set runs. If one group of the set fails on a node, all groups of the set leave that node. A
-	group that you stop with *haven stop* is not part of the set until you start it again.
+	together. One group of the set, the main group, is only named by others and has no *with* setting itself. The whole set runs where the
+	main group's *nodes* and *failback* settings, or a *haven move* of that group, place it. If one group of the set fails on a node, all
+	groups of the set leave that node. A group that you stop with *haven stop* is not part of the set until you start it again.
 
-	The list can also name a group that has *everywhere = yes*. In that case, the group that contains the *with* setting is placed only on
-	nodes where the listed group has not failed. Default: none.
+	The list can also name a group that has *everywhere = yes*. haven then places this group only on nodes where the *everywhere* group has
+	not failed. Default: none.
 
 *apart* = _LIST_
 	Groups that must never run on the same node as this group (anti-colocation), even if one of them then cannot run at all. It is enough to
 	write the setting in one of the two groups. Default: none.
 
 *after* = _LIST_
-	Groups that must be running, on any node, before this group starts. If a listed group has *everywhere = yes*, it must be running on the
-	node where this group is to start. Groups stop in the opposite order: if you run *haven stop* for a listed group, haven stops this group
-	first.
+	Groups that must be running, on any node, before this group starts. A listed group that runs on all nodes (*everywhere = yes*) must be
+	running on the same node before this group starts there. Groups stop in the opposite order: if you run *haven stop* for a listed group,
+	haven stops this group first.
 
 	This setting controls only the order in which groups start and stop. If a listed group fails and restarts on another node, this group
-	keeps running. If a reload restarts resources of a listed group that runs on the same node as this group, haven stops this group first
-	and starts it again afterward (see *reload* in *haven*(8)). Default: none.
+	keeps running. If both groups run on the same node and *haven reload* restarts resources of the listed group, haven stops this group
+	first and starts it again afterward (see *reload* in *haven*(8)). Default: none.
 
 *everywhere* = *yes*|*no*
 	With *yes*, the group runs on all nodes in its *nodes* list at the same time, except nodes that are in standby. The group then runs even
 	without quorum. It cannot contain a virtual IP or any other resource that must be active on only one node. Use this setting for services
-	that each node needs locally. You can also use it to keep a service running on the standby nodes, ready for a failover of another group.
-	In that case, name the group that runs everywhere in the *with* setting of the group that fails over.
+	that each node needs locally. You can also use it to have a service already running on every node to which another group might fail
+	over. For example, if the group _proxy_ runs everywhere, write *with = proxy* in the group that contains the virtual IP.
 
 	To change this setting, run *haven stop* for the group, *haven reload* on all nodes, and then *haven start*. After a change from *yes*
 	to *no*, the group starts only when every node has reported that it no longer runs any resource of the group. If a node is permanently
@@ -439,9 +440,9 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	node in the group's *nodes* list. As with keepalived's notify scripts, four arguments are appended: the word INSTANCE, the group name,
 	the new state, and the node's score from the *preference* setting. The state is MASTER, BACKUP, FAULT (the node is not eligible to run
 	the group) or STOP (havend is shutting down). haven does not wait for the command to finish. If the state changes several times in quick
-	succession, the last call always reports the current state. If the haven-core process is restarted, it might repeat the last call.
-	The active node is called with MASTER again whenever another node comes back online or gives the group up, because that node might have
-	run the group during a split brain. Default: none.
+	succession, the last call always reports the current state. After a restart of haven-core, the command might run again with the same
+	state. The active node also repeats the MASTER call whenever another node comes back online or releases the group. The command can then
+	undo changes that the other node made if it ran the group during a split brain. Default: none.
 
 *reads* = _NAME_
 	Places this group on the node of a database replica, for example to provide a virtual IP for read-only queries. _NAME_ is another group,
@@ -465,14 +466,15 @@ In a switchover (a planned move), haven first terminates the TCP connections to 
 instead of waiting for a timeout. Terminating the connections requires kernel support (CONFIG_INET_DIAG_DESTROY). A configuration is
 rejected if any combination of failures could place more than 1024 virtual IPs on one node; see *LIMITS*.
 
-The gateway of a virtual IP is that of its default *route*, or else that of the node's default route on the same interface. After a move,
-haven announces the address until the gateway and all *verify* hosts have replied to it. If there are none of these, the reply of any
-neighbor suffices. The status then shows the address as verified, with the time since these hosts last replied to the node. If one of them
-stops replying, the address is no longer verified.
+haven monitors the gateway of each virtual IP. This is the router of the default route in the *route* setting or, if there is none, the
+router of the node's default route on the same interface. After the virtual IP has moved, haven announces it until the gateway and all hosts
+in the *verify* setting have replied to it. If there is no gateway and no *verify* host, a reply from any host on the network is enough.
+*haven status* then shows the virtual IP as verified, with the age of the last replies. If one of those hosts stops replying, the address is
+no longer verified.
 
 All nodes of the group probe the gateway periodically. If the active node no longer reaches the gateway and another node does, the group
-moves. This takes a few seconds if the heartbeat link on that interface is down too, and otherwise up to 30 seconds. If no node reaches the
-gateway, the group stays where it is.
+moves. The move happens within 30 seconds, or within a few seconds if heartbeats on the same interface have stopped too. If no node reaches
+the gateway, the group stays where it is.
 
 If the cluster is the IPv6 router for other hosts, the virtual IP can be a link-local address, such as fe80::1/64. The hosts use this
 address as their gateway, and it moves with the group. A link-local virtual IP requires the *device* setting. Use a different link-local
@@ -484,14 +486,14 @@ address for each interface.
 
 *verify* = _LIST_
 	Other hosts on the same network, such as the router. After the virtual IP has moved, haven probes these hosts to verify that they send
-	its traffic to the new node. All of them must reply. If the virtual IP has no gateway, a node that reaches none of these hosts counts as
-	cut off from its clients. At most 8 addresses. Default: none.
+	its traffic to the new node. All of them must reply. If the virtual IP has no gateway, haven treats a node that reaches none of the
+	*verify* hosts like a node that has lost its gateway (see above). At most 8 addresses. Default: none.
 
 *probe* = *yes*|*no*
 	Whether a node checks by ARP or neighbor solicitation that no other host answers for the virtual IP before it takes over from a failed
-	node. While another host answers, the node does not add the address. Set this to *no* where the network itself answers for every
-	address, as some cloud networks and ARP proxies do; otherwise a switchover works there, but a failover does not. Without the probe, haven
-	does not notice a host that uses the address by mistake. Default: *yes*.
+	node. While another host answers, the node does not add the address. Use *no* if the network itself answers for every address, as some
+	cloud networks and ARP proxies do. With *yes*, such answers block every failover, although a switchover still works. Without the probe,
+	haven does not notice a host that uses the address by mistake. Default: *yes*.
 
 *label* = _NAME_
 	For IPv4, the label that *ip address* shows after the interface name, as in eth0:web. The interface name and the label together are
@@ -502,9 +504,9 @@ address for each interface.
 	Routes that are added and removed with the virtual IP. The routes use the interface of the virtual IP, and have the virtual IP as their
 	source address. Write "NETWORK via GATEWAY", or "NETWORK" for a directly connected network; the network *default* matches all
 	destinations. If several routes have the same destination, the lowest metric wins. Set the metric with "NETWORK via GATEWAY metric
-	NUMBER"; a route without a metric takes precedence over routes that have one. For example, with the route "default via 10.0.0.254",
-	outgoing connections of the node use the virtual IP as their source address. If a route cannot be added, haven reports the error in
-	*haven events* and tries again; the virtual IP stays up in the meantime. At most 16 routes. Default: none.
+	NUMBER"; a route without a metric takes precedence over routes that have one. If you add a default route, such as
+	"default via 10.0.0.254", outgoing connections of the node use the virtual IP as their source address. If a route cannot be added, haven
+	reports the error in *haven events* and tries again; the virtual IP stays up in the meantime. At most 16 routes. Default: none.
 
 *table* = _NUMBER_
 	Routing table to which haven adds the routes of the *route* setting. haven also adds a policy rule (*ip rule*, priority 32000), so that
@@ -520,11 +522,11 @@ the server. On Debian, for example, use _postgresql@15-main_: the unit _postgres
 server fails. A unit may appear in several groups only if those groups have no node in common.
 
 A unit that fails is restarted according to the group's *restart* setting. haven also restarts a unit that you stop with *systemctl*. To
-keep a unit stopped, use *haven stop* or *haven maintenance* instead. If systemd restarts the unit itself (Restart=), the unit must be
-running stably again within the time in the *start-timeout* setting.
+keep a unit stopped, use *haven stop* or *haven maintenance* instead. If the unit has a Restart= option and systemd restarts it, haven
+allows the time in *start-timeout* for the unit to run stably again.
 
 If someone starts the unit on a node that is not running its group, *haven events* and *haven status* report this. If the group has
-*exclusive = data*, haven also stops the unit on that node, except in maintenance mode. Until the unit has stopped there, no other node
+*exclusive = data*, haven also stops the unit on that node, except in maintenance mode. Until that stray instance has stopped, no other node
 starts the unit or the resources that are listed after it in the group.
 
 *warm* = *yes*|*no*
@@ -624,7 +626,7 @@ _NAME_ lists machines to monitor, inside or outside the cluster, and *alert* _KI
 
 The sum of the *load* settings of the groups on a node never exceeds the node's *capacity* setting, regardless of which failures occur.
 haven chooses nodes for all groups in one pass, starting with the group that has the highest *priority*. Among groups of equal priority,
-haven first considers the groups that already run on an eligible node, and otherwise goes by the alphabetical order of the group names. A
+those that already run on an eligible node are placed first. Any remaining tie is decided by the alphabetical order of the group names. A
 running group stays on its node unless its *failback* setting returns it to a preferred node. A group that needs a new node goes to the
 first node in its *nodes* list that is eligible and has enough free capacity.
 
@@ -644,8 +646,8 @@ A configuration that exceeds one of the following limits is rejected, and the er
 - 256 clusters per witness.
 
 *Virtual IPs.* No node can have more than 1024 virtual IPs, even after all other nodes have failed. To enforce this limit, haven adds up the
-virtual IPs of all groups that list the node in their *nodes* setting. If the node has a *capacity* setting, haven includes only as many
-groups as fit into that capacity. Groups that cannot run together because of an *apart* setting are nevertheless all included.
+virtual IPs of all groups that list the node in their *nodes* setting. If the node has a *capacity* setting, the sum covers only as many
+groups as the node can run at once. The sum ignores *apart* settings: it counts groups that can never share the node.
 
 # EXAMPLES
 

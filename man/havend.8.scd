@@ -15,7 +15,8 @@ havend - high-availability cluster daemon
 *havend* runs on every node of a cluster. The nodes exchange heartbeats, elect a leader, and keep each group of resources running on one
 node. When a node fails, its groups fail over: another node takes over their virtual IPs and starts their services.
 
-Before havend starts for the first time, the node needs the cluster key and its persistent state. See *keygen* and *init* in *haven*(8).
+Before havend starts for the first time, the node needs the cluster key, which *haven keygen* creates, and the files for its persistent
+state, which *haven init* creates. See *haven*(8).
 
 havend consists of several small processes. The _supervisor_ starts and restarts the others. The supervisor also stops the node's resources
 when the node's _lease_ expires. The lease is the node's time-limited permission to run these resources, and the cluster renews it
@@ -35,7 +36,7 @@ configuration needs it. The main helpers are listed below; all of them except *h
 	Delivers one alert as a mail, a webhook request or a log entry.
 
 *haven-nft*
-	Applies one change to the nftables rules of a director.
+	Reads and updates the nftables rules of a director (load balancer). Each call applies one update.
 
 *haven-disk*, *haven-etcd*
 	Communicate with the quorum tiebreaker: haven-disk accesses the shared disk of *arbiter disk*, and haven-etcd connects to the servers of
@@ -73,9 +74,9 @@ In addition, a *haven-guard* process supervises each *process* resource of a gro
 
 *--can-take-over* _LAYOUT_
 	Tests whether this havend program could replace the running havend, without replacing it. The program verifies that it can use the
-	configuration, the node's persistent state, and the state that the running havend keeps in shared memory. _LAYOUT_ is the format version
-	of that shared memory state, which some messages call the _ledger_. The exit status is 0 if the replacement is possible. *haven restart*
-	runs this test on the program that it is about to start.
+	configuration, the node's persistent state, and the state that the running havend keeps in shared memory. _LAYOUT_ is the version number
+	of the data format that the running havend uses in shared memory. Some error messages call this shared memory the _ledger_. The exit
+	status is 0 if the replacement is possible. *haven restart* runs this test on the program that it is about to start.
 
 # WITNESS
 
@@ -105,12 +106,12 @@ cluster mail { key = /etc/haven/mail.key }
 
 The witness saves each vote to disk before it sends the vote to a node. It keeps one state file per cluster in its state directory, by
 default _/var/lib/haven-witness_. If the state file of a cluster is missing, as on a new witness, the witness cannot vote until the leader
-of that cluster allows it to. The leader can give this permission only while the cluster has quorum without the witness's vote. If all nodes
-are up, this happens automatically in about one second.
+of that cluster allows it to. The leader allows the witness to vote only while enough nodes are online to form a quorum without the witness.
+If all nodes are up, this happens automatically in about one second.
 
-Never restore a witness state file from a backup. If a restore has brought back an old state file, delete the file. The witness detects an
-outdated state file when a node presents information from the witness that is newer than the file. The witness then logs the problem and
-behaves as if the file were missing.
+Never restore a witness state file from a backup. If a restore has brought back an old state file, delete the file. The witness notices that
+its state file is outdated when a node's message shows that the node has already seen a newer state of the witness. The witness then logs
+the problem and behaves as if the file were missing.
 
 *haven -s /run/haven/witness.sock status* shows which clusters the witness serves, when it last received a message from each cluster, and
 which messages it rejected and why.
@@ -118,24 +119,24 @@ which messages it rejected and why.
 # UPGRADING
 
 To perform a rolling upgrade, install the new release and run *haven restart* on one node at a time, in any order, including the leader. The
-supervisor process replaces itself with the new program, stops the old haven-core process, and starts the new one. The new core reads the
-state that the old core left in shared memory, and takes control of the running resources before the node's lease expires. No service is
-restarted, and no virtual IP or group moves.
+supervisor process replaces itself with the new program, stops the old haven-core process, and starts the new one. The new haven-core
+process reads the state that the old process left in shared memory, and takes control of the running resources before the node's lease
+expires. No service is restarted, and no virtual IP or group moves.
 
-The new program is tested first. The running havend is left unchanged if the new program does not start, if the configuration contains
-errors, or if the new program cannot read the persistent state or the shared memory state. If the new core fails immediately, the previous
-core is started again.
+Before it replaces anything, *haven restart* tests the newly installed havend program. The running havend is left unchanged if the new
+program does not start, if the configuration contains errors, or if the new program cannot read the persistent state or the shared memory
+state. If the new haven-core process fails immediately after it starts, the supervisor starts the previous version of haven-core again.
 
 Nodes that run two different releases can work together for as long as necessary. Some new features require support on all nodes. These
 features take effect when the last node has been upgraded. *haven events* then shows "all nodes support feature level". After that event, a
-node that runs the previous release can no longer take part in the cluster, and that node reports why.
+node that runs the previous release can no longer take part in the cluster, and that node reports that it must be upgraded.
 
 Until the last node has been upgraded, you can downgrade a node by installing the previous release and running *haven restart*. This
 requires that both releases use the same format for the state in shared memory. If the formats differ, *haven restart* refuses to run, and
 you must stop and start havend on the node instead.
 
 Unlike *haven restart*, *systemctl restart havend* stops havend completely before starting it again, so the node's groups move to other
-nodes. For this reason, the haven packages run *haven restart* when they are upgraded.
+nodes. To avoid moving the groups, a package upgrade runs *haven restart* and not *systemctl restart*.
 
 # THE LEASE FILTER
 
@@ -242,10 +243,11 @@ capability fail.
 :  -
 :  A *mirror* is not notified of changes and finds them by scanning.
 
-If the container has no writable cgroup, run *havend* under an init process (the *--init* option of Docker and Podman). If havend itself
-runs as process 1, it cannot distinguish the descendants of its resources from other orphaned processes in the container. In that setup, if
-the node's lease expires while haven-core hangs, havend can kill only the main process of each *process* resource. The children of those
-processes, and any processes that *script* resources have started, keep running.
+If the container has no writable cgroup, run *havend* under an init process (the *--init* option of Docker and Podman). Without an init
+process, havend runs as process 1 and inherits all orphaned processes in the container. It then cannot tell which of them its resources have
+started. This matters if haven-core hangs and the node's lease expires, so that havend must kill the resources. havend can then kill only
+the main process of each *process* resource. The children of those processes, and any processes that *script* resources have started, keep
+running.
 
 If _/proc/sys_ is read-only, havend cannot set kernel parameters. Set the following parameters yourself, on the host or with the container's
 *--sysctl* option:
@@ -258,9 +260,9 @@ If _/proc/sys_ is read-only, havend cannot set kernel parameters. Set the follow
 
 In a user namespace (unprivileged LXC, rootless Podman), capabilities apply only to kernel objects that belong to that namespace.
 CAP_IPC_LOCK, CAP_SYS_NICE, CAP_SYS_RESOURCE and CAP_BPF have no effect. havend therefore cannot raise RLIMIT_MEMLOCK and RLIMIT_RTPRIO; set
-these limits from outside the container. A *mirror* cannot run in a user namespace. The container needs its own network namespace, because
-CAP_NET_RAW and CAP_NET_ADMIN do not apply to the host's network. The user namespace must also have an ID mapping for the user *haven* or
-*nobody*, because the helper processes run as that user.
+these limits from outside the container. File mirroring (a *mirror* resource) does not work in a user namespace. The container needs its own
+network namespace, because CAP_NET_RAW and CAP_NET_ADMIN do not apply to the host's network. The user namespace must also have an ID mapping
+for the user *haven* or *nobody*, because the helper processes run as that user.
 
 # SIGNALS
 
@@ -289,7 +291,7 @@ _/run/haven/running.conf_
 	A copy of the configuration that is in effect. In two cases, a newly started haven-core process uses this copy instead of the
 	configuration file, and reports that in an event:
 
-	- The core was restarted after a crash, and a group that runs on this node is missing from the configuration file.
+	- haven-core was restarted after a crash, and a group that runs on this node is missing from the configuration file.
 	- The cluster is in maintenance mode, and the configuration file would change the resources of a group on this node.
 
 _/run/haven/unconfirmed.conf_
@@ -308,12 +310,12 @@ _/run/haven/checks_, and files whose names begin with _/run/haven/director._
 	process reads these files to recover its state. The files are valid only until the machine reboots.
 
 _/run/haven/disk.lock_, _/run/haven/pill.lock_, _/run/haven/pill.taken_
-	The lock files of the processes that access the shared disk, and a marker file (_pill.taken_). The marker records that this machine has
-	read a poison pill and is about to reset itself.
+	The lock files of the processes that access the shared disk, and a marker file (_pill.taken_). _pill.taken_ records that this machine
+	has read a reset request from another node (a poison pill) and is about to reset itself.
 
 _/var/lib/haven/boot_, _/var/lib/haven/cluster_
-	The node's persistent state: the number of times that havend has started, the votes and promises that the node has given in leader
-	elections, and the node's copy of the cluster state.
+	The node's persistent state: the number of times that havend has started, the node's votes and other commitments in leader elections,
+	and the node's copy of the cluster state.
 
 _/var/lib/haven/watch_
 	The current failures of monitored services, and the alerts that have not been delivered yet.
