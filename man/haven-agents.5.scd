@@ -22,9 +22,10 @@ The command *haven agents* lists the agents on the local machine, describes an a
 
 ## ocf
 
-An *ocf* _NAME_ { } section in a group defines one resource that an agent manages. The resource is started and stopped in its listed
-position among the other resources of the group. The agent stores its state under _NAME_, so the name must be unique among the *ocf*
-resources that can run on a node.
+An *ocf* _NAME_ { } section in a group defines one resource that an agent manages. Like the other resources of the group, the resource is
+started in the order in which the group lists it, and stopped in the reverse order. haven passes _NAME_ to the agent as
+OCF_RESOURCE_INSTANCE, and the agent uses that name to store its state. Two *ocf* resources that can run on the same node must therefore
+have different names.
 
 Any setting that is not listed below is passed to the agent as a parameter. Each parameter takes a single string. *haven check* validates
 the parameters against the agent's metadata.
@@ -33,8 +34,8 @@ the parameters against the agent's metadata.
 	The resource agent, such as heartbeat:IPaddr2. Required.
 
 *promotable* = *yes*|*no*
-	Whether an instance of the resource runs on every node of the group, with the instance on the active node promoted to primary. See
-	*PROMOTABLE RESOURCES*. Default: no.
+	With *yes*, every node of the group runs an instance of the resource, and haven promotes one instance to primary: the instance on the
+	node that runs the group. See *PROMOTABLE RESOURCES*. Default: no.
 
 *monitor-interval* = _TIME_
 	Time between health checks (the agent's monitor action). With 0s, haven uses the interval that the agent recommends, or 10s if the agent
@@ -50,8 +51,8 @@ the parameters against the agent's metadata.
 	heartbeat:Filesystem writes a file and reads it back. Range: 0 to 100. Default: 0.
 
 *warm* = *yes*|*no*
-	Whether haven is allowed to start the resource on the new node while it is still running on the old node. This overlap shortens a
-	switchover. Do not enable this setting for a resource that stores data. Default: no.
+	With *yes*, when the group moves to another node, haven may start the resource on the new node before the resource has stopped on the
+	old node. This overlap shortens a switchover. Do not enable this setting for a resource that stores data. Default: no.
 
 *start-timeout* = _TIME_
 	Time allowed for the agent's start action. A start that takes longer is treated as failed. With 0s, haven uses the timeout that the
@@ -65,35 +66,37 @@ the parameters against the agent's metadata.
 # SPLIT BRAIN PROTECTION
 
 Some agents manage data that two nodes must never write at the same time. A group that contains such an agent gets the setting *exclusive =
-data* by default, so that the group never runs on two nodes at once (see *haven.conf*(5)). This default is not applied if the group has its
-own *exclusive* setting, or has *everywhere = yes*. haven applies the default to linbit:drbd and to the following agents of the provider
-heartbeat:
+data* by default, so that the group never runs on two nodes at once (see *haven.conf*(5)). haven does not add *exclusive = data* if you have
+set *exclusive* in the group yourself, or if the group runs on all of its nodes at once (*everywhere = yes*). A group gets
+*exclusive = data* by default if it contains the agent linbit:drbd or one of the following agents of the provider heartbeat:
 
 - Storage: Filesystem, LVM, LVM-activate, Raid1, mdraid, ManageRAID, ServeRAID, ZFS, crypt, vdo-vol, sfex, gcp-pd-move,
-  openstack-cinder-volume, iSCSILogicalUnit, nvmet-namespace. The default is not applied to the Filesystem agent if its file system type can
-  be mounted by many nodes at once, such as nfs.
+  openstack-cinder-volume, iSCSILogicalUnit, nvmet-namespace. The Filesystem agent does not cause *exclusive = data* if it mounts a type of
+  file system that many nodes can mount at once, such as nfs.
 - Databases and other servers: pgsql, pgsqlms, mysql, mariadb, oracle, db2, sybaseASE, SAPDatabase, redis, slapd, eDir88, ids, minio,
   rabbitmq-cluster, nfsserver.
 - Virtual machines and containers: VirtualDomain, Xen, lxc, ManageVE, vmware.
 
-With any other agent, the group keeps the default *exclusive = address*, which keeps only the virtual IP addresses from being active on two
-nodes. If an agent that is not listed manages data, set *exclusive = data* explicitly.
+A group that contains none of these agents has the default *exclusive = address*. With that setting, haven prevents the group's virtual IP
+addresses from being active on two nodes, but the group's services might briefly run on two nodes. If an agent that is not listed manages
+data, set *exclusive = data* explicitly.
 
 # PROMOTABLE RESOURCES
 
 With *promotable* = yes, each node of the group runs an instance of the resource. The promoted instance is the primary. The other instances
 are replicas (JSON output shows their state as *follows*). The group gets the setting *exclusive = data*, so an instance is promoted only
-after the previous primary has been demoted or its node is known to be off. *haven standby* stops the instance on that node, and *haven
-stop* stops the instances on all nodes. In maintenance mode, replicas are monitored but not started, stopped or demoted.
+after the previous primary has been demoted or its node is known to be off. *haven standby* stops the instance on the node that you put in
+standby, and *haven stop* stops the instances on all nodes. In maintenance mode, replicas are monitored but not started, stopped or demoted.
 
 The agent sets a promotion score to indicate whether an instance may be promoted. A node with no score or a negative score is not eligible
 to become the primary. While there is no primary, the node with the highest score is preferred. Both before and after an instance is
 started, promoted, demoted or stopped, haven calls the agent on all nodes with the *notify* action.
 
 Pacemaker need not be installed. haven provides its own versions of the commands crm_master, crm_attribute, attrd_updater, crm_node, crm_mon
-and crm_resource in a private directory that only the agents use. When one of these commands returns after setting a value, all reachable
-nodes have that value. If a command cannot query a value, the command fails with exit status 124, and does not falsely report that the value
-is unset. As in Pacemaker, the other nodes discard a node's transient attributes (*-l reboot*) when they lose contact with that node.
+and crm_resource in a private directory that only the agents use. When an agent sets a node attribute or a promotion score with one of these
+commands, the command returns only after all reachable nodes have the new value. If one of these commands cannot find out the value of an
+attribute, the command exits with status 124 (Pacemaker's status for a timeout). The command does not report such an attribute as unset. As
+in Pacemaker, the other nodes discard a node's transient attributes (*-l reboot*) when they lose contact with that node.
 
 In *haven.conf*, give each node the same name as its host name, because some agents connect to the nodes by name.
 
@@ -112,9 +115,9 @@ that the agent logged.
 If a stop fails, haven makes up to three attempts in total. If all three fail, haven kills the processes that the agent started, and asks
 the agent whether the resource has stopped. The group starts on another node only if the agent confirms that the resource has stopped.
 
-haven does not take an error from the agent as confirmation that the resource has stopped. There is one exception, for nodes on which the
-agent cannot work at all. If haven has never started the resource on a node and has never found it running there, haven considers the
-resource stopped on that node in any of these cases:
+haven does not take an error from the agent as confirmation that the resource has stopped. The only exception is a node on which the agent
+cannot work at all, for example because the agent is not installed there. If haven has never started the resource on a node and has never
+found it running there, haven considers the resource stopped on that node in any of these cases:
 
 - The agent is not installed.
 - The *monitor* action exits with status 5 (not installed).
@@ -122,13 +125,16 @@ resource stopped on that node in any of these cases:
 
 # READINESS CHECKS
 
-On a node where the resource is stopped, haven probes it every 45s, except during maintenance. The probe is the *monitor* action with
-interval 0 and check level 0. If the agent exits with status 5 (not installed) or 6 (not configured), *haven health* lists the problem
-*agent-cannot-run*, and haven repeats the probe every 20s.
+To find out whether a standby node could start an *ocf* resource, haven probes the resource every 45s on each node where the resource is
+stopped. haven does not probe in maintenance mode. The probe is the *monitor* action with interval 0 and check level 0. If the agent exits
+with status 5 (not installed) or 6 (not configured), *haven health* lists the problem *agent-cannot-run*, and haven repeats the probe every
+20s.
 
-An earlier resource might provide what the agent misses, such as a configuration file on a shared disk. If the resource is not the first in
-its group, or the group has the setting *after* or *with*, haven therefore lists the problem only if the agent reports a missing system
-command. haven does not call *validate-all*, because some agents modify files in that action.
+A probe can also fail on a healthy standby node, because the agent needs something that another resource provides, such as a configuration
+file on a shared disk that is not mounted there. haven assumes this cause if the *ocf* resource is not the first in its group, or if the
+group depends on another group (setting *after* or *with*). For such a resource, *haven health* lists *agent-cannot-run* only if the agent
+reports that a system command is not installed. The probe does not use the agent's *validate-all* action, because some agents modify files
+in that action.
 
 # ENVIRONMENT
 

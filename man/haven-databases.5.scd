@@ -22,7 +22,8 @@ writes that were acknowledged to clients. A *drbd* section provides the same rep
 is stored on it.
 
 This page and *haven status* call the data on one node a "copy". In JSON output, the role "leads" means primary, and the role "follows"
-means replica. The JSON field "counts" is true for the primary and for each synchronous replica.
+means replica. In JSON output, each copy also has a boolean field named "counts", which is true for the primary and for each synchronous
+replica.
 
 The paths on this page are those of PostgreSQL 15 (Debian 12). On Debian 13, replace 15 with 17 in these paths.
 
@@ -72,7 +73,7 @@ both sides accept writes, and the writes of one side are lost. See also *REPLICA
 	Range: 1s to 1h. Default: 1m.
 
 *stop-timeout* = _TIME_
-	Time allowed for the resource to stop. A stop that takes longer is treated as failed. Range: 1s to 1h. Default: 1m.
+	Time allowed for this resource to stop. If stopping takes longer, haven treats the stop as failed. Range: 1s to 1h. Default: 1m.
 
 ## mariadb
 
@@ -84,7 +85,7 @@ an asynchronous replica becomes the new synchronous replica. Replicas apply chan
 sets *slave_parallel_threads*.
 
 haven overrides the server options that could make a failover lose data. Only InnoDB tables are fully protected against data loss. The
-section *MARIADB* below describes both points.
+section *MARIADB* below lists the overridden options and the limits of the other storage engines.
 
 *data* = _PATH_
 	The data directory, such as _/var/lib/mysql_. Required.
@@ -107,7 +108,7 @@ section *MARIADB* below describes both points.
 	Range: 1s to 1h. Default: 1m.
 
 *stop-timeout* = _TIME_
-	Time allowed for the resource to stop. A stop that takes longer is treated as failed. Range: 1s to 1h. Default: 1m.
+	Time allowed for this resource to stop. If stopping takes longer, haven treats the stop as failed. Range: 1s to 1h. Default: 1m.
 
 ## drbd
 
@@ -119,8 +120,8 @@ The node that runs the group is the primary. The primary writes to the DRBD devi
 group (see *EXAMPLES*). A write completes only when the block is on both disks.
 
 haven generates the DRBD resource file _/etc/drbd.d/NAME.res_, sets up the device on both nodes, and promotes the device on the node that
-runs the group. haven also acts as the *fence-peer* handler, which DRBD calls when DRBD loses the connection to the other node. DRBD then
-suspends writes until the cluster has recorded that the other node's disk is out of date.
+runs the group. haven also acts as the *fence-peer* handler, which DRBD calls when DRBD loses the connection to the other node. After losing
+the connection, DRBD suspends writes on the primary until the haven cluster has recorded that the other node's disk is out of date.
 
 Unless the group sets *accept-split*, haven never makes both nodes primary.
 If an operator causes split brain manually, haven keeps the data of the node that runs the group. haven then resynchronizes the other node
@@ -128,15 +129,15 @@ If an operator causes split brain manually, haven keeps the data of the node tha
 split brain (a strong arbiter).
 
 If the backing disk (setting *disk*) is a logical volume, haven preserves the data that existed only on the losing node of a split brain.
-Before anything is overwritten, haven creates an LVM snapshot of the volume. The name of the snapshot contains the date and the epoch (a
-number that identifies one assignment of the group to a node). haven also creates a snapshot on a node whose newest writes an operator gave
-up by starting the group elsewhere with *--accept-loss*. *haven files* lists the snapshots, with the commands to inspect and to remove each
-one. A snapshot takes up space and slows down writes until you remove it.
+Before anything is overwritten, haven creates an LVM snapshot of the volume. The name of the snapshot contains the date and the group's
+epoch, a number that changes each time the cluster assigns the group to a node. An operator can use *--accept-loss* to start the group on a
+node that lacks the newest writes. In that case too, haven creates a snapshot on the node that has those writes. *haven files* lists the
+snapshots, with the commands to inspect and to remove each one. A snapshot takes up space and slows down writes until you remove it.
 
 If the backing disk is not a logical volume, no snapshot is possible. haven then leaves the losing node's data untouched and does not
-resynchronize that node. The group runs without a replica in the meantime. If you need the losing node's data, copy its disk elsewhere. Then
-run *drbdadm invalidate NAME* on the losing node to start the resynchronization. With *keep = no*, haven overwrites the losing node's disk
-without waiting for this command.
+resynchronize that node. Until you start the resynchronization manually, the group runs without a replica. If you need the losing node's
+data, copy its disk elsewhere. Then run *drbdadm invalidate NAME* on the losing node to start the resynchronization. If the *drbd* section
+has *keep = no*, haven does not wait for you to run *drbdadm invalidate*, and overwrites the losing node's disk automatically.
 
 To restore a backup, write the backup to the DRBD device (setting *device*) on the node that runs the group. If the backing disk is reverted
 to an older state while DRBD is down, DRBD does not notice and treats that state as up to date. In that case, run *drbdadm invalidate NAME*
@@ -145,8 +146,8 @@ on the affected node to force a full resynchronization.
 haven does not initialize a disk that contains data. haven considers a disk empty if its first and last megabyte contain only zeros. haven
 initializes an empty disk for DRBD and, on first use, creates an empty file system on it. The type of that file system is taken from the
 *type* setting of the *filesystem* section, and is ext4 if no type is set. If the disk is not empty, *haven status* shows the command that
-initializes it, *drbdadm create-md NAME*. That command explains what will happen to the existing data. DRBD needs a few megabytes at the end
-of the disk for its metadata.
+initializes it, *drbdadm create-md NAME*. Before it proceeds, *drbdadm create-md* explains what will happen to the existing data on the
+disk. DRBD needs a few megabytes at the end of the disk for its metadata.
 
 *disk* = _PATH_
 	The backing partition or logical volume on both nodes. If the disks of the two nodes differ in size, the smaller disk determines the
@@ -164,16 +165,16 @@ of the disk for its metadata.
 	For example, 2 selects the second address, which might belong to a direct cable between the nodes. Range: 1 to 8. Default: 1.
 
 *keep* = *yes*|*no*
-	Whether haven must take a snapshot before a resynchronization overwrites data that exists on only one node. With *yes*, a node that has
-	no space for the snapshot reports the lack of space, and is not resynchronized until there is enough. With *no*, haven creates no
-	snapshot, and the resynchronization discards that data. Default: yes.
+	Whether haven must take a snapshot before a resynchronization overwrites data that exists on only one node. With *yes*, if a node has no
+	space for the LVM snapshot, haven reports the lack of space, and does not resynchronize that node until enough space is free. With *no*,
+	haven creates no snapshot, and the resynchronization discards the data that existed only on the overwritten node. Default: yes.
 
 *start-timeout* = _TIME_
 	Time allowed for the node to become the DRBD primary. If the device is not writable within this time, its start has failed.
 	Range: 1s to 1h. Default: 1m.
 
 *stop-timeout* = _TIME_
-	Time allowed for the resource to stop. A stop that takes longer is treated as failed. Range: 1s to 1h. Default: 1m.
+	Time allowed for this resource to stop. If stopping takes longer, haven treats the stop as failed. Range: 1s to 1h. Default: 1m.
 
 # REPLICATION AND FAILOVER
 
@@ -193,8 +194,9 @@ A replica is synchronous if the primary waits for that replica to confirm each w
 primary fails, a synchronous replica takes over. If no synchronous replica is reachable, the group does not start (its state is *blocked*)
 until a synchronous replica returns or an operator accepts the data loss. *haven status* shows how much data would be lost.
 
-A two-node cluster that uses fencing as its quorum tiebreaker (*arbiter fence*) has one more case. If a node starts after an outage while
-the other node is powered off, the group is *blocked*. The starting node cannot know what the other node wrote during the outage.
+The group can also be *blocked* in a two-node cluster that uses fencing as its quorum tiebreaker (*arbiter fence*). If one node of such a
+cluster starts after an outage while the other node is powered off, the database does not start. The reason is that the node that has just
+started cannot know whether the other node accepted writes during the outage.
 
 When a failed node returns, it catches up with the primary and then becomes a synchronous replica again. Writes that exist only on that node
 are rolled back. The rolled-back writes were never acknowledged to a client.
@@ -203,7 +205,7 @@ are rolled back. The rolled-back writes were never acknowledged to a client.
 
 haven corrects two server-wide settings with ALTER SYSTEM. If *fsync* is off, haven sets it to on. If *synchronous_commit* is off, local or
 remote_write, haven sets it to on. haven also sets *synchronous_commit* to on for each logical replication subscription that has the default
-value, off. Each change is logged as an event.
+value, off. haven logs an event each time it changes *fsync* or *synchronous_commit*.
 
 haven does not override a weaker value of *synchronous_commit* that is set for a single role, database, subscription or extension. *haven
 status* reports each such setting, because a failover can lose the commits that are made with the weaker value. haven cannot detect a
@@ -212,9 +214,9 @@ session that changes the setting for itself.
 ## PostgreSQL UNLOGGED tables
 
 The contents of UNLOGGED tables and sequences are not replicated. *Every failover and every switchover empties them*, and so does a crash.
-The contents are kept when haven takes control of an existing server. They also survive a clean restart, provided that the same node is the
-primary afterward. On the primary, *haven status* lists the UNLOGGED tables. *haven check* also lists them if you run it as root while the
-server is running.
+UNLOGGED tables keep their contents when haven takes control of an existing server. The contents also survive a clean restart, provided that
+the same node is the primary afterward. On the primary, *haven status* lists the UNLOGGED tables. *haven check* also lists them if you run
+it as root while the server is running.
 
 ## PostgreSQL WAL archiving
 
@@ -227,10 +229,11 @@ status* on the new primary warns about this gap. If the former primary does not 
 
 ## PostgreSQL data that haven keeps
 
-haven never rewinds or deletes a data directory that might contain the only copy of some data. A directory is protected in this way if it
-was restored from a backup, was written outside haven's control, or contains commits that were acknowledged without a synchronous replica.
-If a protected directory cannot be used for a replica as it is, haven renames the directory to _DATA.haven-old_ and copies the database from
-the primary again. An earlier directory of that name is renamed to _DATA.haven-old.N_.
+haven never rewinds or deletes a data directory that might contain the only copy of some data. A data directory is protected from rewinding
+and deletion if it was restored from a backup, was written outside haven's control, or contains commits that were acknowledged without a
+synchronous replica. If a node must become a replica, but cannot replicate from the primary with its protected data directory, haven renames
+that directory to _DATA.haven-old_. haven then copies the database from the primary again. If _DATA.haven-old_ already exists, haven first
+renames it to _DATA.haven-old.N_, where N is a number.
 
 Before haven rewinds or deletes a data directory that is not protected, haven saves two things in _DATA.haven-saved/TIME_: the WAL that
 exists only on this node, and the configuration files from the data directory. haven never removes the _haven-old_ or _haven-saved_
@@ -239,16 +242,16 @@ directories. *haven events* shows the path of each directory that is kept.
 ## Full disk
 
 When less than 24 MB is free on the file system that holds the primary's data or transaction log, haven switches the database over to a
-synchronous replica that has enough space. If no synchronous replica has enough space, the primary does not change. haven considers the node
-healthy again when 64 MB is free.
+synchronous replica that has enough space. If no synchronous replica has enough space, the primary does not change. haven considers a node
+whose disk was full healthy again when 64 MB is free on that file system.
 
 ## Read replicas
 
 To take read-only load off the primary, define a separate group with its own virtual IP and the settings *reads* and *lag* (see
-*EXAMPLES* and *haven.conf*(5)). The *reads* setting names the database's group. The separate group runs on a node with a suitable replica:
-one that is replicating, and whose lag does not exceed the *lag* setting. If no replica is suitable, the separate group runs on the primary.
-The group moves automatically when these conditions change. If there is neither a suitable replica nor a primary, the group stays where it
-is.
+*EXAMPLES* and *haven.conf*(5)). The *reads* setting names the database's group. This read-only group runs on a node with a suitable
+replica: one that is replicating, and whose lag does not exceed the *lag* setting. If no replica is suitable, the read-only group runs on
+the primary. haven moves the read-only group automatically when a replica becomes suitable or stops being suitable. If there is neither a
+suitable replica nor a primary, the read-only group stays on its current node.
 
 The lag of a replica is the time that has passed since the replica was last fully caught up with the changes sent by the primary.
 
@@ -277,8 +280,8 @@ haven does not edit MariaDB's option files. Instead, haven overrides the followi
 	*debug_no_sync* and the values nosync and littlesync of *innodb_flush_method* are ignored.
 
 *binlog_do_db*, *binlog_ignore_db*, *replicate_rewrite_db*
-	These options are ignored. They cannot be turned off on the server's command line, so haven starts the server with a generated copy of
-	the option files that omits them. *haven status* reports any binary log filter that is being ignored.
+	These options are ignored. MariaDB cannot turn these options off on its command line. haven therefore generates a copy of the option
+	files without these options, and starts the server with that copy. *haven status* reports any binary log filter that is being ignored.
 
 *replicate_do_db*, *replicate_ignore_db*, the corresponding table filters, *replicate_events_marked_for_skip*
 	These options are ignored. If you set a replication filter on a running replica, haven copies all data from the primary to that replica
@@ -301,9 +304,9 @@ haven does not edit MariaDB's option files. Instead, haven overrides the followi
 	runs on the primary only.
 
 *datadir*, *port*, *pid_file*, *socket*
-	*datadir* and *port* are taken from the *mariadb* section. The PID file is _haven.pid_ in the data directory. haven uses the socket
-	_haven.sock_ in the data directory in two cases: if the option files specify a different data directory, or if the socket directory in
-	the option files is not writable.
+	*datadir* and *port* are taken from the *mariadb* section. The PID file is _haven.pid_ in the data directory. haven changes the server's
+	Unix socket to _haven.sock_ in the data directory in two cases: if the *datadir* in MariaDB's option files differs from haven's *data*
+	setting, or if the option files put the socket in a directory that is not writable.
 
 *bind_address*, *skip_networking*, *skip_name_resolve*
 	The server always accepts TCP connections. If *bind_address* is a loopback address, the server listens on all addresses instead. The
@@ -315,7 +318,8 @@ with *wsrep_on* or *binlog_storage_engine*.
 
 If *SET GLOBAL* changes *binlog_format*, *sync_binlog*, *innodb_flush_log_at_trx_commit*, *gtid_strict_mode* or *slave_exec_mode*, haven
 resets the variable and logs an event. haven cannot prevent a privileged session from changing its own *binlog_format* or *sql_log_bin*.
-The replica might then differ from the primary without an error. Do not grant SUPER or BINLOG ADMIN to applications.
+After such a session has written data, the replica might differ from the primary, and no error is reported. Do not grant SUPER or BINLOG
+ADMIN to applications.
 
 ## Non-transactional tables
 
@@ -327,39 +331,42 @@ limits, convert each table with *ALTER TABLE* _NAME_ *ENGINE=InnoDB*.
   replicates again.
 - A server that crashed can become the primary, for example after a power failure of all nodes. Its non-transactional tables might then
   contain the effects of a partly executed statement. Tables that the server does not sync after each statement, such as CSV tables, might
-  also lack acknowledged changes. haven logs an event that names the tables, and every replica copies all data from the primary again. haven
-  records the need for this copy in the table _mysql.haven_recovery_.
-- A MEMORY table is empty on a replica after each restart and after a full copy. Rows that were written before that restart or copy are lost
-  in a failover or switchover. Tables with other storage engines are not affected. When a change to a MEMORY table does not match the rows
-  on the replica, haven sets *slave_exec_mode* to IDEMPOTENT until the replica has caught up.
+  also lack acknowledged changes. When a crashed server becomes the primary, haven logs an event that names its non-transactional tables,
+  and every replica copies all data from the primary again. haven uses the table _mysql.haven_recovery_ to tell the replicas that they need
+  this full copy (see *FILES*).
+- A MEMORY table is empty on a replica after each restart and after a full copy. If that replica later becomes the primary, its MEMORY
+  tables lack the rows that were written before the restart or the full copy. Tables with other storage engines do not lose rows in this
+  way. A replicated change to a MEMORY table can fail because it does not match the rows on the replica. haven then sets *slave_exec_mode*
+  to IDEMPOTENT, which makes the replica ignore such errors, until the replica has caught up.
 
 ## When a replica stops being synchronous
 
 After a crash of its machine, a replica cannot be promoted until it has caught up with the primary again, unless *sync_relay_log* is 1. A
 replica whose relay log cannot be read must also catch up before it can be promoted.
 
-A replica copies all data from the primary again (a full copy) if it cannot apply a transaction. It also does so after a client has run a
-statement on the replica that is written to the binary log. Even *FLUSH PRIVILEGES* and *ANALYZE TABLE* are written to the binary log. On a
-replica, use *FLUSH LOCAL* and *ANALYZE LOCAL* instead. If a replica needs three such full copies in short succession, it stops replicating
-for up to 30 minutes.
+A replica copies all data from the primary again (a full copy) if it cannot apply a transaction. A replica also makes a full copy if a
+client connects to the replica and runs a statement that MariaDB writes to the binary log. Even *FLUSH PRIVILEGES* and *ANALYZE TABLE* are
+written to the binary log. On a replica, use *FLUSH LOCAL* and *ANALYZE LOCAL* instead. If a replica has made three full copies in short
+succession and needs yet another, it stops replicating until 30 minutes have passed since the last copy.
 
 A MariaDB primary completes a commit as soon as any semi-synchronous replica acknowledges it, including a replica outside the cluster. While
 an external replica with *rpl_semi_sync_slave_enabled* is connected, haven therefore treats no node of the group as synchronous, and there
-is no automatic failover. When such a replica connects, haven pauses writes until the cluster has recorded that no node is synchronous. A
-commit can be lost if the primary fails within about a second after the external replica connects. Set *rpl_semi_sync_slave_enabled* = 0 on
-all external replicas.
+is no automatic failover. When an external semi-synchronous replica connects, haven pauses writes on the primary until the cluster has
+recorded that none of its own replicas is synchronous. A commit can be lost if the primary fails within about a second after the external
+replica connects. Set *rpl_semi_sync_slave_enabled* = 0 on all external replicas.
 
 ## Preserved data
 
 When haven replaces data on a node, it keeps the old data in the subdirectory _.haven_ of the data directory, and logs an event with the
-location. The entries in that subdirectory are listed below. All of them except _before_ remain until you delete them. If the entries leave
-too little disk space for a full copy from the primary, the replica reports the lack of space and waits.
+location. The entries in that subdirectory are listed below. haven never deletes these entries, except for the directory named _before_. If
+the entries leave too little disk space for a full copy from the primary, the replica reports the lack of space and waits.
 
 _before_
-	The data that this node had before its last full copy from the primary. If the primary had all of the transactions in this directory,
-	the next full copy deletes the directory. Otherwise, the directory is renamed to _kept-TIME_. This comparison cannot detect changes that
-	were made with *sql_log_bin* = 0. Binary logs that were stored outside the data directory stay on their own file system; the link
-	_haven.binlog_ points to the directory that holds them.
+	The data that this node had before its last full copy from the primary. If the primary had every transaction that _before_ contains,
+	haven deletes _before_ at the next full copy. If the primary lacked any of these transactions, haven renames _before_ to _kept-TIME_ at
+	the next full copy. When haven compares the transactions, it cannot detect changes that were made with *sql_log_bin* = 0. If the old
+	binary logs were stored outside the data directory, they stay on their own file system, and the link _before/haven.binlog_ points to
+	them.
 
 _found-TIME_
 	Data that haven found in the data directory, but that was never part of the group's replicated database.
@@ -374,31 +381,34 @@ _relay-log-TIME_
 # FILES
 
 haven records the history of a data directory in the following marker files. Do not create, edit or delete them. A data directory that was
-last used by an earlier release of haven has no marker files. Their absence does not make haven copy the data from the primary again.
+last used by an earlier release of haven has no marker files. haven does not copy the database from the primary again merely because the
+marker files are missing.
 
 ## PostgreSQL marker files
 
 These files are in the data directory. Each of them except _haven.unlogged_ contains the name of the node that created the file, followed by
-a newline. haven ignores a marker file that names another node, because that file was copied along with the data. haven treats an empty or
-unreadable marker file as if it named the local node.
+a newline. If a marker file contains the name of another node, haven ignores the file, because it came from that node with a copy of the
+database. If a marker file is empty or unreadable, haven assumes that the local node created it, and does not ignore it.
 
 _haven.foreign_
-	The server ran as a primary outside haven's control. The directory is never rewound or deleted.
+	The server ran as a primary outside haven's control. While this file exists, haven never rewinds or deletes the data directory.
 
 _haven.unique_
-	The data might exist nowhere else: haven found it in the directory, it was restored from a backup, or it has commits that no replica
-	confirmed. The directory is never rewound or deleted.
+	This data directory might hold the only copy of some data. haven creates this file if it found data in the directory that it did not put
+	there, if the data was restored from a backup, or if the server has commits that no replica confirmed. While this file exists, haven
+	never rewinds or deletes the data directory.
 
 _haven.promoted_
 	The server has been promoted to primary. Before the server becomes a replica again, haven compares its WAL with the primary's.
 
 _haven.promoting_
-	haven is promoting the server. While this marker exists, haven does not take a missing _standby.signal_ as a sign that the server ran
-	outside haven's control.
+	haven is promoting the server. haven normally concludes from a missing _standby.signal_ file that the server ran as a primary outside
+	haven's control. Promotion also removes _standby.signal_, so haven does not draw that conclusion while _haven.promoting_ exists.
 
 _haven.unlogged_
-	This file contains, as a decimal number, the WAL position of the shutdown checkpoint at which haven preserved the UNLOGGED tables. The
-	preserved table files are in _pgsql_tmp.haven-unlogged_ in the directory of each database.
+	haven has preserved the files of the UNLOGGED tables after a clean shutdown of the server. This marker file contains the WAL position of
+	the checkpoint of that shutdown, as a decimal number. The preserved table files are in _pgsql_tmp.haven-unlogged_ in the directory of
+	each database.
 
 ## MariaDB marker files
 
@@ -415,11 +425,13 @@ _crashed_
 	The server crashed while it had non-transactional tables.
 
 _before/haven.redundant_
-	The primary had every transaction that is preserved in the directory _before_, so the next full copy deletes that directory.
+	The old data in the directory named _before_ (see *Preserved data*) contains no transaction that the primary lacked. haven therefore
+	deletes that directory the next time this node copies all data from the primary.
 
-The table _mysql.haven_recovery_ has no rows. The table's comment is a random ID of 16 hexadecimal digits. haven changes the ID when a
-server with non-transactional tables becomes the primary after a crash. A replica whose ID differs from the primary's copies all data from
-the primary again.
+haven uses the table _mysql.haven_recovery_ to tell replicas that the primary has crashed. The table has no rows; haven stores a random ID
+of 16 hexadecimal digits in the table's COMMENT. haven changes the ID when a server with non-transactional tables becomes the primary after
+a crash. If the ID in a replica's _mysql.haven_recovery_ table differs from the ID on the primary, the replica copies all data from the
+primary again.
 
 # EXAMPLES
 

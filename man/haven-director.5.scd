@@ -40,17 +40,19 @@ packets arrive at the virtual IP addresses. With IPVS, each standby node that is
 
 # DIRECTORS THAT ARE ALSO REAL SERVERS
 
-Two machines can share the load and act as each other's standby. This requires two groups. The first group runs on both nodes at once
-(*everywhere = yes*). It contains the resource *realserver* _ADDRESS_ and the service to be balanced, such as a web server. The second group
-contains the *director*, with *forward = direct*, and the *address* resource for the virtual IP.
+Two machines can be both the load balancers and the real servers: both serve requests, and either one can take over as the director. This
+setup requires two groups. The first group runs on both nodes at once (*everywhere = yes*). It contains the resource *realserver* _ADDRESS_
+and the service to be balanced, such as a web server. The second group contains the *director*, with *forward = direct*, and the *address*
+resource for the virtual IP.
 
 Both the active and the standby director then act as real servers. The virtual IP address is always on the loopback interface of both
 nodes. On the active director, the address is also on the network interface, and only that node answers ARP requests and neighbor
 solicitations.
 
-On the standby director, the kernel's table lists only the local node as a real server of the virtual service. Otherwise the standby
-director would balance the packets from the active director a second time, and the two nodes would send packets back and forth. To find out
-whether it is one of the real servers, a node uses the addresses of its own interfaces and its *realserver* resources.
+On the standby director, the kernel's table lists only the local node as a real server of the virtual service. If its table listed both
+nodes, the standby director would balance the packets from the active director a second time, and the two nodes would send packets back and
+forth. A node recognizes itself as a real server by comparing the addresses of the real servers with its own addresses: those of its network
+interfaces and of its *realserver* resources.
 
 Before the *realserver* resource adds the virtual IP address, haven raises *net.ipv4.conf.all.arp_ignore* to 1 and *arp_announce* to 2. When
 the last *realserver* resource on a node stops, haven restores the previous values of both kernel settings, even if haven crashed in
@@ -63,14 +65,15 @@ A server is healthy as long as it passes all health checks of its pool. With *fa
 With *failed = quiesce*, a failed server is _quiesced_: it stays in the table with weight 0.
 
 A virtual service goes down when the number of its healthy servers falls below the *quorum-down* setting. The service comes up again when
-the number of healthy servers reaches the *quorum* setting. Servers that were drained with *haven drain* are not included in this number.
-These two settings are unrelated to the quorum of the cluster nodes.
+the number of healthy servers reaches the *quorum* setting. A server that you have taken out of service with *haven drain* does not count as
+a healthy server. The settings *quorum* and *quorum-down* are unrelated to the quorum of the cluster nodes.
 
 While a virtual service is down, its fallback server (setting *fallback*) receives the new connections, and the remaining healthy servers
 finish their open connections. If the service has no fallback server, the remaining healthy servers continue to receive new connections.
 
 Before maintenance on a server, run *haven drain* to stop sending new connections to it. *haven lvs* shows how many connections the server
-still has. Draining applies only to the node on which you run the command, so run it on the standby directors too.
+still has. *haven drain* affects only the director on the node where you run the command. Run it on the standby directors too, so that the
+server stays drained after a failover.
 
 # PERSISTENT AND UDP CLIENTS
 
@@ -78,20 +81,21 @@ IPVS remembers the server to which it sent a client. For a persistent service, I
 *persistence* setting. For a UDP client that always uses the same source port, IPVS keeps the assignment for five minutes after the last
 packet. By default, the kernel keeps sending such a client to the same server even if that server has failed or is drained.
 
-To move these clients to another server, a director sets *net.ipv4.vs.expire_nodest_conn* and *net.ipv4.vs.expire_quiescent_template* to
-*1*. The effects are:
+So that persistent clients and UDP clients move away from a failed or drained server, a director sets *net.ipv4.vs.expire_nodest_conn* and
+*net.ipv4.vs.expire_quiescent_template* to *1*. The effects are:
 
 - When a server is removed from the table, both persistent clients and UDP clients move to another server immediately.
 - When a server is drained or quiesced, a persistent client moves with its next connection. Open connections continue.
 - A UDP client stays on a drained server as long as it continues to send from the same port.
 
-A failed server is removed from a UDP service even with *failed = quiesce*, because a UDP client never opens a new connection. The exception
-is a service with *one-packet = yes*, in which a failed server is quiesced as configured.
+In a UDP service, haven removes a failed server from the table even with *failed = quiesce*. Weight 0 would only stop new connections, and a
+UDP client never opens a new connection, so the client would stay on the failed server. If the UDP service has *one-packet = yes*, IPVS
+chooses a server for each packet, so *failed = quiesce* works as it does for TCP.
 
 The kernel settings *expire_nodest_conn* and *expire_quiescent_template* affect every program that uses IPVS in the network namespace. haven
-sets them only once after the IPVS module is loaded, when haven first sets up a table. haven does not reset them when it exits. To keep
-persistent clients on a drained server until their session ends, set *expire_quiescent_template* to *0* after haven has set it. haven does
-not overwrite your value until the machine is rebooted or the IPVS module is reloaded.
+writes these two kernel settings only once: the first time that it sets up virtual services after the IPVS module has been loaded. haven
+does not reset them when it exits. To keep persistent clients on a drained server until their session ends, set *expire_quiescent_template*
+to *0* after haven has set it. haven does not overwrite your value until the machine is rebooted or the IPVS module is reloaded.
 
 # TABLE OWNERSHIP
 
@@ -100,8 +104,9 @@ table with the configuration, and reverts and logs any change that another progr
 not in its configuration, unless the director has *sweep = yes*, which removes them.
 
 When the group is stopped with *haven stop*, its virtual services are removed from the kernel on all nodes. Virtual services that do not
-belong to the group remain. The services are also removed from a node that is put in standby mode (*haven standby*) and from a node on which
-haven stops. With IPVS, when the group moves to another node, the previous node keeps the virtual services in its table.
+belong to the group remain. The group's virtual services are also removed from the kernel of a node that is put in standby mode
+(*haven standby*) and from a node on which haven stops. With IPVS, a node from which the group has moved away keeps the virtual services in
+its table, because that node is now a standby director.
 
 A configuration reload changes only those entries of the kernel's table that differ from the new configuration. Connections to servers that
 remain in the configuration are not affected.
@@ -109,14 +114,15 @@ remain in the configuration are not affected.
 # LDIRECTORD FILES
 
 The *ldirectord* setting names files in the format of *ldirectord*(8). The director serves their virtual services in addition to those in
-*haven.conf*(5). A server from such a file is added to the table only after its health check has succeeded.
+*haven.conf*(5). A real server that is defined in an ldirectord file is added to the kernel's table only after its health check has
+succeeded.
 
 Each file is checked for changes every two seconds. If a changed file contains *autoreload = yes*, the director reads the file again at
 once. Otherwise, the change takes effect at the next *haven reload*. The maximum file size is 8 MiB.
 
 A file that is invalid, or was damaged by a power failure, does not stop a running director. The table stays as it was, and the log and
 *haven events* report the location of the error. If the director has never been able to read a valid version of the file, the director does
-not start, and its group moves to another node. The director reads the file once it has been corrected.
+not start, and its group moves to another node. After you have corrected an invalid file, the director reads it again.
 
 *haven-ldirectord*(8) runs a load balancer from the same files without a cluster. Its manual page describes the differences from ldirectord.
 
@@ -124,23 +130,25 @@ not start, and its group moves to another node. The director reads the file once
 
 With IPVS, every standby node that is eligible to run the group keeps the table of virtual services in its kernel, and updates the table
 from its own health checks. On such a node, *haven lvs* reports that the director is ready to take over. The standby node's table receives
-no client packets, because the virtual IP addresses are on another node. The exception is a connection that the standby node itself makes to
-a virtual service: that connection goes directly to a real server.
+no client packets, because the virtual IP addresses are on another node. However, if a program on the standby node connects to a virtual
+service, the standby node's own table sends that connection to a real server, bypassing the active director.
 
-A standby node leaves a virtual service out of its table if the service's virtual IP address is configured on that node, unless the node's
-own *realserver* resource added the address. *haven lvs* reports each service that is left out.
+If the IP address of a virtual service is already configured on a standby node, that node does not set up the virtual service in advance.
+*haven lvs* reports each virtual service that a standby node has skipped for this reason. A standby node that is itself a real server of the
+virtual service, with direct routing or a tunnel, does set up the service (see *DIRECTORS THAT ARE ALSO REAL SERVERS*).
 
 If *sync-interface* is set, the active director sends its connection state to the standby directors. Open connections then continue through
 the director that takes over, with any forwarding method. The kernel sends the state unencrypted by multicast (224.0.0.81, UDP port 8848),
 so use a network that is dedicated to the directors.
 
 The state of a connection is sent to the standby directors as soon as the connection is established, so that even new connections survive a
-failover. The state is sent again every ten seconds while the connection is in use. Each update is about 40 bytes long. To get this
-behavior, haven sets *net.ipv4.vs.sync_threshold* to *0 0*, *sync_refresh_period* to *10* and *sync_retries* to *1*.
+failover. The state is sent again every ten seconds while the connection is in use. Each of these synchronization updates is about 40 bytes
+long. To make the kernel send the updates at these times, haven sets *net.ipv4.vs.sync_threshold* to *0 0*, *sync_refresh_period* to *10*
+and *sync_retries* to *1*.
 
 When a standby director comes back after an outage, it does not receive the updates that it missed. A connection that was opened during the
-outage is synchronized the next time it carries traffic. If the group moves back to the returning node automatically (failback), delay that
-move by 15 seconds, so that active connections are synchronized first (*failback = after 15s*).
+outage is synchronized the next time it carries traffic. If you use automatic failback, set *failback = after 15s* in the group. The delay
+lets the returning node receive the state of the active connections before the group moves back to it.
 
 The schedulers *sh* and *mh* choose the same server for the same client on every director. If any service uses one of these schedulers,
 haven sets *net.ipv4.vs.sloppy_tcp* and *sloppy_sctp* to *1*, so that the kernel accepts packets of an established connection whose
@@ -153,26 +161,27 @@ With *backend = nft*, nftables balances the load instead of IPVS. This backend s
 nftables table, _haven.GROUP.DIRECTOR_. It requires a kernel with nftables and conntrack, and haven must be built with libnftables. The
 settings, health checks and commands are the same as with IPVS, with these exceptions:
 
-- The schedulers are *rr*, *wrr* (the default), *sh* and *mh*, because nftables cannot choose a server by its number of connections. *sh*
-  and *mh* are identical: both use a consistent hash of the client address, so adding or removing a server moves only a few clients between
-  the other servers.
+- The only available schedulers are *rr*, *wrr* (the default), *sh* and *mh*, because nftables cannot choose a server by its number of
+  connections. *sh* and *mh* are identical: both use a consistent hash of the client address, so adding or removing a server moves only a
+  few clients between the other servers.
 - Firewall marks, services on all ports, direct routing, tunnels, and the settings *one-packet*, *persistence-engine* and *connections* are
-  not supported. With *backend = nft*, *haven check* rejects them. With *backend = auto*, they are rejected only when the director starts
-  and selects nftables. If *backend = auto* selects nftables, the schedulers *lc*, *wlc*, *sed* and *nq* are accepted, but they distribute
-  connections only by weight.
+  not supported. With *backend = nft*, *haven check* rejects a configuration that uses any of these features. With *backend = auto*, haven
+  rejects these features only later, if the director selects nftables when it starts. If *backend = auto* selects nftables, the schedulers
+  *lc*, *wlc*, *sed* and *nq* are accepted, but they distribute connections only by weight.
 - A virtual service can have at most 1023 real servers, or 508 with the scheduler *sh* or *mh*. A fallback server counts toward this limit.
 - A server with weight 0, whether drained or quiesced, keeps its connections. The connections of a removed server are terminated, and the
   client notices this when it sends its next packet. A persistent client of a removed server or of a server with weight 0 is assigned to
   another server.
-- The setting *sync-interface* is rejected, because this backend cannot synchronize connections. Instead, the node that takes over
-  reconstructs the state of each connection from the next packet of that connection. A packet from the real server is sufficient for this if
-  that server belongs to only one virtual service. With the schedulers *sh* and *mh*, a packet from the client is also sufficient. As a
-  result, most TCP connections survive a failover with *sh* and *mh*, and many survive with the other schedulers. Connections do not survive
-  a failover if the setting *masquerade* or *persistence* is in use.
-- If the fallback is a loopback address, connections go to the director node itself. The fallback server must then listen on all addresses
-  of the node.
+- The setting *sync-interface* is rejected, because this backend cannot synchronize connections. Instead, after a failover, the new director
+  tries to reconstruct the state of each open connection from the next packet of that connection. A packet from the real server identifies
+  the connection only if that server belongs to a single virtual service. A packet from the client identifies the connection with the
+  scheduler *sh* or *mh*, because the hash selects the same server again. As a result, most TCP connections survive a failover with *sh* and
+  *mh*, and many survive with the other schedulers. Connections do not survive a failover if the setting *masquerade* or *persistence* is in
+  use.
+- If the *fallback* setting of a virtual service is a loopback address, the connections for the fallback server go to the node that runs the
+  director. The program that serves these connections must then listen on all addresses of that node.
 - The nftables backend provides no packet or byte counters. haven takes the connection counts from the conntrack table (*net.netfilter*).
-  Make sure that this table is large enough (*nf_conntrack_max*).
+  Make sure that *nf_conntrack_max* is large enough for the conntrack table to hold all connections.
 
 # SETTINGS
 
@@ -188,8 +197,8 @@ director then starts before the virtual IP addresses are added, and stops only a
 	and nftables otherwise. Default: ipvs.
 
 *masquerade* = *yes*|*no*
-	Enables source NAT with nftables. The servers then see the director as the client, so they do not need the director as their gateway.
-	This setting is not allowed with *backend = ipvs*. Default: no.
+	Enables source NAT in the nftables backend. With source NAT, the real servers see the director's address as the client address, so they
+	do not need the director as their gateway. This setting is not allowed with *backend = ipvs*. Default: no.
 
 *sync-interface* = _NAME_
 	Network interface for connection synchronization. The active director sends its connection state over this interface, so that open
@@ -215,13 +224,14 @@ director then starts before the virtual IP addresses are added, and stops only a
 *realserver* _ADDRESS_ { } in a group makes the node a real server for that virtual IP address, for directors that use direct routing or a
 tunnel. The resource adds the address to the loopback interface, and prevents the node from advertising the address on the network.
 
-IPv4 requires *net.ipv4.conf.*_DEVICE_*.arp_ignore* to be at least 1 and *arp_announce* to be at least 2. haven raises these values, and
-restores the original ones when the last *realserver* resource on the node has stopped. A group with a *realserver* resource usually runs on
-all of its nodes at once (*everywhere = yes*). Another group can contain an *address* resource with the same address.
+To keep the node from advertising an IPv4 address through ARP, *net.ipv4.conf.*_DEVICE_*.arp_ignore* must be at least 1, and *arp_announce*
+must be at least 2. haven raises these values, and restores the original ones when the last *realserver* resource on the node has stopped. A
+group with a *realserver* resource usually runs on all of its nodes at once (*everywhere = yes*). The same virtual IP address can also be an
+*address* resource in another group, such as the group of the director.
 
 *device* = _NAME_
 	Network interface on which ARP replies for the address are suppressed. This setting does not apply to IPv6.
-	Default: none. Replies are suppressed on all interfaces.
+	Default: none. If no device is set, ARP replies for the address are suppressed on all interfaces.
 
 ## pool
 
@@ -236,8 +246,9 @@ is treated as healthy.
 
 *forward* = _WORD_
 	Forwarding method. With *masq*, the director rewrites packets to the address and port of the server, and replies pass through the
-	director. With *direct*, the director forwards packets unchanged, and the server replies to the client directly. *tunnel* works like
-	*direct*, but through a tunnel. See *FORWARDING METHODS*. Default: masq.
+	director. With *direct*, the director forwards packets unchanged, and the server replies to the client directly. With *tunnel*, the
+	director encapsulates the packets, so the server can be on another network, and the server replies to the client directly. See
+	*FORWARDING METHODS*. Default: masq.
 
 *tunnel* = _WORD_
 	Encapsulation used with *forward = tunnel*: *ipip*, *gue* or *gre*. Default: ipip.
@@ -271,8 +282,9 @@ from the pool. If the pool also omits the setting, the default below applies.
 
 *forward* = _WORD_
 	Forwarding method. With *masq*, the director rewrites packets to the address and port of the server, and replies pass through the
-	director. With *direct*, the director forwards packets unchanged, and the server replies to the client directly. *tunnel* works like
-	*direct*, but through a tunnel. See *FORWARDING METHODS*. Default: masq.
+	director. With *direct*, the director forwards packets unchanged, and the server replies to the client directly. With *tunnel*, the
+	director encapsulates the packets, so the server can be on another network, and the server replies to the client directly. See
+	*FORWARDING METHODS*. Default: masq.
 
 *tunnel* = _WORD_
 	Encapsulation used with *forward = tunnel*: *ipip*, *gue* or *gre*. Default: ipip.
@@ -321,8 +333,8 @@ all ports, and must have the *persistence* setting.
 
 *scheduler-flags* = _LIST_
 	Options of the *sh* and *mh* schedulers. With the flag *fallback*, a client is assigned to another server if the server that the hash
-	selects accepts no more connections or has weight 0. With the flag *port*, the client's port is included in the hash. The flag *flag-3*
-	is accepted, but no scheduler uses it.
+	selects accepts no more connections or has weight 0. With the flag *port*, the client's port is included in the hash. haven also accepts
+	*flag-3*, the third scheduler flag of IPVS, but that flag has no effect because no scheduler uses it.
 	Default: none.
 
 *one-packet* = *yes*|*no*
@@ -335,14 +347,16 @@ all ports, and must have the *persistence* setting.
 
 *persistence-mask* = _NUMBER_
 	Prefix length by which clients are grouped for persistence. All clients in one network of this size are sent to the same server, as if
-	they were one client. With 0, each client is treated separately. The maximum for IPv4 is 32. Range: 0 to 128. Default: 0.
+	they were one client. With the value 0, clients are not grouped: each client address is assigned to a server separately. The maximum for
+	IPv4 is 32. Range: 0 to 128. Default: 0.
 
 *persistence-engine* = _NAME_
 	Alternative way to identify clients for persistence. The value *sip* identifies clients by their SIP Call-ID. Default: none.
 
 *fallback* = _ADDRESS_:_PORT_
 	Server that receives the new connections while the virtual service is down, that is, while too few of its real servers are healthy.
-	Default: none. The remaining real servers continue to receive connections.
+	Default: none. Without a fallback server, the real servers that are still healthy continue to receive connections while the service is
+	down.
 
 *fallback-forward* = _WORD_
 	Forwarding method for the fallback server: *masq*, *direct* or *tunnel*. Default: masq.
@@ -361,7 +375,7 @@ all ports, and must have the *persistence* setting.
 
 *quorum-down* = _NUMBER_
 	Threshold for marking the service down. The service goes down when fewer than this many servers are healthy. The value must not exceed
-	the *quorum* setting. With 0, the *quorum* setting is also used as this threshold. Range: 0 to 1024. Default: 0.
+	the *quorum* setting. The value 0 means that *quorum-down* is equal to *quorum*. Range: 0 to 1024. Default: 0.
 
 # KERNEL MODULES
 

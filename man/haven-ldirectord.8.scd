@@ -28,13 +28,15 @@ If a director of *havend*(8) uses the same file (the *ldirectord* setting in *ha
 with that director:
 
 - *status* reports the name of the director and whether it is active on this node.
-- *start* and *stop* succeed if the director of havend is already in the requested state. Otherwise these commands are refused, with a
-  message that names the *haven* commands to use instead.
+- *start* succeeds if havend's director is already active on this node, and *stop* succeeds if that director is not active on this node. If
+  *start* or *stop* would have to change the state of the director, the command fails with a message that names the *haven* commands to use
+  instead.
 - If havend is starting, *haven-ldirectord* waits for it. If havend is running but does not answer, all commands are refused.
 
-A *haven-ldirectord* daemon might start before havend, for example at boot. Once havend uses the same file, that daemon exits within one
-check interval (*checkinterval*), and havend takes over the kernel's table. However, the daemon keeps running if havend does not set up the
-table on this node. That is the case if the director's group is stopped, or can never run on this node.
+A *haven-ldirectord* daemon might start before havend, for example at boot. When a director of havend starts to use the same configuration
+file, the *haven-ldirectord* daemon exits within one check interval (*checkinterval*), and havend takes over the kernel's IPVS table.
+However, the *haven-ldirectord* daemon keeps running if havend does not set up the IPVS table on this node. havend does not set up the table
+if the group that contains the director is stopped, or if that group can never run on this node.
 
 # OPTIONS
 
@@ -76,12 +78,12 @@ table on this node. That is the case if the director's group is stopped, or can 
 
 1
 	The command failed: the configuration file does not exist, *reload* found no running daemon, the command is invalid, or the kernel has
-	no IPVS. For the *status* command, 1 has two further causes. Either the process named in _/run/ldirectord.NAME.pid_ no longer exists, or
-	havend did not respond when asked whether one of its directors uses the configuration file.
+	no IPVS. The *status* command also exits with 1 if the PID file _/run/ldirectord.NAME.pid_ names a process that no longer exists. It
+	also exits with 1 if *haven-ldirectord* asks havend whether a director uses the same configuration file, and havend does not answer.
 
 2
-	The configuration file is invalid. The *stop* command does not return this status. "Error [PID] reading file FILE at line N: ..." is
-	printed on standard error.
+	The configuration file is invalid. The *stop* command never exits with 2, because it works even with an invalid file. "Error [PID]
+	reading file FILE at line N: ..." is printed on standard error.
 
 3
 	The *status* command found that the daemon is not running.
@@ -114,11 +116,12 @@ The following directives send notifications, run programs or control the daemon:
 
 *callback*
 	Program to run when the configuration file has changed. The program receives the path of the file as its argument. With *autoreload =
-	yes*, the program runs after the daemon has read the file again. The daemon does not wait for the program.
+	yes*, the program runs after the daemon has read the file again. The daemon does not wait for the *callback* program to finish.
 
 *execute*
-	Names another configuration file. The daemon for that file is started, reloaded and stopped together with this daemon. This daemon sets
-	up its own virtual services before it starts the other daemon. The directive can be given several times.
+	Names another configuration file. A second *haven-ldirectord* daemon runs for the named file, and is started, reloaded and stopped
+	together with the daemon whose file contains the *execute* directive. The first daemon sets up its own virtual services before it starts
+	the second daemon. The directive can be given several times.
 
 *fallbackcommand*
 	Command to run when a virtual service goes down or comes up. Its arguments are an action, _ADDRESS:PORT_ and the protocol. The action is
@@ -131,8 +134,8 @@ The following directives send notifications, run programs or control the daemon:
 	Keeps the daemon in the foreground. The daemon then logs to standard output and writes no PID file.
 
 A *director* in *haven.conf*(5) accepts the same files, with two differences. First, such a director resolves host names through
-_/etc/hosts_ only. Second, the directives *logfile*, *emailalert*, *monitorfile*, *callback*, *execute* and *supervised* have no effect; use
-the log of havend, *haven events* and an *alert* section in *haven.conf*(5) instead.
+_/etc/hosts_ only. Second, such a director ignores the directives *logfile*, *emailalert*, *monitorfile*, *callback*, *execute* and
+*supervised*. For logs and notifications, use the log of havend, *haven events* and an *alert* section in *haven.conf*(5) instead.
 
 # FILES
 
@@ -140,7 +143,8 @@ _/var/log/ldirectord.log_
 	The log file, unless the *logfile* directive names a different file.
 
 _/run/ldirectord.NAME.pid_
-	PID file of the daemon for each configuration file. A running daemon of the original ldirectord is also detected through this PID file.
+	PID file of the daemon for each configuration file. The original ldirectord uses the same PID file, so *haven-ldirectord* also detects
+	when the original ldirectord is running.
 
 _/run/haven-ldirectord/_
 	Saved health check results. A restarted daemon reads them to learn which servers were healthy.

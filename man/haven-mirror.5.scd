@@ -31,9 +31,10 @@ link outside the directory or through a memory mapping of a file that stays open
 The scan runs once a minute in small trees and less often in large trees: with a million files, once every half hour. The interval between
 scans exceeds half an hour only if a single scan takes more than three minutes.
 
-The primary also scans the directory before every switchover. After a read error, the primary scans again within a second, and then at
-increasing intervals. Each replica scans its own copy at the same intervals as the periodic scan on the primary. A replica continues to
-receive changes during its scan, except while it is reading a single directory with very many entries.
+The primary also scans the directory before every switchover. If the primary gets an error while reading the mirrored files, it scans the
+directory again within a second, and then at increasing intervals. Each replica also scans its own copy of the directory periodically, as
+often as the primary does. A replica continues to receive changes from the primary while it scans. Replication pauses only while the scan
+lists a directory that has very many entries.
 
 # SECTIONS
 
@@ -47,23 +48,24 @@ User and group IDs must be the same on all nodes.
 	which the replica was up to date and the replica's last contact with the primary. If the lag exceeds this limit, the group does not
 	start on the replica, and *haven status* shows what the group is waiting for.
 
-	A replica is also considered to lag while the primary has changes that haven has not been able to read. This applies to a file that is
-	rewritten faster than it can be read, and to changes that might have been missed because of a read error. If the kernel cannot notify
-	haven of changes, the lag includes the time since the last full scan. haven pauses between two reads of a file that grows continuously,
-	such as a log. The pause is one second, or ten times the duration of the last read if that is longer. A large log therefore increases
-	the lag. Rotate logs before they reach a few hundred megabytes, or increase the *loss* setting.
+	The lag of the replicas also grows while haven is unable to read a changed file on the primary, because haven cannot send that change.
+	This happens if a file is rewritten faster than haven can read it, or if a read error might have made haven miss a change. If the kernel
+	cannot notify haven of changed files, haven finds changes only by scanning the directory, so the time since the last full scan counts as
+	lag. If a file grows continuously, as a log does, haven does not replicate every write, but pauses before it reads the file again. The
+	pause lasts ten times as long as the previous read of the file took, and at least one second. A large log therefore increases the lag.
+	Rotate logs before they reach a few hundred megabytes, or increase the *loss* setting.
 
-	While a new file of one megabyte or more is being written, it does not add to the lag at first. It starts to add to the lag when it is
-	closed, or after ten seconds at the latest.
+	A new file of one megabyte or more that is still being written does not count toward the replication lag immediately. Such a file starts
+	to count when the writing program closes it, or after ten seconds, whichever comes first.
 
-	If the lag of several replicas is within this limit, the group moves to the replica with the newest files. If that node cannot run the
-	group, another replica is chosen.
+	If several replicas lag by no more than the *loss* setting, the group moves to the replica with the newest files. If that node cannot
+	run the group, another replica is chosen.
 
 	Range: 0s to 720h. Default: 5s.
 
 *port* = _NUMBER_
-	The TCP port to which replicas connect on the primary. They use the first address in the primary's *node* section. All mirrors can share
-	one port.
+	The TCP port to which replicas connect on the primary. Replicas connect to the first address that is listed in the primary's *node*
+	section. All mirrors can share one port.
 	Range: 1 to 65535. Default: 6694.
 
 *rate* = _NUMBER_
@@ -80,14 +82,16 @@ User and group IDs must be the same on all nodes.
 	Range: 1s to 1h. Default: 30s.
 
 *stop-timeout* = _TIME_
-	A stop is treated as failed if it makes no progress for this long. When the primary stops, it waits for all connected replicas to catch
-	up, for at most a third of this timeout. During a switchover, the primary waits for the target node as long as the transfer makes
-	progress, and gives up when the transfer has stalled for a third of this timeout. Range: 1s to 1h. Default: 30s.
+	If stopping the mirror makes no progress for this long, haven treats the stop as failed. Before the mirror stops on the primary, the
+	primary waits for all connected replicas to receive its last changes. After a third of *stop-timeout*, the mirror stops even if a
+	replica has not caught up. During a switchover, the primary keeps sending its last changes to the node that will take over for as long
+	as the transfer makes progress. The primary gives up only when that transfer has stalled for a third of *stop-timeout*. Range: 1s to 1h.
+	Default: 30s.
 
 ## check mirror
 
 This health check verifies that a server's copy of a *mirror* is up to date with the primary. In a load balancer's *pool*, the check keeps
-clients away from a server whose files are out of date. The primary is always up to date, so at least that server passes the check.
+clients away from a server whose files are out of date. The primary always passes the check, because its files are up to date by definition.
 
 The check queries the haven-mirror process on the server without encryption. The reply describes the replication lag, but contains no file
 names. Anyone who can reach the port can therefore find out whether a directory is mirrored on that server and how far the server lags. If
@@ -109,7 +113,8 @@ the mirror has no *receivers* setting.
 	Range: 0s to 720h. Default: 10s.
 
 *files* = _NUMBER_
-	The check still passes if no more than this many files are missing, regardless of how long they have been missing.
+	The number of missing files that the check tolerates. If the server lacks no more than this many files, the check passes even if the
+	files have been missing for longer than the *behind* setting.
 	Range: 0 to 1000000000. Default: 0.
 
 ## gluster
@@ -123,21 +128,21 @@ The volume can be read and written only while at least two of these three nodes 
 replicas, and writing a small file takes 10 ms or more. The volume is therefore suited to large files that are mostly read, and not to
 databases.
 
-All nodes of the group must be online when the volume is started for the first time. The first node creates the storage pool and the volume.
-haven starts glusterd if it is not already running, so you can either leave its service enabled or run *systemctl disable --now glusterd*.
-*haven status* reports replicas that are offline, files that are being healed, and files in split brain (the replicas differ, and GlusterFS
-cannot tell which is correct).
+All nodes of the group must be online when the volume is started for the first time. The first node in the group's node list then creates
+the GlusterFS trusted storage pool and the volume. haven starts glusterd if it is not already running, so you can either leave its service
+enabled or run *systemctl disable --now glusterd*. *haven status* reports replicas that are offline, files that are being healed, and files
+in split brain (the replicas differ, and GlusterFS cannot tell which is correct).
 
-When a node is put in standby, its havend is stopped, or it is shut down, the node first waits until all other GlusterFS replicas are online
-and healed. A rolling upgrade therefore neither loses files nor makes the volume unavailable. The node waits for at most two thirds of the
-*stop-timeout* setting. After that time, the node stops using the volume anyway, and *haven events* reports which replicas were not online
-or not healed.
+Before a node stops using the volume, it waits until the GlusterFS replicas on all other nodes are online and healed (up to date). The node
+waits in this way when you put it in standby, stop its havend, or shut it down. A rolling upgrade therefore neither loses files nor makes
+the volume unavailable. If the other replicas are not online and healed after two thirds of the *stop-timeout* setting, the node stops using
+the volume anyway. *haven events* then reports which replicas were not online or not healed.
 
 To replace a node, reinstall it with the same name, address, packages, configuration and key. Then run *haven init* and
-*systemctl enable --now havend*. The other nodes then admit the node and copy the files to it. This works only if the new node's brick
-directory (setting *brick*) is empty, and a majority of the other nodes already have that brick in their volume configuration. If either
-condition is not met, *haven events* on the new node explains what to do. *haven status* reports the new node as being healed until the node
-has all files.
+*systemctl enable --now havend*. The other nodes then admit the node and copy the files to it. This automatic replacement has two
+conditions. The directory that stores the replica on the reinstalled node (setting *brick*) must be empty. In addition, a majority of the
+other nodes must still list that directory as a brick of the GlusterFS volume. If either condition is not met, *haven events* on the new
+node explains what to do. *haven status* reports the new node as being healed until the node has all files.
 
 If you replaced only the disk that holds the brick directory, haven does not refill the brick automatically, because haven cannot know
 whether the right disk is mounted. Mount the new disk, and run these commands on that node, with the node's own address:
@@ -184,25 +189,28 @@ GlusterFS traffic is not encrypted. Give the nodes a private network, and block 
 A switchover loses no files. This guarantee applies to *haven move*, automatic failback, *haven standby*, *haven stop* and stopping havend.
 When the group leaves a node because of a failure, recent changes can be lost, up to the limit in the *loss* setting.
 
-The primary keeps serving until the target node has received all changes that were known when the switchover began. If the target needs
-longer than the *start-timeout* setting, *haven move* reports a failure. The move request stays in effect, and the group moves as soon as
-the target has caught up. To cancel the pending move, run *haven clear*. A primary that is being put in standby or is shutting down does not
-postpone the move: it stops the group when the timeout expires, even if the target has not caught up.
+The primary keeps serving until the target node has received all changes that were known when the switchover began. If the target node needs
+longer than the mirror's *start-timeout* setting to catch up, *haven move* reports a failure. Despite the reported failure, the move request
+stays in effect, and the group moves as soon as the target node has caught up. To cancel the pending move, run *haven clear*. The move is
+not postponed if the primary is being put in standby or is shutting down. In those cases, the primary stops the group when *start-timeout*
+expires, even if the target node has not caught up.
 
-The primary then stops the group, scans the whole directory, and sends the remaining changes. A node that has not received these final
-changes does not take over. If no node receives them, the group starts on the former primary again, or waits until the former primary is
-available (see *MANUAL RECOVERY*).
+In the second phase of a switchover, the primary stops the group, scans the whole directory, and sends the remaining changes. A node that
+has not received these final changes does not take over. If no replica receives the final changes, the group starts on the former primary
+again. If the former primary is unavailable, the group stays stopped until that node returns (see *MANUAL RECOVERY*).
 
-A file that the group's service rewrites faster than it can be read does not prevent a switchover, because haven sends the file after the
-service has stopped. As long as the service keeps rewriting the file, *haven status* reports that the replica "is not ready for a failover".
-If haven cannot read the file even after the service has stopped, the group starts on the former primary again. The group then stays there
-until the replica has received the file.
+A service in the group might rewrite a file faster than haven can read it. Such a file does not prevent a switchover, because haven sends
+the file after the service has stopped. As long as the service keeps rewriting the file, *haven status* reports that the replica "is not
+ready for a failover". If haven cannot read the file even after the service has stopped, the group starts on the former primary again. The
+group then stays on the former primary until a replica has received that file.
 
-*haven stop* waits for the replicas to catch up, for at most a third of the *stop-timeout* setting. When the group restarts on the same node
-or stops after a failure, the primary sends only the changes that the kernel has reported, and does not scan the whole directory.
+*haven stop* waits for the replicas to receive the primary's last changes. If they have not caught up after a third of the mirror's
+*stop-timeout* setting, the group stops anyway. The primary skips the final scan of the directory when the group restarts on the same node
+or stops after a failure. In those cases, the primary sends only the changes of which the kernel has notified it.
 
-In maintenance mode, stopping havend does not move the group. When maintenance ends, the *loss* setting determines whether a replica is
-recent enough to take over. *haven events* reports changes that were not replicated.
+If you stop havend on the primary in maintenance mode, no switchover takes place. When maintenance ends, a replica can take over from that
+primary only if the replica's lag is within the *loss* setting. *haven events* reports any changes on the former primary that were not
+replicated.
 
 # WRITE PROTECTION ON REPLICAS
 
@@ -214,14 +222,15 @@ If a program already had a file open for writing when the directory became read-
 reports the program, and haven sets the changed files aside (see *QUARANTINED FILES*).
 
 haven cannot make the directory read-only on a replica if another file system is mounted inside the directory, or if its path is a symbolic
-link. Files that are changed on such a replica are still quarantined.
+link. If a program changes files on a replica whose directory is not read-only, haven still sets the changed files aside (see *QUARANTINED
+FILES*).
 
 # INITIAL SYNCHRONIZATION
 
-A newly configured mirror starts only after every node of the group has reported that it holds no replica from an earlier use of this
-mirror. The files of the first primary become the initial contents. When haven chooses the first primary, it prefers a node that has files
-in the directory to a node whose directory is empty. If another node has different files at the same paths, those files are quarantined on
-that node.
+A newly configured mirror does not start until every node of the group has answered. Each node must confirm that it has no copy of the
+directory from an earlier use of this mirror. The files on the node that first becomes the primary are then replicated to the other nodes.
+When haven chooses the first primary, it prefers a node that has files in the directory to a node whose directory is empty. If another node
+has different files at the same paths, those files are quarantined on that node.
 
 # QUARANTINED FILES
 
@@ -238,9 +247,10 @@ _.haven_ is inside the mirrored directory instead. *haven files* lists them. The
 
 ## Unmounted or replaced disk
 
-haven marks each mirrored directory with an extended attribute, and does not replicate a directory that lacks this mark. If the directory's
-disk is not mounted, the empty mount point therefore cannot cause the files on the other nodes to be deleted. If you have replaced the disk,
-run *haven files --force* _DIRECTORY_ to copy the files from the primary again.
+haven marks each mirrored directory with an extended attribute, and does not replicate a directory that lacks this mark. The mark protects
+you if the disk that holds the directory is not mounted: haven does not mistake the empty mount point for a directory whose files were
+deleted, so the other nodes keep their files. If you have replaced the disk, run *haven files --force* _DIRECTORY_ to copy the files from
+the primary again.
 
 ## Replacing the whole directory
 
@@ -261,8 +271,9 @@ all of them, or first start the node that ran the group last.
 A power failure can destroy files that the primary had not yet synced to disk, even though a replica has them. After a reboot, the node that
 was last the primary therefore verifies that its most recent changes are on its disk. If files are missing or incomplete, that node does not
 start the group until the other nodes are online. The node with the newest files on disk then becomes the primary. If any other node has
-changes that the new primary lacks, those changes are quarantined on the node that has them. If the last primary starts while the other
-nodes are down, it cannot detect the loss of files that were written in the last second before the failure.
+changes that the new primary lacks, those changes are quarantined on the node that has them. This verification has a limit if the former
+primary starts while the other nodes are still down. The former primary then cannot tell whether the power failure destroyed files that were
+written in the last second before the failure.
 
 # VIRTUAL MACHINES
 
@@ -273,9 +284,10 @@ virtual machine last stopped. After a failover, the new primary has only that ol
 A virtual machine that must fail over needs its disk on shared storage (*haven-filesystem*(5)) or on a disk that DRBD replicates (*drbd*
 in *haven-databases*(5)).
 
-haven waits for the virtual machine to stop only with QEMU and software that uses QEMU, such as libvirt, with any image format. The images
-of other hypervisors are replicated whenever they can be read completely. While an image cannot be read completely, *haven status* reports
-the image, and haven considers no replica to be up to date.
+haven can tell that a disk image belongs to a running virtual machine only if QEMU runs the machine, directly or through software such as
+libvirt. The image format does not matter. With other hypervisors, haven does not wait for the virtual machine to stop, and replicates the
+image whenever it manages to read the whole file. As long as haven cannot read the whole image, *haven status* reports the image, and haven
+considers no replica to be up to date.
 
 # LIMITS
 

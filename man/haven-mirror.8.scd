@@ -45,12 +45,14 @@ You can make two kinds of changes to the generated file:
 	The configuration file. Default: _/etc/haven/mirror.conf_.
 
 *--state-dir* _DIR_
-	The directory in which the receiver records the state of the mirrored files. If that state is lost, all files are scanned again.
+	The directory in which the receiver records the state of the mirrored files. If the contents of this directory are lost, the receiver
+	scans all mirrored files again.
 	Default: _/var/lib/haven-mirror_.
 
 *--force* _DIRECTORY_
-	Declares that _DIRECTORY_ is on a new disk, so that all files are copied from the primary again. Without this option, the receiver does
-	not touch a directory that lacks the extended attribute with which haven marks mirrored directories (see *haven-mirror*(5)).
+	Declares that _DIRECTORY_ is on a new disk, so that all files are copied from the primary again. haven marks each mirrored directory
+	with an extended attribute (see *haven-mirror*(5)). A directory on a new disk lacks this mark, so the receiver does not touch that
+	directory until you use *--force*.
 
 *-h*, *--help*
 	Prints a usage summary and exits.
