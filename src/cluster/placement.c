@@ -14,7 +14,7 @@ static const char *const place_texts[] = {
         [PLACE_ELSEWHERE] = "not in the group's list of nodes",
         [PLACE_REFUSED] = "another host uses the group's IP address",
         [PLACE_UNFIT] =
-                "degraded: a health check is failing, the database disk is full, or the group needs a replica and the node is the primary; see 'haven explain' on that node",
+                "degraded: a health check or readiness check is failing, the database disk is full, or the group needs a replica and the node is the primary; see 'haven health', or 'haven explain' on that node",
         [PLACE_UNABLE] =
                 "not ready: the node lacks a network carrier, an interface, its own IP address or up-to-date data",
         [PLACE_COPY] = "its copy of the data is not in sync",

@@ -111,7 +111,7 @@ class Copies:
                  lambda: "the copies of %s count: %s" % (
                      ", ".join(wanted), self.c.haven("explain", "db", check=False).stdout), 0.1)
         if not names:  # a new witness votes some seconds later
-            self.c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "a node may fail")
+            self.c.wait_status(lambda s: s["quorum"]["votes"] > s["quorum"]["needed"], "the quorum has a spare vote")
 
     def as_postgres(self, name, *command, **more):
         return self.c.machine(name).run("setpriv", "--reuid", "postgres", "--regid", "postgres", "--init-groups", "env",

@@ -6,10 +6,12 @@ from lab.haven import NO_DEATH, group_text
 from lab.health import check_detected, problems, wait_cleared, wait_healthy, wait_problem
 from lab.probe import ECHO_PORT
 from lab.server import SLEEP
+from lab.switch import Switch
 
 from test_copies import Copies
 from test_deaths import script
 from test_full_disk import give_disks
+from test_locks import holder
 
 WEB = "10.77.0.111"
 ECHO_CHECK = f"check tcp {{ address = 127.0.0.1  port = {ECHO_PORT}  interval = 2s  timeout = 2s  fall = 2  rise = 1 }}"
@@ -78,12 +80,15 @@ def test_a_node_that_the_ping_arbiter_refuses_reports_no_quorum(cluster):
     c = cluster()
     c.start()
     wait_healthy(c)
+    holder(c, "beta", "job", "nightly", "--", "sleep", "1000")
+    c.wait_status(lambda s: s["locks"] and s["locks"][0]["node"] == "beta", "beta holds the lock")
     c.lab.partition([c.machine("alpha")], [c.machine("beta")])
     c.lab.cut_gateway(machine=c.machine("alpha"))
     wait_problem(c, "no-quorum", ["alpha"])
     status = c.wait_group("web", state="stopped", names=["alpha"])
     assert status["groups"][0]["code"] == status["quorum"]["code"] == "no-quorum"
     assert "no quorum" in c["alpha"].haven("explain", "web").stdout
+    assert "unknown: no quorum" in c["alpha"].haven("status").stdout, "beta still holds the lock"
     c.lab.heal()
     wait_healthy(c)
 
@@ -182,6 +187,39 @@ def test_a_replica_that_is_not_synchronous_is_a_problem(lab, cluster):
         assert not problems(c["alpha"].status(), "no-failover")
         c.machine("beta").run("ip", "rule", "del", "ipproto", "tcp", "dport", "5432", "blackhole")
         wait_healthy(c)
+
+
+def test_the_forecast_includes_the_arbiter_and_the_fence_device(lab, cluster):
+    switch = Switch(lab)
+    c = switch.cluster = cluster(groups=[group_text("web", ["alpha", "beta"], WEB, "exclusive = data")], extra=switch.text())
+    c.start()
+    c.wait_group("web", "alpha")
+    wait_healthy(c)
+    wait_survives(c, True, node="beta")
+    lab.cut_gateway(machine=c.machine("beta"))
+    wait_problem(c, "arbiter-unreachable", node="beta")
+    wait_survives(c, False, "beta could not take over")
+    lab.heal()
+    wait_survives(c, True, node="beta")
+    switch.touch("broken")
+    c["beta"].haven("clear", "web")  # repeats the readiness checks
+    status = wait_survives(c, False, "beta cannot fence alpha")
+    assert status["quorum"]["survives"].startswith("cannot tolerate")
+    switch.end()
+
+
+def test_an_everywhere_group_that_is_missing_on_one_node_is_a_problem(cluster):
+    c = cluster()
+    program = script(c, "daemon", '[ $HAVEN_NODE = alpha ] || [ -e "$0.fixed" ] || exit 1\nexec sleep 1000000\n')
+    set_groups(c, f'group cache {{\n nodes = {{alpha, beta}}\n everywhere = yes\n process daemon {{ command = "{program}" }}\n}}\n')
+    c.start(wait=False)
+    wait_problem(c, "failure-recorded", group="cache", node="beta")
+    wait_survives(c, False, "runs on one node only")
+    assert codes(c) == ["failure-recorded"]
+    script(c, "daemon.fixed", "")
+    c.haven("clear", "cache")
+    wait_healthy(c)
+    wait_survives(c, True)
 
 
 def test_a_disqualified_node_keeps_its_group_and_is_chosen_last(cluster):
