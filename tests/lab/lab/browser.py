@@ -85,7 +85,15 @@ class Browser:
 
     def wait(self, expression, timeout=60):
         tried = "(() => { try { return Boolean(%s); } catch { return false; } })()" % expression
-        wait_for(lambda: self.ask(tried), timeout, lambda: expression + "; there is: " + self.text())
+
+        def holds():
+            try:
+                return self.ask(tried)
+            except AssertionError as error:
+                if "target navigated" not in str(error):
+                    raise
+                return False  # the browser is loading another page, as after a logout
+        wait_for(holds, timeout, lambda: expression + "; there is: " + self.text())
 
     def click(self, selector):
         self.wait("document.querySelector(%s)" % json.dumps(selector))
