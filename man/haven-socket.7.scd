@@ -199,7 +199,7 @@ never renamed, but new members might be added.
 
 *survives*, *stops*
 	In *quorum*, *survives* describes which further failures the cluster can tolerate. If the quorum has a spare vote, but a group that is
-	configured for several nodes could not fail over, the text says that the cluster cannot tolerate every node failure. *stops* names the
+	configured for several nodes could not fail over, the text says that failover is not assured. *stops* names the
 	groups that would stop after a node failure even though the cluster keeps its quorum, because no other node is allowed to run them.
 	*stops* is empty if no group would stop.
 

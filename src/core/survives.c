@@ -123,9 +123,11 @@ static void explain_no_target(const struct core *core, int group, struct forecas
                 enum code code = cluster_eligibility(core->brain, (uint8_t)group, node, why, sizeof(why));
                 has_problem &= code == CODE_NODE_OFFLINE || code == CODE_MARKED_FAILED ||
                                (code == CODE_REPLICA_OUT_OF_SYNC && !(current & 1ULL << node));
-                n += text_format(text + n, sizeof(text) - n, "%s%s: %s", n ? "; " : "",
-                                 core->config->node[node].name,
-                                 code == CODE_ELIGIBLE ? "excluded by its capacity or by other groups" : why);
+                n += text_format(
+                        text + n, sizeof(text) - n, "%s%s: %s", n ? "; " : "", core->config->node[node].name,
+                        code == CODE_ELIGIBLE
+                                ? "it lacks the capacity, or runs a group that must not share a node with this one"
+                                : why);
         }
         conclude(f, SURVIVES_NO, has_problem, "no other node could run the group (%s)", text);
 }
@@ -267,7 +269,7 @@ void core_survival_view(const struct core *core, instant now, struct view *v)
                 if (!lacks_failover(core, g, &f[g]) || v->votes <= v->votes_needed)
                         continue;
                 text_copy(v->survives, sizeof(v->survives),
-                          "cannot tolerate every node failure: the quorum has a spare vote");
+                          "failover is not assured: the quorum has enough votes");
                 if (!v->stops[0])
                         text_format(v->stops, sizeof(v->stops), "if %s fails, %s stops",
                                     core->config->node[f[g].active].name, core->config->group[g].name);

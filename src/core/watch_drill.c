@@ -209,8 +209,8 @@ static void finish(struct core *core, const struct request *c, struct api_reply 
                          duration_readable(c->lasts, outage));
                 core_tell(core, "drill", CODE_DRILL_FINISHED, c->group, 0, text);
         }
-        end(core, "the drill has finished");
-        api_reply_send(reply, 0, "the drill has finished");
+        end(core, "the failover test (drill) has finished");
+        api_reply_send(reply, 0, "the failover test (drill) has finished");
 }
 
 void core_drill(struct core *core, const struct request *c, struct api_reply *reply)

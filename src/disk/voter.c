@@ -299,7 +299,7 @@ static bool judge(struct disk_voter *v, const struct voter_result *result, struc
 
         switch (q->ask) {
         case ARBITER_NOTHING:
-        case ARBITER_WATCH: say(v, "no conflicting record on the disk"); return true;
+        case ARBITER_WATCH: say(v, "the arbiter disk was read successfully"); return true;
         case ARBITER_PREVOTE:
         case ARBITER_VOTE:
                 if (!in_the_way && !(q->ask == ARBITER_VOTE && stands(v, q->term)) &&

@@ -59,7 +59,7 @@ def test_what_survives_counts_who_may_go_on(pair):
 
     wait_survives("can tolerate 1 more node failure", "")
     c.haven("standby", "beta")
-    wait_survives("cannot tolerate every node failure: the quorum has a spare vote; but if alpha fails, web stops",
+    wait_survives("failover is not assured: the quorum has enough votes; but if alpha fails, web stops",
                   "if alpha fails, web stops")
     c.haven("online", "beta")
     wait_survives("can tolerate 1 more node failure", "")
