@@ -15,13 +15,14 @@ A watched service has a separate state on each host. The service is *down* when 
 checks are up. If no check is down but some check has no result, the service keeps its previous state. A service that has not been checked
 is *unknown*.
 
-One node runs the checks of a *watch* section. When another node takes over these checks, the new node shows each service as unknown until
-it has found the service to be up. The exception is a service that was already down: it stays down, with its original failure time, until
-the new node finds it to be up.
+One node runs the checks of a *watch* section. When another node takes over these checks, each service is shown as unknown until the checks
+on the new node succeed. However, a service that was down before the change of node stays down, and keeps its original failure time, until
+its checks succeed on the new node.
 
-A service that was up also becomes *unknown* when one of its checks cannot be performed for as many consecutive probes as the check's *fall*
-setting specifies. A check cannot be performed, for example, when a plugin returns UNKNOWN or has been uninstalled, or when a certificate
-file is unreadable. haven sends a notification when a service becomes unknown, because a failure of the service would now go unnoticed.
+A service also changes from *up* to *unknown* if haven is repeatedly unable to run one of its checks. The check's *fall* setting specifies
+how many consecutive attempts cause this change. A check cannot be performed, for example, when a plugin returns UNKNOWN or has been
+uninstalled, or when a certificate file is unreadable. haven sends a notification when a service becomes unknown, because a failure of the
+service would now go unnoticed.
 
 # WHEN NOTIFICATIONS ARE SENT
 
@@ -34,10 +35,10 @@ An alert sends one *down* notification for the failure of a watched service, as 
 - The service is not flapping, that is, changing state repeatedly (see the *flapping* setting).
 
 When a dependency such as a router fails, haven might detect the failure of the dependent service first. To avoid a false alert, haven
-delays the notification for a service that has dependencies. The delay is the time that the slowest check of the dependencies needs to
-detect a failure. There is a second delay after a dependency has recovered: haven gives the checks of the dependent service enough time to
-find that service up again before it reports a failure. If another node takes over the checks during either delay, the delay starts again on
-the new node.
+delays the notification for a service that has dependencies. This delay is long enough for the slowest health check of any dependency to
+detect a failure. haven also delays notifications after the router or other dependency has recovered, because the services behind it are
+still marked as down until their own checks succeed again. If another node takes over the monitoring during one of these delays, that node
+waits for the whole delay again.
 
 After a *down* notification, the alert can send these follow-up notifications:
 
@@ -47,29 +48,35 @@ After a *down* notification, the alert can send these follow-up notifications:
   notification is sent even outside the reporting hours, while a dependency is failing, and if the service is silenced, disabled or
   acknowledged.
 
-A service that becomes unknown causes an *unknown* notification, under the same conditions as a *down* notification. An *up* or *down*
-notification follows when the service can be checked again.
+If haven can no longer check a service, the alert sends an *unknown* notification. The conditions listed above for a *down* notification
+apply to this notification too. An *up* or *down* notification follows when the service can be checked again.
 
 The conditions above apply only to watched services. Events that concern the cluster's own nodes and groups are reported as soon as they
-occur. Their notification types are *down*, *up*, *moved*, *split*, *blocked*, *fenced* and *quorum*. An escalation alert (an alert with the
-*unacknowledged* setting) does not report node and group events.
+occur. These events are reported with the notification types *down*, *up*, *moved*, *split*, *blocked*, *fenced* and *quorum*. An alert that
+has the *unacknowledged* setting is called an escalation alert. Such an alert does not report events of the cluster's nodes and groups.
 
 # PROBLEMS
 
-An alert with *on = {problem, resolved}* reports the list that *haven health* prints (see *haven*(8)). The list includes failed readiness
-checks, such as a fence device that rejects its password, which no other notification type reports. It also includes most failures that the
-other types report, so an alert that combines both receives two notifications for such a failure.
+haven keeps a list of the cluster's current problems, which *haven health* prints (see *haven*(8)). An alert with *on = {problem, resolved}*
+sends a notification when a problem appears in this list and when the problem disappears. The list includes faults that haven finds by
+regularly testing what a failover would need (readiness checks), such as a fence device that rejects its password. Only *problem*
+notifications report these faults. The list also includes most failures that notification types such as *down* report. An alert whose *on*
+setting lists both *problem* and *down* can therefore send two notifications for one failure.
 
-A *problem* notification is sent once for the whole cluster when a problem is confirmed, and again if the problem becomes more severe. A
-restart of havend or a change of the leader does not repeat it. The text begins with the problem's code and severity, and includes the remedy
-if the text then has at most 255 bytes. The subject is the _WATCH_:_SERVICE_ or the group that the problem belongs to, or else the affected
-node. It is empty for a problem of the whole cluster, which an alert with the *for* setting therefore does not report.
+A *problem* notification is sent once for the whole cluster, as soon as the problem is confirmed, that is, has lasted long enough not to be
+considered transient. Another notification is sent if the problem becomes more severe. The notification is not repeated when havend restarts
+or another node becomes the cluster leader. The text of the notification begins with the problem's code, such as *alert-not-ready*, and its
+severity. The suggested remedy is appended unless that would make the text longer than 255 bytes. The subject of the notification is the
+affected watched service (_WATCH_:_SERVICE_) or group or, if there is none, the affected node. A problem that concerns the whole cluster has
+no subject. An alert that is restricted to certain subjects with the *for* setting therefore does not report cluster-wide problems.
 
-A *resolved* notification is sent when the problem has been absent from the list for 5 seconds, or for 40 seconds if it was a warning. It is
-postponed while the affected node is offline or its readiness checks have no result, because the problem might still exist. The failure
-of a watched service also leaves the list when it is acknowledged or silenced.
+A *resolved* notification is sent 5 seconds after a problem has disappeared from the list. For a problem with the severity "warning", the
+delay is 40 seconds. haven postpones the *resolved* notification while it cannot tell whether the problem still exists, because the affected
+node is offline or the readiness checks of that node have no result. If an operator acknowledges or silences the failure of a watched
+service, that failure is removed from the list of problems even though the service is still down.
 
-Like node and group events, problems are not affected by the settings *period*, *after* and *every*, and escalation alerts do not report them.
+The alert settings *period*, *after* and *every* have no effect on notifications about problems, nodes and groups. Escalation alerts (alerts
+with the *unacknowledged* setting) do not report problems.
 
 # BATCHING AND RATE LIMITS
 
@@ -78,27 +85,30 @@ fails and many hosts become unreachable, you therefore receive one message, even
 batch: an alert program is called once for each notification, and the system log receives one entry for each notification.
 
 When an alert has sent as many messages as its rate limit (the *most* setting) allows, further notifications wait and are then combined into
-one message. Informational notifications (*up*, *moved*, *acknowledged* and *resolved*) can use at most three quarters of the messages
-that the limit allows. The remaining quarter is reserved for failures, which are also sent first. As a result, the many notifications at the startup of a
-large cluster cannot delay the report of a later failure.
+one message. Informational notifications (*up*, *moved*, *acknowledged* and *resolved*) already have to wait when the alert has reached
+three quarters of its rate limit. The last quarter of the limit is reserved for notifications about failures, and waiting failure
+notifications are sent before informational ones. As a result, the many notifications at the startup of a large cluster cannot delay the
+report of a later failure.
 
 # DELIVERY, RETRIES AND FAILOVER
 
-A pending notification is written to disk and replicated to the other nodes with the next heartbeats. Heartbeats on serial links and disk
-links do not carry notifications. The cluster leader delivers the notification and then tells the other nodes that it was delivered.
+Until a notification is delivered, it is stored on disk. It is also copied to the other nodes, as part of the heartbeat messages that the
+nodes exchange over the network. Heartbeats that travel over a serial cable or through a shared disk do not carry notifications. The cluster
+leader delivers the notification and then tells the other nodes that it was delivered.
 
 If delivery fails, for example because the mail server is down or the program fails, the current leader retries. The delay between attempts
 starts at one second and doubles after each attempt, up to 15 minutes. *haven status* shows the undelivered notifications and the reason for
 the delay.
 
-A newly elected leader waits at least one second before it delivers notifications, so that the previous leader can report which ones it has
-already delivered. If a node has had no leader for ten seconds, the node itself delivers the pending notifications that it has not
-replicated to any other node.
+A newly elected leader waits at least one second before it delivers notifications. This pause avoids duplicates: it gives the previous
+leader time to report which notifications were already delivered. A node that has been without a cluster leader for ten seconds, for example
+because it is cut off from the network, starts to deliver notifications itself. It delivers only those notifications that it has not copied
+to any other node.
 
-If the receiving server permanently rejects a message, haven does not send the same message again. A permanent rejection is either a 5xx
-reply that a mail server gives after receiving the message body, or a 4xx status with which a webhook objects to the content of the message.
-If the message combined several notifications, haven resends them without the notification that caused the rejection. haven then sends that
-notification separately, and omits its descriptive text.
+If the receiving server permanently rejects a message, haven does not send the same message again. For mail, a permanent rejection is a 5xx
+reply after the message body was sent. For a webhook, it is a 4xx status that objects to the content of the message, such as 400 or 413. If
+the rejected message contained several notifications, haven resends them in smaller batches to find the one that causes the rejection. That
+one notification is then sent on its own, with its text replaced by a reference to *haven events*.
 
 If a mail server temporarily rejects one recipient, for example because the mailbox is full, the other recipients still receive the mail.
 haven retries that recipient separately for five days. Permanent and temporary rejections both appear in the log and as events.
@@ -107,28 +117,33 @@ A mail can be delivered twice if the leader fails after the mail server has acce
 nodes. The time between these two steps is about one heartbeat interval. The next leader then sends the mail again with the same Message-ID.
 An alert program can recognize a duplicate because the variable *HAVEN_ID* has the same value in both calls.
 
-When another node takes over monitoring, its counters and timers continue from the values that they had on the previous node. The timers are
-carried over as clock times, so they are only as accurate as the clocks of the two nodes. The following are carried over: the count of
-consecutive failures (the *after* setting), the reminder interval (*every*), the rate limit (*most*), and the count of state changes
-(*flapping*).
+When another node takes over monitoring, that node continues where the previous node stopped. It inherits the number of consecutive failures
+of each service (for the *after* setting), the time of the last reminder (for *every*), the number of recently sent messages (for the rate
+limit *most*), and the number of recent state changes (for *flapping*). Times are passed between the nodes as times of day, so a difference
+between the clocks of the two nodes makes a reminder or other timed action early or late.
 
 At most 512 notifications can be pending. When the queue is full, each new notification causes a queued notification to be dropped. haven
-first drops retries for a single mail recipient, then the oldest informational notifications, and then the oldest failure notifications.
-Each dropped notification is logged, and alert programs receive the number of dropped notifications in the variable *HAVEN_DROPPED*.
+first drops mails that are queued only because one recipient was temporarily rejected. Next it drops informational notifications such as
+*up*, and last it drops notifications about failures, in both cases starting with the oldest. Each dropped notification is logged, and alert
+programs receive the number of dropped notifications in the variable *HAVEN_DROPPED*.
 
 # READINESS CHECKS
 
-Any node can become the leader, so every node checks every alert when havend starts, after a reload, and then every 35 s. A check sends no
-message. A failure is listed as the problem *alert-not-ready*.
+A readiness check tests whether a node would be able to deliver the notifications of an alert. Every node runs these checks, because any
+node can become the leader, which delivers the notifications. The checks run when havend starts, after a reload, and then every 35 s. A
+readiness check does not send a notification. If a readiness check fails, *haven health* lists the problem *alert-not-ready*. Each alert
+type is checked for the following:
 
 - *exec* and *mon*: the program and its interpreter are executable. The program is not run.
-- *mail*: the server accepts the connection, TLS, the login, the sender and each recipient. The session ends before the DATA command.
-  Addresses with non-ASCII characters are not checked. While the server refuses the login, the interval doubles up to 15 minutes.
+- *mail*: the server accepts the connection, TLS, the login, the sender and each recipient. The check ends the SMTP session before the DATA
+  command, so no mail is sent. Mail addresses with non-ASCII characters are not checked. While the server refuses the login, the time
+  between readiness checks doubles after each check, up to 15 minutes.
 - *webhook*: the host accepts a connection and, for https, has a valid certificate. No request is sent, so a wrong path or token is not
-  detected. For an http URL with a proxy, only the proxy is checked.
+  detected. If the webhook has an http URL and a *proxy* setting, haven checks only that the proxy accepts a connection.
 - *journal*: the journal or syslog is listening.
 
-A failed delivery is retried at once when the alert's check passes again, and after *haven reload*.
+When the readiness check of an alert succeeds again after a failure, haven immediately retries the undelivered notifications of that alert.
+*haven reload* also causes an immediate retry.
 
 # JSON
 
@@ -158,8 +173,8 @@ checks, it keeps the monitoring state: which services have failed and since when
 were sent. *haven checks* lists all watched services. See also *WHEN NOTIFICATIONS ARE SENT*.
 
 *hosts* = _LIST_
-	Hosts to monitor. Each service is checked on each host. A host is given by its IP address. You can use a host name instead if all checks
-	of the watch accept host names, as an HTTP check does in its *url* setting. Required.
+	Hosts to monitor. Each service is checked on each host. Write each host as an IP address or a host name. Host names are allowed only if
+	every check in this *watch* section accepts them, as an HTTP check does in its *url* setting. Required.
 
 *on* = _PLACE_
 	Node that runs the checks: *leader* for the cluster leader, or *"group NAME"* for the node that runs that group. Default: leader.
@@ -167,17 +182,17 @@ were sent. *haven checks* lists all watched services. See also *WHEN NOTIFICATIO
 *depends* = _LIST_
 	Services that must work for these hosts to be reachable, such as a router, each written as _WATCH_:_SERVICE_ or
 	_WATCH_:_SERVICE_@_HOST_. Failures in this watch are not reported while a dependency is failing. A dependency written with @_HOST_ is
-	failing if the service is down on that host. A dependency without a host is failing if the service is down on all of its hosts. A
-	dependency is also failing if one of its own dependencies is failing. Default: none.
+	failing if the service is down on that host. A dependency written without @_HOST_ is failing only if the service is down on every host
+	of its watch. A dependency is also failing if one of its own dependencies is failing. Default: none.
 
 ## watch service
 
 A *service* section in a watch defines one service that each host provides. The service is *down* when any of its checks is down.
 
-The checks are the same as in a group (see *haven-checks*(7)), but each check is written once and runs against every host of the watch. Omit
-the setting that names the host to connect to, such as *address*, because haven fills it in. In all other settings, haven replaces *%h* with
-the host that is being checked, as in url = "http://%h/health". When *%h* in a URL stands for an IPv6 address, haven adds the required
-brackets.
+The checks are the same as in a group (see *haven-checks*(7)), but each check is written once and runs against every host of the watch. In
+these checks, omit the setting that names the target host, such as *address*: haven sets it to each host of the watch in turn. In all other
+settings, haven replaces *%h* with the host that is being checked, as in url = "http://%h/health". When *%h* in a URL stands for an IPv6
+address, haven adds the required brackets.
 
 *period* = _LIST_
 	Times at which failures are reported, in the node's local time. Each entry consists of days of the week, a time range, or both, as in
@@ -185,7 +200,8 @@ brackets.
 	times is reported when the next period begins, if the service is still down. Default: always.
 
 *depends* = _LIST_
-	Dependencies of this service only. The setting works like the *depends* setting of the *watch* section. Default: none.
+	Other watched services that must work for this service to be reachable. The syntax and the effect are those of the *depends* setting of
+	the *watch* section, but the dependencies apply only to this service and not to the whole watch. Default: none.
 
 *flapping* = "_NUMBER_ in _TIME_"
 	Flap detection. A service that changes state _NUMBER_ times within _TIME_ is flapping. haven sends one *flapping* notification, and then
@@ -231,12 +247,13 @@ notifications, and delivery is retried until it succeeds; see *DELIVERY, RETRIES
 *after* = _NUMBER_, _TIME_ or *"*_NUMBER_ *in* _TIME_*"*
 	Specifies how often or for how long a watched service must fail before this alert reports it. The value has one of three forms:
 
-	- _NUMBER_ (1 to 1000): the alert is sent when this many consecutive probes of one of the service's checks have failed. The check must
-	  also be down, so a number below the check's *fall* setting does not make the alert earlier.
+	- _NUMBER_ (1 to 1000): the alert is sent when this many consecutive probes of one of the service's checks have failed. The alert is
+	  never sent before the check is down. A number that is smaller than the check's *fall* setting therefore has the same effect as the
+	  *fall* value.
 	- _TIME_: the alert is sent when the failure has lasted this long.
 	- "_NUMBER_ in _TIME_" (1 to 16 failures): the alert is sent when this many failures, not necessarily consecutive, have occurred within
 	  _TIME_. With *"3 in 30m"*, a failing service is reported once it has failed three times within half an hour, like *alertafter 3 30m*
-	  in mon. In this form, the count starts again from zero when another node takes over the checks.
+	  in mon. With "_NUMBER_ in _TIME_", the count of failures starts again from zero when another node takes over the monitoring.
 
 	Default: 1.
 
@@ -245,8 +262,8 @@ notifications, and delivery is retried until it succeeds; see *DELIVERY, RETRIES
 	Default: 0s.
 
 *unacknowledged* = _TIME_
-	Escalation delay. The alert reports only failures that have lasted this long without being acknowledged, and the recovery from those
-	failures. Range: 0s to 8760h. Default: 0s.
+	Escalation delay. The alert reports a failure only if the failure has lasted this long and no operator has acknowledged it. The alert
+	reports a recovery only if it has reported the failure. Range: 0s to 8760h. Default: 0s.
 
 *most* = "_NUMBER_ in _TIME_"
 	Rate limit: at most _NUMBER_ messages are sent within _TIME_. Further notifications wait and are then combined into one message. Range
@@ -283,8 +300,8 @@ Sends notifications by SMTP.
 	Recipients, such as "ops@example.org" or "Night Shift <night@example.org>". Required.
 
 *from* = _ADDRESS_
-	Sender address. Default: the user haven at the fully qualified host name of the sending node. The node also uses that host name in its
-	SMTP greeting.
+	Sender address. Default: the user haven at the fully qualified host name of the sending node. The node also identifies itself to the
+	mail server with its fully qualified host name.
 
 *server* = _URL_
 	Mail server, as smtp://HOST[:PORT], or as smtps://HOST[:PORT] for TLS from the first byte. Default: smtp://localhost.
@@ -336,9 +353,10 @@ Sends notifications as JSON in an HTTP POST request; see *JSON*.
 
 ## alert mon
 
-Runs a *mon*(8) alert script with mon's calling convention. The script receives the options -s, -g, -h and -t, plus -u for a recovery or -a
-for an acknowledgment. The arguments from the *command* setting follow these options. haven also sets mon's environment variables, whose
-names begin with MON\_. The script's standard input begins with the names of the failed hosts.
+Runs a *mon*(8) alert script with mon's calling convention. For a watched service, the script receives the options -s (service name), -g
+(watch name), -h (hosts of the watch) and -t (time of the event), plus -u for a recovery or -a for an acknowledgment. The arguments from the
+*command* setting follow these options. haven also sets mon's environment variables, whose names begin with MON\_. The script's standard
+input begins with the names of the failed hosts.
 
 *command* = _COMMAND_
 	The script and its own arguments. Required.

@@ -23,13 +23,14 @@ A check starts in the state _unknown_. It becomes _up_ after the number of conse
 after the number of consecutive failures given by the *fall* setting.
 
 A _local error_ is a problem on the checking node that prevents a probe, such as no free file descriptor, a missing source address, or a
-checker that is not running. A local error is not treated as a failure of the service, and the check keeps its state. However, if as many
-local errors occur in a row as the *fall* setting specifies, the check becomes _unknown_. If the checking node itself hung during a probe,
-haven repeats the probe.
+checker that is not running. A local error is not treated as a failure of the service, and the check keeps its state. However, after several
+local errors in a row, the state of the check becomes _unknown_. The *fall* setting specifies how many. If a probe fails while the checker
+itself was stalled, for example on an overloaded machine, haven discards the result and repeats the probe once.
 
-A service might need some time to open its port after its group has started. During a grace period, a refused connection therefore does not
-make the group fail. The grace period ends when the check is up for the first time. At the latest, it ends after the longest *start-timeout*
-setting among the group's services.
+A service might need some time to open its port after its group has started. For a grace period after the start of the group, haven
+therefore does not treat a refused connection as a failure of the group. The grace period ends as soon as the check is up for the first
+time, or when the group's longest *start-timeout* has elapsed, whichever comes first. The *start-timeout* settings of the group's *service*,
+*process*, *script* and *ocf* resources are considered.
 
 ## Failure reasons
 
@@ -51,10 +52,11 @@ reasons, which are listed here by their names in the JSON output:
 ## Host names
 
 A _HOST_ is an IP address or a host name. A host name is resolved before each probe, and the lookup must finish within the check's
-*timeout*. The lookup follows the system configuration (_/etc/hosts_, _/etc/resolv.conf_). If the *source* setting is used, only addresses
-of the same IP version as the source address are tried. If the name has several addresses, they are tried in turn until one accepts the
-connection. The time that remains until the timeout is divided among the addresses. The checks that do not open a connection (*icmp*, *dns*,
-*sip* and *radius*) try the next address only if the previous one is unreachable.
+*timeout*. The lookup follows the system configuration (_/etc/hosts_, _/etc/resolv.conf_). If the check has a *source* setting, haven uses
+only those addresses of the host that have the same IP version (IPv4 or IPv6) as the source address. If the name has several addresses, they
+are tried in turn until one accepts the connection. Each address gets a share of the time that remains of the check's *timeout*, so that one
+unresponsive address cannot use up all of it. The checks that do not open a connection (*icmp*, *dns*, *sip* and *radius*) try the next
+address only if the previous one is unreachable.
 
 The check fails if the name has no address (*name-not-found*) or the name servers do not respond (*no-lookup*), even though the service
 itself might be healthy. To make a check independent of DNS, use an IP address.
@@ -84,23 +86,25 @@ These settings apply to all check types.
 	Name that distinguishes the check from others in the same section. Default: the check type.
 
 *penalty* = _NUMBER_
-	Makes a node less preferred while this check is down. The setting is allowed only for checks in a *node* section. While the check is
-	down, this number is subtracted from the node's score (the *preference* setting) in each group, but the node remains eligible to run
-	groups. With the value 0, the node is not eligible to run groups while the check is down. Range: 0 to 1000. Default: 0.
+	Makes a node less preferred while this check is down. The setting is allowed only for checks in a *node* section. Each group runs on the
+	node with the highest score, which the group's *preference* setting assigns. While the check is down, haven subtracts the penalty from
+	this node's score in every group, but the node can still run groups. The value 0 has a special meaning: the node cannot run any group
+	while the check is down. Range: 0 to 1000. Default: 0.
 
 *interval* = _TIME_
-	Time between probes. To start many probes together, haven might delay a probe by up to 5% of the interval, but never by more than 100ms.
-	Range: 50ms to 24h. Default: 1s.
+	Time between probes. haven might start a probe slightly late, so that it can start the probes of many checks together. This delay is at
+	most 5% of the interval, and at most 100ms. Range: 50ms to 24h. Default: 1s.
 
 *quick* = _TIME_
 	A shorter time between probes, which lets haven confirm a change of state sooner. haven uses it instead of the *interval* setting while
 	the check has no state yet, and while the latest result contradicts the current state (for example, after a failed probe of a check that
-	is up). The value must not exceed *interval*. As an exception, a check in a director's pool of real servers accepts a longer value, but
-	ignores it. Range: 50ms to 24h. Default: the value of *interval*.
+	is up). The value must not exceed *interval*. The exception is a check of the real servers of a load balancer (in a *pool* section):
+	there, a value longer than *interval* is not an error, but has no effect. Range: 50ms to 24h. Default: the value of *interval*.
 
 *timeout* = _TIME_
-	A probe fails if it has not finished within this time. The timeout must not exceed the *interval* setting, except for a check in a
-	director's pool of real servers. Range: 10ms to 1h. Default: 1s. If *interval* is shorter than 1s, the default is *interval*.
+	A probe fails if it has not finished within this time. The timeout must not exceed the *interval* setting, except for a check of the
+	real servers of a load balancer (in a *pool* section). Range: 10ms to 1h. Default: 1s. If *interval* is shorter than 1s, the default is
+	*interval*.
 
 *fall* = _NUMBER_
 	Number of consecutive failures after which the check is down. Range: 1 to 64. Default: 3.
@@ -159,7 +163,7 @@ Fetches a URL, using a new connection for each probe. The check does not decompr
 
 *expect* = _REGEX_
 	Expression that the first MiB of the body must match. If the expression matches within the first 64 KiB, the check does not read the
-	rest of the body. This shortcut does not apply to expressions in Perl syntax. Default: any body is accepted.
+	rest of the body. With an expression in Perl syntax, the check does not stop reading early. Default: any body is accepted.
 
 *redirect* = *stay*|*follow*
 	With *stay*, the check does not follow a redirect, and evaluates the redirect response. With *follow*, the check follows up to 5
@@ -253,14 +257,15 @@ the query is repeated over TCP.
 
 Runs a Nagios plugin, a *mon*(8) monitor, or any other program that reports its result by exit status. The command runs unprivileged as the
 checker user, in the directory _/_, with standard input from _/dev/null_. The command cannot gain privileges, so *sudo*(8) does not work.
-The only exception is the capability CAP_NET_RAW, which programs such as *fping*(8) and check_icmp obtain from their executable file. Every
-process of the checker user can read the command's arguments and environment, so put passwords in a file that the command reads.
+The only privilege that a command can gain is CAP_NET_RAW, so that programs such as *fping*(8) and check_icmp, whose executable files grant
+this capability, can send pings. Every process of the checker user can read the command's arguments and environment, so put passwords in a
+file that the command reads.
 
 haven shows the first line of the command's standard output as the result of the check. If standard output is empty, haven shows the first
-line of standard error. With *style = mon*, standard output and standard error are merged. Further output is read and discarded, up to a
-limit of 16 MiB. When the check's *timeout* expires, haven sends SIGTERM to the command and the other processes in its session, and SIGKILL
-one second later. When a command exits, haven kills any of its child processes that are still running. If a command cannot be killed, the
-check starts no new command until the old one has exited.
+line of standard error. With *style = mon*, standard output and standard error are merged. haven reads up to 16 MiB of the command's
+remaining output and discards it. When the check's *timeout* expires, haven sends SIGTERM to the command and the other processes in its
+session, and SIGKILL one second later. When a command exits, haven kills any of its child processes that are still running. If a command
+cannot be killed, the check starts no new command until the old one has exited.
 
 At most 512 commands run at the same time. If a command cannot be started, because of this limit or for another reason, the probe ends with
 a local error (see *States*) and not with a failure of the service. On a busy machine, a command seldom finishes within the default
@@ -273,10 +278,10 @@ a local error (see *States*) and not with a failure of the service. On a busy ma
 	How the exit status is interpreted:
 
 	- *exit*: 0 is success, and any other status is failure.
-	- *nagios*: 0 is success, 1 is WARNING (see the *warning* setting), 3 (UNKNOWN) is a local error, and any other status is failure. The
-	  plugin's performance data is kept and follows the message text.
-	- *mon*: 0 is success, and any other status is failure. The hosts in the *hosts* setting are appended to the arguments, and the first
-	  line of output names the hosts that have failed.
+	- *nagios*: 0 is success, 1 is WARNING (see the *warning* setting), 3 (UNKNOWN) is a local error, and any other status is failure. haven
+	  shows the plugin's performance data after the plugin's message.
+	- *mon*: 0 is success, and any other status is failure. haven appends the hosts in the *hosts* setting to the command's arguments. The
+	  command is expected to print the names of the failed hosts in its first line of output.
 
 	A *mon* monitor also receives these environment variables:
 
@@ -289,9 +294,10 @@ a local error (see *States*) and not with a failure of the service. On a busy ma
 	Default: exit.
 
 *hosts* = _LIST_
-	Hosts to append to the arguments of the command. If you omit this setting in a *watch* section or in a director's pool, haven appends
-	the host that is being checked. haven does not append that host if the command already contains the placeholder *%h*, except with
-	*style = mon*. To append no host at all, write *hosts = {}*. At most 64 hosts. Default: none.
+	Hosts to append to the arguments of the command. In a *watch* section or in a load balancer's *pool* section, the check runs once for
+	each host, and haven by default appends the host that is being checked. If the command contains the placeholder *%h*, haven substitutes
+	the host there and does not append it. With *style = mon*, the host is appended even if the command contains *%h*. To append no host at
+	all, write *hosts = {}*. At most 64 hosts. Default: none.
 
 *warning* = *works*|*fails*
 	How the WARNING status of a Nagios plugin is treated. With *works*, the probe succeeds, and haven shows the warning message. With
@@ -302,11 +308,11 @@ a local error (see *States*) and not with a failure of the service. On a busy ma
 	of them. At most 32. Default: none.
 
 *weight* = *yes*|*no*
-	Whether the output of the command sets the load-balancing weight of the checked real server. The setting has an effect only in a
-	director. With *yes*, the first line of output must begin with a percentage, such as _75%_, which is applied to the server's configured
-	weight. The rest of the line is informational. At 0%, the server receives no new connections, but the check does not fail. If several
-	checks report a weight for one server, the lowest weight applies. If the output does not begin with a number, or if this setting is
-	*no*, the server has its full configured weight. Default: no.
+	Whether the output of the command sets the load-balancing weight of the checked real server. The setting has an effect only for checks
+	of a load balancer (a *director* section). With *yes*, the first line of output must begin with a percentage. For example, _75%_ gives
+	the server three quarters of its configured weight. Any text after the percentage does not affect the weight. At 0%, the server receives
+	no new connections, but the check does not fail. If several checks report a weight for one server, the lowest weight applies. If the
+	output does not begin with a number, or if this setting is *no*, the server has its full configured weight. Default: no.
 
 ## check file
 
@@ -391,13 +397,15 @@ This check is passive: another program does the monitoring and sends its result 
 *mon*(8). You can send traps with mon's trap.alert or from *bash*(1) (see *EXAMPLES*). Each probe evaluates the most recently received trap.
 The value 0 in the trap's _sta_ field means success, and any other value means failure. haven shows the trap's _sum_ field as the message.
 
-Traps must reach the node that currently runs the check, so send them to all nodes. If the check belongs to a *watch* that runs on the node
-of a group, you can send the traps to the virtual IP of that group instead.
+Traps must reach the node that currently runs the check, so send them to all nodes. If the check is in a *watch* section with
+*on = "group NAME"*, it is sufficient to send the traps to the virtual IP of that group, because the check runs on the node that has this
+address.
 
 The check has no result until the first trap arrives. haven remembers the latest trap when the checker process is restarted. If the check
-belongs to a *watch* and another node takes over the watch, that node also receives the latest trap. The time limits in the *within* and
-*lasts* settings therefore do not start again. *haven checks --try* waits for a trap until the check's *timeout* expires. Traps, including
-the password, are not encrypted, and the sender address of a UDP datagram can be forged.
+belongs to a *watch* and another node takes over the watch, that node also receives the latest trap. In both cases, the time limits in the
+*within* and *lasts* settings continue to count from the arrival of that trap. When you test a trap check with *haven checks --try*, the
+command waits for a trap for at most the check's *timeout*. Traps, including the password, are not encrypted, and the sender address of a
+UDP datagram can be forged.
 
 *group* = _NAME_
 	The check accepts only traps whose _grp_ field (the mon host group) has this value. Required.

@@ -34,8 +34,9 @@ The *web* { } section has no name and may appear once. Changes take effect with 
 
 *address* = _LIST_
 	Addresses to listen on. Because all nodes use the same configuration file, the list must contain an address of each node. Each node
-	listens on those listed addresses that it has, and ignores the others. If a node acquires a listed address later, such as a virtual IP,
-	the node starts to listen on that address too. The default allows only local connections. At most 8 addresses. Default: 127.0.0.1.
+	listens on the addresses in the list that are assigned to that node, and ignores the other addresses. If a node acquires a listed
+	address later, such as a virtual IP, the node starts to listen on that address too. The default allows only local connections. At most 8
+	addresses. Default: 127.0.0.1.
 
 *port* = _NUMBER_
 	TCP port for HTTP. Range: 1 to 65535. Default: 6942.
@@ -78,38 +79,42 @@ These paths are available to all clients. Each path tests one condition and retu
 is true, *503* if the condition is false, or *404* if the group does not exist.
 
 */group/*_NAME_*/active*
-	Returns 200 if the group is running on this node. The result is the same as that of *haven active* (see *haven*(8)). The result depends
-	on the node's lease and not on a response from havend, so it remains correct while havend restarts or hangs.
+	Returns 200 if the group is running on this node. The result is the same as that of *haven active* (see *haven*(8)). haven-web answers
+	without asking havend: it reads the node's lease, which is the node's time-limited permission to run groups. The answer therefore
+	remains correct while havend restarts or hangs.
 
 */group/*_NAME_*/replica*[*?lag=*_LIMIT_]
 	Returns 200 if this node has quorum and an up-to-date replica of the group's database. The replica must be synchronous, so that it has
 	all acknowledged writes, and its replication lag must be known and within the limit. Use this path to route read queries.
 
-	_LIMIT_ is a duration or an amount. An invalid limit returns status *400*. Default: 30s.
+	_LIMIT_ is the maximum replication lag, given either as a duration or as an amount of data. An invalid limit returns status *400*.
+	Default: 30s.
 
-	A duration, such as *5s* or *2m*, limits the age of the data that a query on the replica sees. This age also grows while the replica
-	does not hear from the primary or does not report its state. It can reach about 3 s on a healthy idle replica, so do not use less than
-	*5s*.
+	A duration, such as *5s* or *2m*, limits the age of the data that a query on the replica sees. haven also counts as lag any time during
+	which the replica receives nothing from the primary or does not report its own state. Even a healthy replica of an idle database can
+	therefore show a lag of about 3 s, so do not use a limit below *5s*.
 
-	An amount limits how much of the primary's log the replica has not yet received. For PostgreSQL, give bytes, optionally with the unit
-	*kB*, *MB*, *GB* or *TB* (powers of 1024). For MariaDB, give a number of transactions. The default duration applies in addition.
+	An amount of data limits how far the replica may be behind in receiving the primary's transaction log. For PostgreSQL, give bytes,
+	optionally with the unit *kB*, *MB*, *GB* or *TB* (powers of 1024). For MariaDB, give a number of transactions. If you give an amount of
+	data, the replica must also satisfy the default time limit of 30s.
 
 */group/*_NAME_*/read-only*[*?lag=*_LIMIT_]
-	Returns 200 if either */active* or */replica* does. Use this path to spread read queries over the primary and the replicas.
+	Returns 200 if the group's */active* path or its */replica* path would return 200 on this node. Use this path to spread read queries
+	over the primary and the replicas.
 
 */node*
 	Returns 200 if this node is online, is not in standby, and has quorum.
 
-If havend does not respond within one second, the paths that query it return 503. These are */node*, */replica*, */read-only* on a replica,
-*/metrics* and */status*.
+Some paths need information from havend, and return 503 if havend does not respond within one second. These paths are */node*, */metrics*,
+*/status*, a group's */replica* path and, on a replica, a group's */read-only* path.
 
 ## Dashboard, metrics and status
 
 These paths are available only to the local machine, to the addresses in the *trusted* setting, and to users who have logged in over TLS.
 
 */*
-	The dashboard. If the *users* setting is present, clients that are not trusted can also load this page over TLS, so that they can log
-	in.
+	The dashboard. If the *users* setting is present, any client can load this page over TLS in order to log in, even if its address is not
+	in the *trusted* setting.
 
 */metrics*
 	Metrics for Prometheus. Their names begin with *haven_*, and each has a help text.
@@ -126,21 +131,26 @@ These paths are available only to the local machine, to the addresses in the *tr
 	*haven-socket*(7) for these and other queries.
 
 */live*
-	A live stream of status updates and cluster events, in the server-sent events format. The messages are the responses to the *watch* and
-	*events* queries that *haven-socket*(7) describes. Up to 64 clients can be connected at a time.
+	A live stream of status updates and cluster events, in the server-sent events format. The messages have the same content as havend's
+	responses to the *watch* and *events* requests on its control socket; see *haven-socket*(7). Up to 64 clients can be connected at a
+	time.
 
 # RESTARTS AND FAILURES
 
-When havend restarts or a reload changes the *web* section, the previous haven-web keeps serving until its successor listens, for at most
-10 s. The ports therefore stay open. A connection that arrives at the instant of the handover can be reset, and the paths that query havend
-return 503 until the new havend responds, usually within a second. Configure load balancers to require two failed checks.
+When havend restarts or a reload changes the *web* section, a new haven-web process is started. The old process keeps serving until the new
+one listens, but for at most 10 s. The ports therefore stay open. However, a connection that arrives just as the new process takes over can
+be reset. After a restart of havend, the paths that need information from havend also return 503 until havend responds again, usually within
+a second. So that such a brief error does not take a node out of service, configure load balancers to require two consecutive failed health
+checks.
 
 havend restarts haven-web if it exits or does not respond for 20 s. The first restart follows after 50 ms, and the delay doubles up to 20 s
-if haven-web keeps failing. The cluster lists the problem *web-server-failed* until haven-web has served all its ports for 10 s.
+if haven-web keeps failing. After such a failure, *haven health* lists the problem *web-server-failed* until haven-web has been running with
+all its ports open for 10 s.
 
 # EXAMPLES
 
-Create a self-signed certificate for testing and a user who can give commands from the dashboard. The last line belongs in _haven.conf_:
+Create a self-signed certificate for testing and a user who can give commands from the dashboard. Run the first two lines in a shell, and
+add the last line to _haven.conf_:
 
 ```
 openssl req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=alpha -keyout /etc/haven/web.pem -out /etc/haven/web.pem
@@ -149,8 +159,8 @@ haven password anna >>/etc/haven/web-users
 web { address = {10.0.0.1, 10.0.0.2}  certificate = /etc/haven/web.pem  users = /etc/haven/web-users }
 ```
 
-Configure HAProxy to send connections to the node that runs the group *db*. If the *address* setting lists the addresses of the nodes, as
-under SYNOPSIS, HAProxy can run its health checks from any host:
+Configure HAProxy to send connections to the node that runs the group *db*. HAProxy can run on any host, provided that haven-web listens on
+the nodes' network addresses and not only on 127.0.0.1 (see the *address* setting under SYNOPSIS):
 
 ```
 backend db
