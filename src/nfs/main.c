@@ -15,6 +15,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <glob.h>
 #include <limits.h>
 #include <sched.h>
 #include <signal.h>
@@ -250,6 +251,33 @@ static void monitor(const struct server *s)
                 fail(AGENT_DEGRADED, "%s", exports[0] ? exports : state);
 }
 
+/* Distributions keep ganesha's modules in different directories. */
+static bool has_vfs_module(void)
+{
+        glob_t found;
+        int error = glob("/usr/{,local/}lib{,64,/*}/ganesha/libfsalvfs.so*", GLOB_BRACE | GLOB_NOSORT, NULL,
+                         &found);
+
+        globfree(&found);
+        return error != GLOB_NOMATCH;
+}
+
+/* The readiness check on a node that does not run the server. The virtual IP is not on this node, so only a server that
+ * listens on all addresses can be in the way. havend itself checks that the program is installed. */
+static void check_ready(const struct server *s, bool port_is_shared)
+{
+        const struct server other = {.address = "", .port = s->port};
+
+        if (access(PROGRAM, X_OK) == 0 && !has_vfs_module())
+                report_problem("nfs-module-missing", "",
+                               "ganesha's VFS module, libfsalvfs.so, is not installed");
+        else if (!port_is_shared && !find(s) && ask_null(&other, 1000))
+                report_problem("nfs-port-in-use", "", "another NFS server is using port %d", s->port);
+        else
+                return;
+        exit(AGENT_FAILED);
+}
+
 int main(int argc, char **argv)
 {
         char log[PATH_MAX];
@@ -281,6 +309,8 @@ int main(int argc, char **argv)
                 stop(&s);
         else if (strcmp(action, "monitor") == 0)
                 monitor(&s);
+        else if (strcmp(action, "ready") == 0)
+                check_ready(&s, parameter("HAVEN_PORT_SHARED")[0]);
         else
                 fail(AGENT_NOT_IMPLEMENTED, "unsupported action; use start, stop or monitor");
         return 0;

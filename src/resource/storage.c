@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "problem/readiness.h"
 #include "resource/filesystem.h"
+#include "resource/nfs.h"
 #include "resource/prerequisites.h"
 
 #include <errno.h>
@@ -28,7 +29,8 @@ struct storage {
         struct program *p;
         const char *helper;
         struct prerequisites *prerequisites;
-        struct readiness disk; /* of a file system that is not mounted on this node */
+        struct readiness
+                standby; /* the helper's action "ready", while the resource is stopped on this node */
         struct action *probe;
         size_t count;
         struct finding finding[FINDINGS_MAX]; /* of the last health check */
@@ -83,6 +85,27 @@ static const struct problem_type state_unwritable = {
                 "free some space on that file system, or set 'state' to a directory on another file system of the group",
 };
 
+static const struct problem_type module_missing = {
+        .code = "nfs-module-missing",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "install the package nfs-ganesha-vfs on that node",
+};
+
+static const struct problem_type port_in_use = {
+        .code = "nfs-port-in-use",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "run 'systemctl disable --now nfs-server nfs-ganesha' on that node",
+};
+
+static const struct problem_type check_failed = {
+        .code = "storage-check-failed",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy = "check haven's installation on that node, and the node's free memory and process limit",
+};
+
 static const struct problem_type brick_offline = {
         .code = "gluster-brick-offline",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -115,9 +138,9 @@ static const struct problem_type status_unknown = {
 };
 
 static const struct problem_type *const reported_types[] = {
-        &device_unusable, &mount_point_unusable, &type_unusable,    &filesystem_errors,
-        &guard_failing,   &export_unavailable,   &state_unwritable, &brick_offline,
-        &heal_pending,    &split_brain,          &status_unknown,
+        &device_unusable,    &mount_point_unusable, &type_unusable,  &filesystem_errors, &guard_failing,
+        &export_unavailable, &state_unwritable,     &brick_offline,  &heal_pending,      &split_brain,
+        &module_missing,     &port_in_use,          &status_unknown,
 };
 
 /* --- the output of the helper programs --- */
@@ -191,7 +214,7 @@ static void raise_findings(const struct storage *s, const struct problem_sink *t
         }
 }
 
-/* --- a file system that is not mounted --- */
+/* --- a resource that is stopped --- */
 
 /* Whether a resource that starts earlier runs programs which may attach the disk or mount something. */
 static bool follows_foreign_code(const struct config_group *g, const struct config_resource *own)
@@ -225,44 +248,67 @@ static void on_probed(void *user, const struct action_result *result)
         struct finding f;
 
         s->probe = NULL;
-        if (!s->disk.running) /* the file system has been started meanwhile */
+        if (!s->standby.running) /* the resource has been started meanwhile */
                 return;
         if (action_succeeded(result))
-                readiness_passed(&s->disk, instant_now());
+                readiness_passed(&s->standby, instant_now());
         else if (parse_findings(result->output, &f, 1) == 1)
-                readiness_failed(&s->disk, instant_now(), f.type, "%s", f.cause);
+                readiness_failed(&s->standby, instant_now(), f.type, "%s", f.cause);
         else
-                readiness_failed(&s->disk, instant_now(), &device_unusable,
-                                 "the check of the device failed: %s", result->text);
+                readiness_failed(&s->standby, instant_now(), &check_failed,
+                                 "the readiness check has failed: %s", result->text);
 }
 
-/* The probe has no time limit: a read that hangs cannot be killed, and further probes would only pile up behind it. */
+/* Whether another configured NFS server, which never shares a node with this one, listens on all addresses of the same port. */
+static bool shares_port(const struct config *config, const struct resource *r)
+{
+        for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
+                for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++)
+                        if (c->kind == RESOURCE_NFS && c->port == r->config.port && !c->ip.family &&
+                            strcmp(g->name, r->group) != 0)
+                                return true;
+        return false;
+}
+
+/* NULL: no memory. */
+static char **probe_environment(const struct program *p, const struct config_group *g)
+{
+        const struct engine_setup *setup = &p->r.world->setup;
+        const struct config_resource *copy = config_copy(g);
+        char *flags[3] = {NULL};
+        const struct agent_call call = {
+                .action = "ready", .node = setup->config->node[setup->self].name, .more = flags};
+        size_t n = 0;
+
+        if (p->r.config.kind == RESOURCE_NFS) {
+                flags[0] = shares_port(setup->config, &p->r) ? "HAVEN_PORT_SHARED=1" : NULL;
+                return nfs_environment(p, &call);
+        }
+        bool foreign = follows_foreign_code(g, &p->r.config);
+        if (foreign || (copy && copy->kind == RESOURCE_DRBD))
+                flags[n++] = "HAVEN_DEVICE_LATER=1";
+        if (foreign || is_on_other_filesystem(setup->config, &p->r))
+                flags[n++] = "HAVEN_MOUNT_POINT_LATER=1";
+        return filesystem_environment(p, &call);
+}
+
+/* The probe is never killed: a read that hangs would survive that, and further probes would pile up behind it. */
 static void start_probe(struct storage *s, const struct config_group *g)
 {
-        const struct resource *r = &s->p->r;
-        const struct engine_setup *setup = &r->world->setup;
-        const struct config_resource *copy = config_copy(g);
-        bool foreign = follows_foreign_code(g, &r->config);
-        char *later[] = {foreign || (copy && copy->kind == RESOURCE_DRBD) ? "HAVEN_DEVICE_LATER=1"
-                                                                          : "HAVEN_DEVICE_LATER=",
-                         foreign || is_on_other_filesystem(setup->config, r) ? "HAVEN_MOUNT_POINT_LATER=1"
-                                                                             : "HAVEN_MOUNT_POINT_LATER=",
-                         NULL};
-        const struct agent_call call = {
-                .action = "ready", .node = setup->config->node[setup->self].name, .more = later};
-        char **environment = filesystem_environment(s->p, &call);
+        char **environment = probe_environment(s->p, g);
         const struct action_want want = {
                 .argv = (char *[]){(char *)s->helper, "ready", NULL}, .env = environment, .cgroup = ""};
-        int error = environment ? action_run(setup->loop, &want, on_probed, s, &s->probe) : -ENOMEM;
+        int error =
+                environment ? action_run(s->p->r.world->setup.loop, &want, on_probed, s, &s->probe) : -ENOMEM;
 
         strings_free(environment);
         if (error)
-                readiness_failed(&s->disk, instant_now(), &device_unusable,
-                                 "cannot run haven-mount to check the device: %s", strerror(-error));
+                readiness_failed(&s->standby, instant_now(), &check_failed, "cannot run %s: %s", s->helper,
+                                 strerror(-error));
 }
 
-/* While the file system is mounted, its health check covers the device. */
-static void check_disk(struct storage *s, const struct problem_sink *to)
+/* While the resource is running, its health check takes the place of this one. */
+static void check_standby(struct storage *s, const struct problem_sink *to)
 {
         const struct resource *r = &s->p->r;
         const struct config *config = r->world->setup.config;
@@ -270,16 +316,17 @@ static void check_disk(struct storage *s, const struct problem_sink *to)
 
         if (g < 0 ||
             (r->state != RESOURCE_STOPPED && r->state != RESOURCE_UNKNOWN && r->state != RESOURCE_FAILED)) {
-                readiness_reset(&s->disk);
+                readiness_reset(&s->standby);
                 return;
         }
-        if (readiness_due(&s->disk, to) && !s->probe)
+        if (readiness_due(&s->standby, to) && !s->probe)
                 start_probe(s, &config->group[g]);
-        if (s->disk.running && instant_reached(to->now, instant_add(s->disk.started, HANGS_AFTER)))
+        if (r->config.kind == RESOURCE_FILESYSTEM && s->standby.running &&
+            instant_reached(to->now, instant_add(s->standby.started, HANGS_AFTER)))
                 problem_raise(to, &device_unusable, "the check of %s and its mount point hangs",
                               r->config.disk);
         else
-                readiness_report(&s->disk, to);
+                readiness_report(&s->standby, to);
 }
 
 /* --- programs and files --- */
@@ -320,8 +367,8 @@ void storage_readiness(struct storage *s, const struct problem_sink *to)
                 s->count = 0;
         raise_findings(s, to);
         check_prerequisites(s, to);
-        if (s->p->r.config.kind == RESOURCE_FILESYSTEM)
-                check_disk(s, to);
+        if (s->p->r.config.kind != RESOURCE_GLUSTER)
+                check_standby(s, to);
 }
 
 struct storage *storage_new(struct program *p, const char *helper)
@@ -329,9 +376,10 @@ struct storage *storage_new(struct program *p, const char *helper)
         struct storage *s = malloc(sizeof(*s));
 
         if (s)
-                *s = (struct storage){.p = p,
-                                      .helper = helper,
-                                      .disk = {.what = "the disk", .interval = INTERVAL, .retry = RETRY}};
+                *s = (struct storage){
+                        .p = p,
+                        .helper = helper,
+                        .standby = {.what = "the storage resource", .interval = INTERVAL, .retry = RETRY}};
         return s;
 }
 

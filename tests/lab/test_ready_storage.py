@@ -1,4 +1,5 @@
 """Readiness matrix: shared disks, NFS, GlusterFS, databases and mirrors. Independent faults are applied together."""
+import glob
 import os
 import shutil
 import signal
@@ -8,7 +9,7 @@ import pytest
 
 from lab.health import problems, wait_healthy, wait_problem
 from lab.switch import Switch
-from lab.tools import run
+from lab.tools import built, run
 
 from mirror_site import WWW, Site
 from test_copies import DATA, HOME, Copies
@@ -16,6 +17,7 @@ from test_gluster import BRICK, GROUP, PATIENCE, PREPARE, wait_mounted
 from test_mirror_losses import BUSY
 
 DISKS = ["missing", "protected", "unreadable", "blank", "file", "busy"]
+VFS_MODULES = glob.glob("/usr/lib*/ganesha/libfsalvfs.so") + glob.glob("/usr/lib/*/ganesha/libfsalvfs.so")
 
 
 def sh(c, name, script):
@@ -117,6 +119,24 @@ def test_an_nfs_server_needs_its_program_and_space_for_client_records(shared):
     wait_healthy(c)
 
 
+@pytest.mark.skipif(not VFS_MODULES, reason="nfs-ganesha-vfs is not installed")
+def test_an_nfs_server_needs_its_module_and_its_port(shared):
+    c = shared("filesystem /mnt/data { device = /run/disk }\n nfs home { export = /mnt/data/home }", ["disk"])
+    modules = os.path.dirname(VFS_MODULES[0])
+    sh(c, "beta", "mount -t tmpfs none " + modules)
+    wait_problem(c, "nfs-module-missing", node="beta")
+
+    sh(c, "beta", "umount " + modules)
+    other = "OCF_RESKEY_name=other OCF_RESKEY_exports=/mnt/other OCF_RESKEY_state=/mnt/state OCF_RESKEY_record=/run/other " \
+            "OCF_RESKEY_port=2049 OCF_RESKEY_squash=Root_Squash " + built("haven-nfs")
+    c.machine("beta").add_disk("/mnt/other", mib=32)
+    sh(c, "beta", other + " start")
+    wait_problem(c, "nfs-port-in-use", node="beta")
+    sh(c, "beta", other + " stop")
+    wait_healthy(c)
+    check_switchover(c, "files", "beta")
+
+
 @pytest.mark.skipif(not shutil.which("glusterd"), reason="glusterfs-server is not installed")
 def test_a_gluster_brick_is_offline(servers):
     c = servers(nodes=3, groups=[GROUP], var="256M", prepare=PREPARE)
@@ -147,6 +167,17 @@ def test_a_mirror_has_a_busy_file_and_a_hung_helper(cluster):
     c.machine("gamma").kill(helper, signal.SIGCONT)
     wait_healthy(c)
     check_switchover(c, "site", "beta")
+
+
+def test_a_mirror_within_its_loss_limit_warns_of_a_busy_file(cluster):
+    s = Site(cluster, settings="loss = 10m")
+    s.sh("alpha", "head -c 32M /dev/zero | tr '\\0' x >shop.db")
+    s.wait_alike("alpha")
+    wait_healthy(s.c)
+    writer = s.c.machine("alpha").start("busy", "/usr/bin/python3", "-c", BUSY, WWW + "/shop.db")
+    assert "shop.db" in wait_problem(s.c, "mirror-replication-stalled", node="beta")["cause"]
+    writer.kill()
+    wait_healthy(s.c)
 
 
 @pytest.mark.memory
