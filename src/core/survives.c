@@ -73,6 +73,8 @@ static bool prevents_failover(const struct core *core, const struct problem *p, 
                 return true;
         if (p->severity == SEVERITY_WARNING)
                 return false;
+        if (strcmp(p->code, "mirror-replica-ineligible") == 0) /* a switchover may still work */
+                return concerns(core, p, target, to->unit);
         if (strcmp(p->code, "address-conflict") == 0) /* on every node, but a switchover still works */
                 return concerns(core, p, "", to->unit);
         if (has_prefix(p->object, "arbiter "))

@@ -16,11 +16,11 @@ static const struct problem_type state_unknown = {
                 "look for a hung disk or a stopped haven-mirror process on that node, and read havend's log",
 };
 
+/* This problem does not disqualify the node: mirror_judge() decides about eligibility, and may still allow a switchover. */
 static const struct problem_type replica_ineligible = {
         .code = "mirror-replica-ineligible",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .delay_s = 20,
-        .disqualifies = true,
         .remedy =
                 "correct the cause, and wait until the replica has caught up; 'haven files' on that node shows its state",
 };

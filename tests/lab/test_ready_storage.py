@@ -14,7 +14,7 @@ from lab.tools import built, run
 from mirror_site import WWW, Site
 from test_copies import DATA, HOME, Copies
 from test_gluster import BRICK, GROUP, PATIENCE, PREPARE, wait_mounted
-from test_mirror_losses import BUSY
+from test_mirror_losses import BUSY, service, settle
 
 DISKS = ["missing", "protected", "unreadable", "blank", "file", "busy"]
 VFS_MODULES = glob.glob("/usr/lib*/ganesha/libfsalvfs.so") + glob.glob("/usr/lib/*/ganesha/libfsalvfs.so")
@@ -154,7 +154,7 @@ def test_a_mirror_has_a_busy_file_and_a_hung_helper(cluster):
     s = Site(cluster, names=("alpha", "beta", "gamma"), settings="loss = 1s")
     c = s.c
     s.sh("alpha", "head -c 32M /dev/zero | tr '\\0' x >shop.db")
-    s.wait_alike("alpha")
+    settle(s)
     wait_healthy(c)
     writer = c.machine("alpha").start("busy", "/usr/bin/python3", "-c", BUSY, WWW + "/shop.db")
     helper = c.machine("gamma").pids("haven-mirror")
@@ -169,10 +169,23 @@ def test_a_mirror_has_a_busy_file_and_a_hung_helper(cluster):
     check_switchover(c, "site", "beta")
 
 
+def test_a_replica_that_lacks_only_a_busy_file_allows_a_switchover(lab, cluster):
+    waits = "import os, time\nwhile not os.path.exists('%s/begin'):\n    time.sleep(0.1)\n" % WWW
+    s = Site(cluster, settings="loss = 1s  receivers = edge", resources=service(lab, waits + BUSY, "shop.db"))
+    s.sh("alpha", "head -c 32M /dev/zero | tr '\\0' x >shop.db")
+    settle(s)
+    s.sh("alpha", "touch begin")
+    wait_problem(s.c, "mirror-replica-ineligible", node="beta")
+    assert "edge" in wait_problem(s.c, "mirror-receiver-disconnected", node="alpha")["cause"]
+    assert s.group("alpha")["survives"] is False
+    s.c.haven("move", "site", "beta")
+    s.c.wait_group("site", "beta", timeout=60)
+
+
 def test_a_mirror_within_its_loss_limit_warns_of_a_busy_file(cluster):
     s = Site(cluster, settings="loss = 10m")
     s.sh("alpha", "head -c 32M /dev/zero | tr '\\0' x >shop.db")
-    s.wait_alike("alpha")
+    settle(s)
     wait_healthy(s.c)
     writer = s.c.machine("alpha").start("busy", "/usr/bin/python3", "-c", BUSY, WWW + "/shop.db")
     assert "shop.db" in wait_problem(s.c, "mirror-replication-stalled", node="beta")["cause"]
