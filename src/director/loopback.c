@@ -328,8 +328,9 @@ int loopback_set(const struct loopback *l, char why[static LOOPBACK_WHY])
         if (added)
                 snprintf(why, LOOPBACK_WHY, "the address was missing from the loopback interface lo");
         else if (silenced)
-                snprintf(why, LOOPBACK_WHY,
-                         "the sysctl arp_ignore or arp_announce had been lowered outside haven");
+                snprintf(
+                        why, LOOPBACK_WHY,
+                        "the sysctl arp_ignore or arp_announce had been lowered outside haven, so this node could reveal the virtual IP in ARP packets");
         return added || silenced;
 }
 

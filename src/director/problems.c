@@ -33,7 +33,8 @@ static const struct problem_type director_not_ready = {
         .code = "director-not-ready",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .disqualifies = true,
-        .remedy = "make IPVS or nftables and packet forwarding work on that node",
+        .remedy =
+                "on that node, check that the load balancer's backend (IPVS or nftables) is available and that IP forwarding is enabled",
 };
 
 /* ---- the active director ---- */
@@ -54,7 +55,7 @@ static bool describe_failure(const struct director *d, size_t service, size_t se
         if (check == SIZE_MAX)
                 return false;
         text_format(text, PROBLEM_TEXT_SIZE, "%s is down: %s", d->plan->check[check].name,
-                    director_check(d, check, &result, reason) ? reason : "no reason is known");
+                    director_check(d, check, &result, reason) ? reason : "no check result is available");
         return true;
 }
 
@@ -82,7 +83,8 @@ static void raise_service_down(const struct director *d, size_t service, const s
         struct problem *problem = problem_raise(
                 &about, &virtual_service_down, "%s has %zu of %zu real servers in use and requires %u%s%s%s",
                 name, farm_working(d->farm, service), p->server_count, p->quorum ? p->quorum : 1,
-                p->has_fallback ? "; the fallback server answers" : "", failure[0] ? "; " : "", failure);
+                p->has_fallback ? "; the fallback server answers the clients instead" : "",
+                failure[0] ? "; " : "", failure);
         if (unchecked && !failure[0] && to->wall_us - problem->since_us < FIRST_CHECK_US)
                 problem->confirmed = false;
 }
@@ -134,10 +136,13 @@ static void examine_farm(const struct director *d, const struct problem_sink *to
                         raise_service_down(d, i, &cluster);
         }
         if (down > LISTED_MAX)
-                problem_raise(&cluster, &virtual_service_down,
-                              "%zu virtual services are down, of which only %d are listed", down, LISTED_MAX);
+                problem_raise(
+                        &cluster, &virtual_service_down,
+                        "%zu virtual services are down, of which only %d are listed as separate problems; 'haven lvs' on the active node shows all of them",
+                        down, LISTED_MAX);
         if (!all_listed)
-                problem_raise(&cluster, &real_server_down, "more real servers are down than the %d listed",
+                problem_raise(&cluster, &real_server_down,
+                              "more real servers are down than the %d listed as separate problems",
                               LISTED_MAX);
 }
 

@@ -32,7 +32,7 @@ static const struct problem_type address_off_subnet = {
         .severity = SEVERITY_WARNING,
         .delay_s = 10,
         .remedy =
-                "correct the address or its 'device' setting; if this is intended, name the router in the 'verify' setting",
+                "correct the address or its 'device' setting; if the address is meant to be outside the interface's subnets, add the router's address to the 'verify' setting",
 };
 
 static struct address_resource *of(struct resource *r)

@@ -51,7 +51,7 @@ static const struct problem_type tables_unprotected = {
 static const struct problem_type changes_filtered = {
         .code = "data-changes-filtered",
         .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy = "remove the option, and restart the group",
+        .remedy = "remove the option from the database server's configuration, and restart the group",
 };
 
 static const struct problem_type indexes_invalid = {

@@ -346,8 +346,9 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
                 group_report(g, ENGINE_FIT,
                              "a reload has replaced the file system that could not be mounted");
         if (was_lesser && !has_lesser(g))
-                group_report(g, ENGINE_EQUAL,
-                             "a reload has replaced the resource that made other nodes preferable");
+                group_report(
+                        g, ENGINE_EQUAL,
+                        "a reload has replaced the resource that made this node a worse choice for the group than other nodes");
         group_step(g);
         return 0;
 }

@@ -191,7 +191,8 @@ static void compare(struct mirrored *m)
                 resource_say(&m->r, RESOURCE_EV_LESSER, "has older files than %s",
                              setup->config->node[further].name);
         else
-                resource_say(&m->r, RESOURCE_EV_EQUAL, "%s", "is not behind any other node");
+                resource_say(&m->r, RESOURCE_EV_EQUAL, "%s",
+                             "is not behind any other node: no node is known to have newer files");
 }
 
 /* By how much it was behind when its owner was heard last. */

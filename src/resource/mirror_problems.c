@@ -29,7 +29,8 @@ static const struct problem_type replication_stalled = {
         .code = "mirror-replication-stalled",
         .severity = SEVERITY_WARNING,
         .delay_s = 10,
-        .remedy = "correct the cause; a failover would lose the changes that have not arrived",
+        .remedy =
+                "correct the cause (see 'haven files' on that node); a failover would lose the changes that have not arrived on the replica",
 };
 
 static const struct problem_type receiver_disconnected = {
@@ -49,7 +50,10 @@ static void check_receivers(const struct mirrored *m, const struct problem_sink 
                 if (!mirror_is_connected(&m->said, *name))
                         n += text_format(names + n, sizeof(names) - n, "%s%s", n ? ", " : "", *name);
         if (n > 0)
-                problem_raise(to, &receiver_disconnected, "these receivers are not connected: %s", names);
+                problem_raise(
+                        to, &receiver_disconnected,
+                        "these receivers (hosts outside the cluster that get a copy of the files) are not connected: %s",
+                        names);
 }
 
 /* A replica within `loss` is eligible. Its lag is a problem only if something other than the amount of data causes it. */

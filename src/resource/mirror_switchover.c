@@ -41,10 +41,11 @@ void mirror_catch_up_step(struct mirrored *m)
         }
         if (caught_up || !m->planned || !mirror_has_primary(m)) {
                 c->since = c->gave_up = INSTANT_LONG_AGO;
-                resource_say(&m->r, RESOURCE_EV_NOTE, "%s",
-                             caught_up
-                                     ? "has caught up with the primary"
-                                     : "has stopped catching up, because the primary no longer sends files");
+                resource_say(
+                        &m->r, RESOURCE_EV_NOTE, "%s",
+                        caught_up
+                                ? "has caught up with the primary"
+                                : "has stopped catching up for the switchover, because the primary no longer sends files");
         } else if (c->since.us != INSTANT_LONG_AGO.us &&
                    span_between(c->since, now).us > span_min(m->r.config.start_timeout, LONGEST_WAIT).us) {
                 c->since = INSTANT_LONG_AGO;
@@ -150,7 +151,7 @@ static bool publish_result(struct mirrored *m)
                 resource_say(
                         &m->r, RESOURCE_EV_NOTE, "stopped before its last changes were replicated; %s",
                         m->stop.planned
-                                ? "no node that is missing these changes will take over"
+                                ? "haven will not start the group on a node that is missing these changes"
                                 : "if another node takes over, the changed files will be quarantined on this node (see 'haven files')");
         return true;
 }

@@ -430,7 +430,7 @@ static void agent_readiness(struct ocf *o, const struct problem_sink *to)
         static const struct problem_type resource_degraded = {
                 .code = "resource-degraded",
                 .severity = SEVERITY_WARNING,
-                .remedy = "repair what the agent reports before the resource fails",
+                .remedy = "correct the fault that the OCF agent reports, or the resource might fail",
         };
         const struct resource *r = &o->p.r;
 

@@ -15,7 +15,7 @@ static const struct problem_type agent_cannot_run = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .disqualifies = true,
         .remedy =
-                "install or configure on that node what the agent asks for, or correct the agent's parameters",
+                "on that node, install or configure whatever the OCF agent reports as missing, or correct the agent's parameters",
 };
 
 static const struct problem_type agent_probe_failed = {

@@ -266,7 +266,7 @@ static int spawn_contained(struct process *p, int go)
         resource_say(
                 &p->r, RESOURCE_EV_NOTE, "cannot create a PID namespace (%s); %s", strerror(-error),
                 p->cgroup[0]
-                        ? "haven tracks the processes of this resource by their cgroup only"
+                        ? "haven tracks the processes of this resource by their cgroup instead"
                         : "daemons that the process starts might keep running after the process is stopped");
         return spawn_guard(p, go, false);
 }

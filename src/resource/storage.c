@@ -41,7 +41,8 @@ static const struct problem_type device_unusable = {
         .code = "filesystem-device-unusable",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .disqualifies = true,
-        .remedy = "restore that node's access to the disk, or correct the setting 'device' or 'lease'",
+        .remedy =
+                "restore that node's access to the disk, or correct the setting 'device' or 'lease' (the partition for the disk heartbeat)",
 };
 
 static const struct problem_type mount_point_unusable = {
@@ -56,7 +57,7 @@ static const struct problem_type type_unusable = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .disqualifies = true,
         .remedy =
-                "check that the device is the intended disk, that 'type' and 'key' match it, and that the modules of the running kernel are installed",
+                "check that the device is the intended disk, that the settings 'type' (file system type) and 'key' (LUKS key file) match it, and that the modules of the running kernel are installed",
 };
 
 static const struct problem_type filesystem_errors = {
@@ -82,7 +83,7 @@ static const struct problem_type state_unwritable = {
         .code = "nfs-state-unwritable",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .remedy =
-                "free some space on that file system, or set 'state' to a directory on another file system of the group",
+                "free some space on that file system, or set 'state' (where the NFS server stores its client recovery records) to a directory on another file system of the group",
 };
 
 static const struct problem_type module_missing = {
@@ -323,7 +324,8 @@ static void check_standby(struct storage *s, const struct problem_sink *to)
                 start_probe(s, &config->group[g]);
         if (r->config.kind == RESOURCE_FILESYSTEM && s->standby.running &&
             instant_reached(to->now, instant_add(s->standby.started, HANGS_AFTER)))
-                problem_raise(to, &device_unusable, "the check of %s and its mount point hangs",
+                problem_raise(to, &device_unusable,
+                              "the check of %s and its mount point hangs; the disk might not be responding",
                               r->config.disk);
         else
                 readiness_report(&s->standby, to);

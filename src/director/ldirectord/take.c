@@ -231,7 +231,10 @@ static int take_status(struct reading *r, char **field, const char *value)
                 for (size_t i = 0; i < COUNT(known) && !found; i++)
                         found = strlen(known[i]) == n && !strncmp(at, known[i], n);
                 if (!found)
-                        return ldirectord_wrong(r, "emailalertstatus: unknown status in %s", value);
+                        return ldirectord_wrong(
+                                r,
+                                "emailalertstatus: unknown status in %s; use all, none, starting, running, stopping or reloading",
+                                value);
                 count += n > 0;
                 none |= n == 4 && !strncmp(at, "none", n);
                 at += n + strspn(at + n, ", \t");

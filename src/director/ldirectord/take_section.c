@@ -94,8 +94,9 @@ static int take_protocol(struct reading *r, const char *value)
 
         if (mark != (r->service->mark != 0))
                 return ldirectord_wrong(
-                        r, mark ? "protocol cannot be fwm if the virtual service is not a fwmark (a number)"
-                                : "protocol must be fwm if the virtual service is a fwmark (a number)");
+                        r,
+                        mark ? "protocol cannot be fwm if the virtual service is not a fwmark (a number); use tcp or udp"
+                             : "protocol must be fwm if the virtual service is a fwmark (a number)");
         if (!mark && !tcp && !is_word(word, n, "udp"))
                 return ldirectord_wrong(r, "protocol must be tcp, udp or fwm");
         if (!mark)

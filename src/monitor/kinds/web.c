@@ -167,8 +167,10 @@ static bool take_bytes(struct probe *p, const char *bytes, size_t n)
         } else if (event == HTTP_MALFORMED) {
                 ending_say(&e, "%s", p->response.error);
         } else if (p->bytes - p->body_bytes > (p->body_bytes == 0 ? HTTP_HEADERS_MAX : OVERHEAD_MAX)) {
-                ending_say(&e, "more than %zu KiB of headers and framing",
-                           (p->body_bytes == 0 ? HTTP_HEADERS_MAX : OVERHEAD_MAX) / 1024);
+                ending_say(
+                        &e,
+                        "more than %zu KiB of headers and framing (chunk sizes and trailers) in the HTTP response",
+                        (p->body_bytes == 0 ? HTTP_HEADERS_MAX : OVERHEAD_MAX) / 1024);
         } else {
                 return true;
         }
