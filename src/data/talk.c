@@ -233,7 +233,8 @@ static void read_name(struct read *r, const char *key, char to[static DATA_NAME]
 {
         read_text(r, key, to, DATA_NAME);
         if (to[0] != '\0' && !text_is_name(to))
-                wrong(r, key, "is not a valid name");
+                wrong(r, key,
+                      "is not a valid name; use letters, digits, '.', '_' and '-', and start with a letter or digit");
 }
 
 static void read_path(struct read *r, const char *key, char to[static DATA_PATH])
@@ -252,7 +253,7 @@ static uint64_t read_number(struct read *r, const char *key, uint64_t most)
         if (json_is_integer(json) && json_integer_value(json) >= 0 &&
             (uint64_t)json_integer_value(json) <= most)
                 return (uint64_t)json_integer_value(json);
-        wrong(r, key, "is not a number in the permitted range");
+        wrong(r, key, "is not an integer, is negative, or is too large");
         return 0;
 }
 
@@ -261,7 +262,7 @@ static int read_word(struct read *r, const char *key, const char *const *words, 
         int word = word_find(words, n, json_string_value(value(r, key)));
 
         if (word == -1)
-                wrong(r, key, "has an unknown value");
+                wrong(r, key, "is missing, or has a value that this version of haven does not recognize");
         return word == -1 ? 0 : word;
 }
 
@@ -271,7 +272,8 @@ static struct epoch read_epoch(struct read *r, const char *key)
         struct epoch e = {0};
 
         if (json != NULL && (!json_is_string(json) || data_epoch_parse(json_string_value(json), &e) != 0))
-                wrong(r, key, "is not a valid epoch");
+                wrong(r, key,
+                      "is not a valid promotion number (epoch); expected two integers joined by a dot, such as 3.1");
         return e;
 }
 
@@ -291,7 +293,7 @@ static uint64_t read_names(struct read *r, const char *key, bool strict)
                 if (node != DATA_NOBODY)
                         mask |= UINT64_C(1) << node;
                 else if (strict || !json_is_string(name))
-                        wrong(r, key, "names an unknown node");
+                        wrong(r, key, "names a node that is not configured for this database");
         }
         return mask;
 }
@@ -302,7 +304,7 @@ static void read_nodes(struct read *r, struct data_settings *s)
         size_t i;
 
         if (!json_is_array(nodes) || json_array_size(nodes) > DATA_NODES_MAX) {
-                wrong(r, "nodes", "is not a list, or has too many entries");
+                wrong(r, "nodes", "is not a list of at most 64 nodes");
                 return;
         }
         json_array_foreach(nodes, i, node)
@@ -315,7 +317,7 @@ static void read_nodes(struct read *r, struct data_settings *s)
                 read_text(&inner, "address", s->node[i].address, sizeof(s->node[i].address));
                 s->node[i].port = (uint16_t)read_number(&inner, "port", UINT16_MAX);
                 if (name[0] == '\0' || data_node_find(s, name) != DATA_NOBODY)
-                        wrong(r, "nodes", "contains a node without a name, or a duplicate");
+                        wrong(r, "nodes", "lists a node without a name, or lists the same node twice");
                 if (ip_parse(s->node[i].address, &ip) != 0)
                         wrong(r, "address", "is not a valid IP address");
                 memcpy(s->node[i].name, name, sizeof(name));
@@ -346,9 +348,10 @@ static void read_settings(struct read *r, struct data_settings *s)
         read_nodes(r, s);
         s->self = data_node_find(s, self);
         if (s->self == DATA_NOBODY)
-                wrong(r, "self", "is not among the nodes");
+                wrong(r, "self", "(the name of this node) is missing from the list 'nodes'");
         if (s->data[0] == '\0' || s->memory[0] == '\0' || s->user[0] == '\0' || s->secret[0] == '\0')
-                wrong(r, "settings", "must contain data, memory, user and secret");
+                wrong(r, "settings",
+                      "lacks a required field: 'data' (data directory), 'memory' (state file), 'user' or 'secret'");
 }
 
 static void read_want(struct read *r, struct data_want *w)
@@ -375,12 +378,15 @@ static void read_want(struct read *r, struct data_want *w)
         if (owner != NULL) {
                 w->owner = data_node_find(r->s, json_string_value(owner));
                 if (w->owner == DATA_NOBODY)
-                        wrong(r, "owner", "is an unknown node");
+                        wrong(r, "owner",
+                              "(the primary) names a node that is not configured for this database");
         }
         if (w->goal == DATA_LEAD && epoch_none(w->epoch))
-                wrong(r, "epoch", "is required for a primary");
+                wrong(r, "epoch",
+                      "(the promotion number) is missing from a request to make this node the primary");
         if (r->s == NULL)
-                wrong(r, "want", "was sent before the settings");
+                wrong(r, "want",
+                      "(the requested database role) arrived too early: the message with the database settings must come first");
 }
 
 static void read_followers(struct read *r, struct data_is *is)
@@ -460,7 +466,7 @@ static enum data_message read_json(struct read *r, struct data_read *to)
                 read_sentence(r, "event", to->event);
                 return DATA_MESSAGE_EVENT;
         }
-        wrong(r, "message", "has an unknown type");
+        wrong(r, "message", "contains none of the expected fields 'settings', 'want', 'role' and 'event'");
         return DATA_MESSAGE_BAD;
 }
 

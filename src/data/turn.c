@@ -221,7 +221,9 @@ static enum data_step step_to_lead(struct data *d)
             data != DATA_COPY_MARKED)
                 return (data == DATA_COPY_STALE || data == DATA_COPY_NONE) && d->was.data == data
                                ? refuse_to_lead(d)
-                               : wait_to_lead(d, "checking whether the data is up to date");
+                               : wait_to_lead(
+                                         d,
+                                         "checking whether the data is up to date on this node before making this node the primary");
         if (d->want.begin != DATA_KEPT && d->empty && data_memory_knows(&d->memory))
                 return wait_to_lead(
                         d,

@@ -217,7 +217,8 @@ bool place_take(const struct work *w)
         else if (known && is_self(p.self))
                 progress("waiting for the definition of volume %s from the other nodes", w->volume);
         else if (known && ++foreign < SURE) /* but for its UUID, a moment longer */
-                progress("checking which pool glusterd belongs to");
+                progress(
+                        "checking whether the local glusterd is in the same gluster pool as the other nodes");
         else if (known)
                 fail(AGENT_FAILED,
                      "the other nodes have volume %s, but the local glusterd belongs to a different pool or has its own volumes; see 'gluster pool list' and 'gluster volume list'",

@@ -283,7 +283,7 @@ static void gather_pool(const struct work *w)
                         usleep(PAUSE);
                 }
         while (pool_connected() < w->count) {
-                progress("waiting for all peers to connect");
+                progress("waiting for all peers to connect to the gluster pool");
                 usleep(PAUSE);
         }
 }

@@ -178,7 +178,7 @@ static int hear_older(struct follow *f, bool older)
         f->older_ms = f->older_ms ? f->older_ms : now;
         mirror_say(
                 m,
-                "the primary has older files than this server; waiting for a primary with newer files before resynchronizing");
+                "replication is paused, because the primary has older files than this server; waiting a limited time for a node with the newer files to become the primary");
         if (now - f->older_ms < OLDER)
                 return -EHOSTDOWN;
         f->copy.mine = (struct lines){0};

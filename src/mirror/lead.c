@@ -51,7 +51,9 @@ static void tell_unpublished(struct lead *l, bool idle)
         else if (l->unread[0])
                 text_format(why, sizeof(why), "on the primary: %s", l->unread);
         else
-                text_copy(why, sizeof(why), "the primary has not scanned for the latest changes yet");
+                text_copy(
+                        why, sizeof(why),
+                        "the primary has not scanned the mirrored directory for recently changed files yet");
         serve_unpublished(l->m->serve, since, why);
 }
 

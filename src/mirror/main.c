@@ -498,7 +498,7 @@ static void set_up(void)
         struct serve_setup serve = {.manifest = self.settings.manifest};
 
         if (!mirror_settings_read(text, hear(text, sizeof(text), 0), &self.settings))
-                give_up("received invalid settings from the parent process");
+                give_up("internal error: haven-mirror received invalid settings from the haven process that started it");
         explicit_bzero(text, sizeof(text));
         text_copy(m->node, sizeof(m->node), self.settings.node);
         m->id = text_id(self.settings.name);
@@ -510,7 +510,7 @@ static void set_up(void)
         pthread_mutex_init(&m->lock, NULL);
         if (sodium_hex2bin(m->secret, sizeof(m->secret), self.settings.secret, strlen(self.settings.secret),
                            NULL, NULL, NULL) != 0)
-                give_up("received an invalid key from the parent process");
+                give_up("internal error: haven-mirror received an invalid replication key from the haven process that started it");
         memcpy(serve.secret[0].bytes, m->secret, sizeof(m->secret));
         take_receivers(&serve);
         take_owners();

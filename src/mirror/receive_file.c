@@ -115,7 +115,8 @@ static void take(struct tree *t, struct receive_file *f)
                         take_tree(t, e, f);
                 } else if (strcmp(e->word, "receiver") == 0) {
                         if (!text_copy(f->receiver, sizeof(f->receiver), only_value(t, e)))
-                                tree_mistake(t, e->place, "receiver: the name is too long");
+                                tree_mistake(t, e->place,
+                                             "receiver: the name is too long; use at most 63 characters");
                 } else if (strcmp(e->word, "address") == 0) {
                         if (ip_parse(only_value(t, e), &ip) < 0)
                                 tree_mistake(t, e->place,

@@ -149,7 +149,7 @@ int paths_open(dev_t device, struct paths *ret_paths, char why[static PATHS_WHY]
         snprintf(path, sizeof(path), "/sys/dev/block/%u:%u", major(device), minor(device));
         int error = descend(&s, path, 0);
         if (!error && ret_paths->count == 0)
-                error = refuse(&s, -ENODEV, "%s", "none of the paths to the disk can be opened");
+                error = refuse(&s, -ENODEV, "%s", "none of the disk's SCSI devices (paths) can be opened");
         if (error)
                 paths_close(ret_paths);
         return error;

@@ -62,7 +62,7 @@ static int read_head(const char *device, uint8_t *head)
                 return fd;
         if (n != -1 || errno != EBADE)
                 NOT_READY(DEVICE, "cannot read %s: %s", device,
-                          n == -1 ? strerror(errno) : "the device is empty");
+                          n == -1 ? strerror(errno) : "the device returned no data");
         close(fd);
         return -1;
 }
@@ -105,7 +105,9 @@ static const char *check_device(const struct work *w, uint8_t *head)
                 return "";
         }
         if (strcmp(found, "LUKS") == 0)
-                NOT_READY(TYPE, "%s is encrypted with LUKS, but no key is configured", w->device);
+                NOT_READY(TYPE,
+                          "%s is encrypted with LUKS, but no key is configured; set 'key' or 'key-command'",
+                          w->device);
         if (strcmp(found, "LVM") == 0)
                 NOT_READY(TYPE, "%s is an LVM physical volume, not a file system", w->device);
         if (above_describe(w->number, user, sizeof(user)))

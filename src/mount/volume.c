@@ -134,8 +134,9 @@ void volume_open(const struct work *w, const struct volume *v)
                 fail(AGENT_FAILED, "cannot activate the logical volume %s: %s", w->device, said);
         /* for somebody who uses it, too: what it is made of may have changed on another node */
         if (was_active && run(again, said) != 0)
-                fail(AGENT_FAILED, "cannot reload the mapping of the active logical volume %s: %s", w->device,
-                     said);
+                fail(AGENT_FAILED,
+                     "cannot refresh the already active logical volume %s with 'lvchange --refresh': %s",
+                     w->device, said);
         if (access(w->device, F_OK) == -1) /* without udev nobody else does */
                 (void)run(make_names, said);
 }

@@ -49,15 +49,18 @@ static bool is_exported(const struct server *s, const char *path, char *why, siz
         int status = ask_lookup(s, path, LOOKUP_MS);
 
         if (status == -1)
-                fail(AGENT_FAILED, "ganesha does not answer a lookup of %s on port %d", path, s->port);
+                fail(AGENT_FAILED,
+                     "the NFS server (ganesha) does not answer a lookup of the export %s on port %d", path,
+                     s->port);
         /* The probe is an anonymous user, and may not be allowed to reach an export inside another export. */
         if (status == NFS4_OK || status == NFS4ERR_ACCESS || status == NFS4ERR_DELAY ||
             status == NFS4ERR_GRACE)
                 return true;
         if (realpath(path, real) && !moves_with_group(s, real))
-                text_format(why, size,
-                            "%s is not exported, because it leads to %s, outside the group's file systems",
-                            path, real);
+                text_format(
+                        why, size,
+                        "%s is not exported, because the path resolves to %s, outside the group's file systems",
+                        path, real);
         else if (status == NFS4ERR_NOENT)
                 text_format(why, size, "ganesha does not export %s; see %s", path, s->log);
         else

@@ -109,12 +109,13 @@ static void must(int result, const char *what)
  * looked up; they would keep clients waiting where that hangs. */
 static void set_apart(const struct server *s)
 {
-        must(unshare(CLONE_NEWUTS | CLONE_NEWNS), "cannot create UTS and mount namespaces");
+        must(unshare(CLONE_NEWUTS | CLONE_NEWNS),
+             "cannot create the private host name (UTS) and mount namespaces in which the NFS server runs");
         must(sethostname(s->name, strlen(s->name)), "cannot set the host name of the NFS server");
         must(mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL),
-             "cannot isolate the mounts of the NFS server");
+             "cannot stop mounts in the NFS server's mount namespace from propagating to the host");
         must(mount("tmpfs", "/run", "tmpfs", MS_NOSUID | MS_NODEV, "mode=755,size=16m"),
-             "cannot mount a private /run");
+             "cannot mount a tmpfs on /run in the NFS server's mount namespace");
         must(mkdir("/run/ganesha", 0755), "cannot create /run/ganesha");
         int fd = open("/run/no-resolver", O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
         close(fd);
@@ -129,7 +130,7 @@ static void __attribute__((noreturn)) serve(const struct server *s)
             log = open(s->log, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND, 0600);
 
         setsid();
-        must(log, "cannot open the log file");
+        must(log, "cannot open the log file of the NFS server");
         dup2(null, 0);
         dup2(log, 1);
         dup2(log, 2);
@@ -140,8 +141,9 @@ static void __attribute__((noreturn)) serve(const struct server *s)
         int error = settings_write(s, f);
         errno = -error;
         must(error ? -1 : 0,
-             error == -EEXIST ? "two export paths hash to the same export ID; rename one of the directories"
-                              : "cannot generate the ganesha configuration");
+             error == -EEXIST
+                     ? "two exported directories get the same NFS export ID, which is computed from the path; rename one of the directories"
+                     : "cannot generate the ganesha configuration");
         must(fclose(f), "cannot write the ganesha configuration");
         must(chdir("/"), "cannot change the working directory to /");
         execve(argv[0], argv, env);

@@ -546,7 +546,7 @@ static enum data_step yield(struct data *d, struct drbd *m)
         if (is_early(&m->connect_next, CONNECT_MS))
                 return rest(d, m);
         data_event(d, "split brain: replacing the data of this node with the data of %s%s", peer_name(d),
-                   drbd_is_kept(&d->memory) ? "" : ", without a snapshot");
+                   drbd_is_kept(&d->memory) ? "" : ", without keeping a snapshot of the replaced data");
         return order(d, deeds[DRBD_YIELD].word, deeds[DRBD_YIELD].option);
 }
 

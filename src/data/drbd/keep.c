@@ -228,7 +228,10 @@ static void take_volume(struct data *d, struct drbd_keep *k, uint64_t differs)
         char why[DATA_TEXT];
 
         if (!drbd_volume_read(d->job.said, &k->volume)) {
-                fail(d, k, d->job.said[0] ? d->job.said : "lvs does not list the backing disk");
+                fail(d, k,
+                     d->job.said[0]
+                             ? d->job.said
+                             : "the LVM command 'lvs' does not list the DRBD backing disk as a logical volume");
                 return;
         }
         k->room = k->volume.pool[0] ? 1 : drbd_volume_room(&k->volume, differs);

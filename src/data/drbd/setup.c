@@ -146,7 +146,9 @@ static int write_files(struct data *d, struct drbd_setup *m)
         program[n < 0 ? 0 : n] = '\0';
         char *slash = strrchr(program, '/');
         if (slash == NULL || uname(&host) == -1)
-                return fail(d, "cannot determine the path of haven-drbd or the host name");
+                return fail(
+                        d,
+                        "cannot generate the DRBD configuration: cannot read /proc/self/exe or the host name");
         snprintf(slash, sizeof(program) - (size_t)(slash - program), "/haven-drbd");
         make_secret(&d->settings, secret);
         const struct drbd_file file = {.version = find_version(),

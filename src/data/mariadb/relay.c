@@ -101,7 +101,7 @@ static void search_file(struct data *d, const char *file, uint64_t from, struct 
                 s->interrupted = true;
         else if (!binlog_ends_at(path, (off_t)(last != 0 ? last : from), last != 0))
                 text_format(s->unreadable, sizeof(s->unreadable), "%s: %s", path,
-                            listed ? "the file is missing or damaged" : m->sql_error);
+                            listed ? "this relay log file is missing or damaged" : m->sql_error);
 }
 
 static FILE *open_index(struct data *d, char path[static BINLOG_PATH], struct search *s)
@@ -143,8 +143,9 @@ static void search_index(struct data *d, struct search *s)
                                     here && slave->relay_at > FIRST_EVENT ? slave->relay_at : FIRST_EVENT, s);
         }
         if (!reached || ferror(index) != 0)
-                text_format(s->unreadable, sizeof(s->unreadable), "%s does not list the current file '%s'",
-                            path, slave->relay_file);
+                text_format(s->unreadable, sizeof(s->unreadable),
+                            "the relay log index %s does not list the current relay log file '%s'", path,
+                            slave->relay_file);
         fclose(index);
 }
 
@@ -167,8 +168,10 @@ static void search_orphaned_files(struct data *d, struct search *s)
                 text_format(path, sizeof(path), "%s/%s", d->settings.data, e->d_name);
                 if (binlog_read_end(path, &end) == 0 ? !are_applied(maria_of(d), &end.end)
                                                      : stat(path, &st) == -1 || st.st_size > HEADERS_MOST)
-                        text_format(s->unreadable, sizeof(s->unreadable),
-                                    "the server has lost its replication settings and ignores %s", path);
+                        text_format(
+                                s->unreadable, sizeof(s->unreadable),
+                                "MariaDB has lost its replication settings (master.info), so it does not apply the relay log file %s",
+                                path);
         }
         closedir(dir);
 }

@@ -282,8 +282,9 @@ static void archive_without_command(struct data *d)
                 pg->archive.due = 0;
                 return;
         }
-        text_copy(pg->archive.error, sizeof(pg->archive.error),
-                  "no archive_command is in use; archive and remove these files manually");
+        text_copy(
+                pg->archive.error, sizeof(pg->archive.error),
+                "PostgreSQL has no active archive_command; copy these WAL files to your archive manually, then delete them");
 }
 
 void pg_archive_expand(const char *command, const char *name, char *to, size_t size)
