@@ -24,7 +24,8 @@ static const struct problem_type alert_rate_limited = {
         .code = "alert-rate-limited",
         .severity = SEVERITY_WARNING,
         .delay_s = 10,
-        .remedy = "read the pending failures in 'haven events --all', or raise the alert's 'most' setting",
+        .remedy =
+                "run 'haven events --all' to see the failures that have not been sent yet, or raise the alert's rate limit (setting 'most')",
 };
 
 static const struct problem_type alert_dropped = {

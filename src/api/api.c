@@ -204,12 +204,13 @@ void api_answer(struct api *api, struct client *c, const char *line, size_t n)
         }
         if (api->hooks.report) {
                 client_send(
-                        c, r.kind == REQUEST_STATUS
-                                   ? json_pack("{s:b, s:o}", "ok", 1, api->hooks.report_name,
-                                               api->hooks.report(api->user))
-                                   : api_refusal(
-                                             API_ERROR_NOT_SUPPORTED,
-                                             "this daemon is not a cluster node and supports only 'status'"));
+                        c,
+                        r.kind == REQUEST_STATUS
+                                ? json_pack("{s:b, s:o}", "ok", 1, api->hooks.report_name,
+                                            api->hooks.report(api->user))
+                                : api_refusal(
+                                          API_ERROR_NOT_SUPPORTED,
+                                          "this daemon is not a cluster node and supports only 'status'; send other commands to havend on a cluster node"));
                 return;
         }
         json_t *refusal = forbidden(api, c, &r);

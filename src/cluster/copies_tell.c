@@ -7,7 +7,7 @@
 static const char *const copy_texts[COPY_STATES] = {
         [COPY_UNKNOWN] = "has not reported the state of its data yet",
         [COPY_NONE] = "has no data",
-        [COPY_FOUND] = "has existing data that has not been chosen as the group's data yet",
+        [COPY_FOUND] = "has pre-existing data, which has not been chosen as the group's initial data yet",
         [COPY_MARKED] = "has a copy of the data",
         [COPY_STALE] = "has data that was restored or replaced",
 };

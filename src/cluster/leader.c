@@ -220,8 +220,7 @@ void leader_heard(struct cluster *c, uint8_t from, const struct message *m)
                 /* both led a part of a split, in one term: the newer document's holder must lead, for ours
                  * cannot be given to it */
                 note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, node_name(c, from),
-                     "a network partition has ended, and that node has a newer cluster state than "
-                     "the leader");
+                     "a network partition has ended, and that node has a newer cluster state than the leader, so the leader steps down");
                 step_down(c, "another node has a newer cluster state");
                 return;
         }

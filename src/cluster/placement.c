@@ -31,7 +31,8 @@ static const char *const reason_texts[] = {
         [PLACEMENT_FAILBACK] = "failback to the preferred node",
         [PLACEMENT_STAYS] = "the group is already assigned to that node, and the node is eligible",
         [PLACEMENT_PREFERRED] = "the first eligible node in order of preference",
-        [PLACEMENT_DISPLACES] = "the first eligible node, where the group displaces groups of lower priority",
+        [PLACEMENT_DISPLACES] =
+                "the first eligible node; groups of lower priority must leave that node to make room",
         [PLACEMENT_LEAST_BAD] = "no node is fully eligible, so a degraded node that is online was chosen",
         [PLACEMENT_WAITS] = "no node is ready yet; the group starts on the first node that becomes ready",
         [PLACEMENT_NO_ROOM] = "no eligible node has capacity for it",

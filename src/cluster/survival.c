@@ -113,7 +113,7 @@ static size_t tolerance_text(const struct survival *s, char *text, size_t size)
         case CODE_QUORUM_READ_ONLY:
                 return text_format(
                         text, size,
-                        "no failover or switchover is possible, because too few voting members can save their state");
+                        "no failover or switchover is possible, because too few voting members can save their state to disk");
         case CODE_NO_QUORUM:
                 return text_format(text, size, "no quorum: %u vote%s available, %u required%s%s%s", s->votes,
                                    s->votes == 1 ? "" : "s", s->needed,

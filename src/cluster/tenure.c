@@ -361,7 +361,7 @@ static void settle_group(struct cluster *c, uint8_t g)
                 else if (owes_itself(c, a))
                         tenure_stop(
                                 c, g,
-                                "this node must first confirm that it has stopped an earlier run of the group");
+                                "the group ran on this node earlier, and the cluster has not yet recorded that it stopped here");
                 else if (t->unable && t->files) /* rule 16: the old owner can keep the group */
                         tenure_stop(c, g, "the files on this node are not up to date");
                 else if (t->warm_ready)

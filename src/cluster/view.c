@@ -20,13 +20,14 @@ static const char *const order_errors[] = {
                 "the group or node is not in the cluster leader's configuration; check in 'haven status' that all nodes use the same configuration",
         [ORDER_NOT_POSSIBLE] = "the node cannot run the group now; see 'haven explain GROUP'",
         [ORDER_BUSY] = "too many commands are in progress; try again",
-        [ORDER_ALIVE] = "the node is still sending heartbeats, so it is not off",
+        [ORDER_ALIVE] =
+                "the node is still sending heartbeats, so it is not off; power it off first, then run 'haven confirm-off' again",
         [ORDER_NO_DEVICE] =
                 "no fence device is configured for that node; add the node to a 'fence' section of haven.conf",
         [ORDER_SELF] =
                 "the node is the cluster leader and cannot fence itself; run the command on another node",
         [ORDER_SERVED] =
-                "no data loss is necessary, because the group runs on an up-to-date copy; move the group without --accept-loss",
+                "--accept-loss is not needed, because the group runs on an up-to-date copy of its data; move the group without --accept-loss",
         [ORDER_EARLIER] = "a node runs an older release that does not support replicated data; upgrade "
                           "all nodes",
         [ORDER_NO_DATA] = "the node has no data for the group, or has not examined its data yet; see "

@@ -38,9 +38,10 @@ static void on_reply(void *user, const struct ping_answer *a)
                 readiness_failed(&t->check, instant_now(), &ping_target_unreachable,
                                  "%s does not answer ICMP echo requests", ip);
         else if (a->rtt.us > t->limit.us)
-                readiness_failed(&t->check, instant_now(), &ping_target_unreachable,
-                                 "%s answers in %s, but an arbitration waits only %s", ip,
-                                 duration_readable(a->rtt, rtt), duration_readable(t->limit, limit));
+                readiness_failed(
+                        &t->check, instant_now(), &ping_target_unreachable,
+                        "%s answers in %s, but when the ping arbiter must break a tie, it waits only %s for a reply",
+                        ip, duration_readable(a->rtt, rtt), duration_readable(t->limit, limit));
         else
                 readiness_passed(&t->check, instant_now());
 }

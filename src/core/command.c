@@ -143,8 +143,9 @@ void core_command(void *user, const struct request *c, struct api_reply *reply)
         case REQUEST_FENCE:
         case REQUEST_CONFIRM_OFF:
                 tell_who(core, c,
-                         c->kind == REQUEST_FENCE ? "requested that the node be fenced"
-                                                  : "requested that the node be considered off");
+                         c->kind == REQUEST_FENCE
+                                 ? "requested that the node be fenced"
+                                 : "ran 'haven confirm-off' to declare that the node is powered off");
                 if (c->kind == REQUEST_CONFIRM_OFF && config_find_node(core->config, c->node) >= 0)
                         core_arbiter_confirmed(core, config_find_node(core->config, c->node));
                 give_order(core, c, reply);

@@ -94,7 +94,7 @@ void core_copies_recall(struct core *core)
                 if (!name[0])
                         continue;
                 log_warning(
-                        "group %s: %s %s was renamed to %s in %s, but its existing data is registered under the old name; haven keeps using the old name %s; restore that name in the file",
+                        "group %s: %s %s was renamed to %s in %s, but haven identifies its existing data by the old name; haven keeps using the old name %s; restore that name in the file",
                         g->name, resource_kind_name(r->kind), name, r->name, core->options.config, name);
                 text_copy(r->name, sizeof(r->name), name);
         }
@@ -137,8 +137,7 @@ bool core_copies_keep_names(const char *names, const struct config *fresh, FILE 
                     strcmp(r->data, data) != 0 || strcmp(r->name, name) == 0)
                         continue;
                 fprintf(to,
-                        "group %s: %s %s cannot be renamed to %s, because its existing data is "
-                        "registered under the old name; keep the old name\n",
+                        "group %s: %s %s cannot be renamed to %s, because haven identifies its existing data by the old name; keep the old name\n",
                         group, kind, name, r->name);
                 keep = false;
         }

@@ -164,11 +164,12 @@ void core_health_turn(struct core *core)
                 if (is_in(&marks->disqualified, id) == (p != NULL))
                         continue;
                 put(&marks->disqualified, id, p != NULL);
-                text_copy(text, sizeof(text),
-                          p ? p->cause
-                          : holds_unit(core, g)
-                                  ? "the group was placed on this node despite a readiness problem"
-                                  : "the readiness problem has ended");
+                text_copy(
+                        text, sizeof(text),
+                        p ? p->cause
+                        : holds_unit(core, g)
+                                ? "the group was placed on this node although 'haven health' reports a problem that makes the node less suitable"
+                                : "the problem that made this node unsuitable for the group has been resolved");
                 core_health_tell(core, g, text);
         }
 }

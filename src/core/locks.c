@@ -332,7 +332,8 @@ static void take_request(struct client *c, const char *line, size_t n)
                 refuse(c, API_ERROR_INVALID_REQUEST,
                        "a lock name must consist of 1 to 30 letters, digits, '.', '_' and '-'");
         else if (grace < 0 || grace > span_to_ms(GRACE_MOST))
-                refuse(c, API_ERROR_INVALID_REQUEST, "the grace period must be between 0 and 1 hour");
+                refuse(c, API_ERROR_INVALID_REQUEST,
+                       "the lock's grace period (JSON member 'grace', in milliseconds) must be between 0 and 1 hour");
         else {
                 snprintf(c->name, sizeof(c->name), "%c%s", LOCK_MARK, name);
                 name_program(c);

@@ -48,7 +48,8 @@ static const struct problem_type gateway_unreachable = {
 static const struct problem_type neighbor_unreachable = {
         .code = "neighbor-unreachable",
         .severity = SEVERITY_WARNING,
-        .remedy = "start that host, or remove it from the 'verify' setting of the address",
+        .remedy =
+                "start the host that does not reply, or remove that host from the 'verify' setting of the virtual IP",
 };
 
 static bool has_node(const struct config_group *g, int node)

@@ -25,7 +25,7 @@ static const struct problem_type arbiter_state_invalid = {
         .code = "arbiter-state-invalid",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .delay_s = 10,
-        .remedy = "find out what else writes to the arbiter, and stop it",
+        .remedy = "find the other program or cluster that writes to the arbiter's storage, and stop it",
 };
 
 static const struct problem_type arbiter_unwritable = {

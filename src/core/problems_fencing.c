@@ -71,10 +71,10 @@ static void check_watchdog(const struct core *core, struct problem_sink to)
                         l->watchdog_identity);
                 return;
         }
-        struct problem *p =
-                problem_raise(&to, &watchdog_not_armed, "cannot arm the watchdog: %s",
-                              state < 0 ? strerror(-state)
-                                        : "resources from before the start of havend have not stopped yet");
+        struct problem *p = problem_raise(
+                &to, &watchdog_not_armed, "cannot arm the watchdog: %s",
+                state < 0 ? strerror(-state)
+                          : "resources that were already running when havend started have not stopped yet");
         if (state == -EBUSY)
                 problem_set_remedy(
                         p,

@@ -247,10 +247,10 @@ static void examine_resources(const struct core *core, int group, const struct p
                 if (!stray && !(expected && strcmp(r.state, "failed") == 0))
                         continue;
                 text_format(object, sizeof(object), "%s %s", r.kind, r.name);
-                struct problem *p = problem_raise(&about, stray ? &resource_outside_haven : &resource_failed,
-                                                  "%s %s %s%s%s", object,
-                                                  stray ? "runs without its group on" : "has failed on",
-                                                  to->node, text[0] ? ": " : "", text);
+                struct problem *p = problem_raise(
+                        &about, stray ? &resource_outside_haven : &resource_failed, "%s %s %s%s%s", object,
+                        stray ? "is running although its group is not active on" : "has failed on", to->node,
+                        text[0] ? ": " : "", text);
                 if (stray ? g->exclusive == EXCLUSIVE_DATA : !here)
                         p->severity = SEVERITY_REDUNDANCY_LOST;
         }

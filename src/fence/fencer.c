@@ -253,7 +253,7 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
         if (fence_agent_is_fabric(d->agent.needs.program) || d->result == AGENT_NOT_POWER) {
                 text_copy(
                         text, size,
-                        "the agent does not cycle power, so the device stays off and the node might still be running; reboot the node before you switch the device on");
+                        "the agent does not cycle power (it cuts the node's access to storage or the network), so the device stays off and the node might still be running; reboot the node before you switch the device on");
                 return "device left off; the node might still be running";
         }
         if (d->agent.on_again)
@@ -270,13 +270,15 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
 static void describe_leftover(const struct device *d, char *text, size_t size)
 {
         if (d->power && d->result == AGENT_DONE)
-                text_format(text, size, "level %d failed, and the device was switched on again",
+                text_format(text, size, "fencing level %d failed, and the device was switched on again",
                             d->agent.level);
         else if (d->power)
-                text_format(text, size, "level %d failed, and switching the device on again failed too: %s",
+                text_format(text, size,
+                            "fencing level %d failed, and switching the device on again failed too: %s",
                             d->agent.level, d->text);
         else
-                text_format(text, size, "level %d failed, and the device stays off; switch it on manually",
+                text_format(text, size,
+                            "fencing level %d failed, and the device stays off; switch it on manually",
                             d->agent.level);
 }
 

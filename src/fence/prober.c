@@ -61,21 +61,21 @@ static const struct problem_type agent_unusable = {
         .code = "fence-agent-unusable",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .remedy =
-                "install the fence agent, or correct its password file or user, on the node that the cause names",
+                "on the node that cannot run the fence agent, install the agent, or correct the agent's password file or user account",
 };
 
 static const struct problem_type outlet_off = {
         .code = "fence-outlet-off",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .remedy =
-                "correct the plug or address in the fence section if it belongs to another machine; otherwise switch the outlet on",
+                "check that the plug and address in the fence section identify this node's power outlet and not another machine's; if they are correct, switch the outlet on",
 };
 
 static const struct problem_type pill_failed = {
         .code = "fence-pill-failed",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .remedy =
-                "make sure that both nodes can read and write the disk and have an armed watchdog; see 'haven disk show' and the log of havend",
+                "make sure that both nodes can read and write the shared disk used for fencing and have an armed watchdog; see 'haven disk show' and the log of havend",
 };
 
 static const struct problem_type config_unsafe = {

@@ -26,7 +26,7 @@ struct problem_table {
 static const struct problem_type problems_omitted = {
         .code = "problems-omitted",
         .severity = SEVERITY_WARNING,
-        .remedy = "fix the listed problems; the others then appear",
+        .remedy = "fix the listed problems to make room in the list for the omitted ones",
 };
 
 struct problem_table *problem_table_new(void)

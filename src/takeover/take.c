@@ -173,6 +173,8 @@ void address_adopt(struct address *a, instant lease_end)
         address_set_state(a, ADDRESS_HELD, "assigned to %s, adopted after a restart, not yet verified",
                           a->device);
         announce_begin(a, now, true);
-        address_emit(a, ADDRESS_EV_TAKEN, "%s was already on %s and has been adopted", ip_format(&a->ip, ip),
-                     a->device);
+        address_emit(
+                a, ADDRESS_EV_TAKEN,
+                "%s was already on %s and has been adopted: haven keeps the address and manages it from now on",
+                ip_format(&a->ip, ip), a->device);
 }

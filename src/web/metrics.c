@@ -119,7 +119,7 @@ static void print_health(const json_t *view, FILE *to)
         for (const char *const *s = severities; *s; s++)
                 line(to, "problems", "severity", *s, NULL, NULL, count_problems(problems, *s));
         begin(to, "problem", "gauge",
-              "A confirmed problem; the series is absent when the problem has cleared.");
+              "One series for each confirmed problem that 'haven health' lists; the series disappears when the problem is resolved.");
         for (size_t i = 0; i < json_array_size(problems); i++)
                 print_problem(json_array_get(problems, i), to);
 }
