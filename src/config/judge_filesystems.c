@@ -95,11 +95,11 @@ static void judge_words(struct tree *t, const struct config_resource *r)
                              "filesystem /: cannot mount over the root file system; use a directory such as "
                              "/srv/data");
         if (r->guard == DISK_GUARD_LEASE && !r->lease[0])
-                tree_mistake(
-                        t, r->place,
-                        "filesystem %s: guard = lease requires a small shared partition for the disk heartbeat; "
-                        "add lease = /dev/disk/by-id/...",
-                        r->name);
+                tree_mistake(t, r->place,
+                             "filesystem %s: guard = lease requires a small shared partition for the disk "
+                             "heartbeat (periodic writes that show which node has the file system mounted); "
+                             "add lease = /dev/disk/by-id/...",
+                             r->name);
         else if (r->guard != DISK_GUARD_LEASE && r->lease[0])
                 tree_mistake(
                         t, r->place,

@@ -61,7 +61,8 @@ static int preferences_set(const struct word *w, const struct target *to, const 
                 return -EINVAL;
         }
         if (*count == NODES_MAX) {
-                snprintf(why, size, "is one value too many; specify one value for each entry in 'nodes'");
+                snprintf(why, size,
+                         "is one value too many; specify one preference score for each entry in 'nodes'");
                 return -EINVAL;
         }
         FIELD(uint16_t, w, to)[(*count)++] = (uint16_t)n;

@@ -244,18 +244,20 @@ static const struct reason reasons[] = {
         {"vrrp_garp_interval", NULL},
         {"vrrp_gna_interval", NULL},
         {"vrrp_garp_master_refresh",
-         "haven has no such setting; to confirm after a failover that other hosts have learned the new "
-         "location of the virtual IP, list those hosts in the 'verify' setting of the address section"},
+         "haven has no setting for periodic gratuitous ARP; to confirm after a failover "
+         "that other hosts have learned the new location of the virtual IP, list those "
+         "hosts in the 'verify' setting of the address section"},
         {"garp_master_refresh",
-         "haven has no such setting; to confirm after a failover that other hosts have learned the new "
-         "location of the virtual IP, list those hosts in the 'verify' setting of the address section"},
+         "haven has no setting for periodic gratuitous ARP; to confirm after a failover "
+         "that other hosts have learned the new location of the virtual IP, list those "
+         "hosts in the 'verify' setting of the address section"},
         {"garp_master_delay", NULL},
         {"garp_master_repeat", NULL},
         {"garp_lower_prio_repeat", NULL},
         {"vrrp_garp_master_delay", NULL},
         {"vrrp_garp_master_repeat", NULL},
-        {"vrrp_iptables", "this option has an effect only together with no_accept, which haven does not "
-                          "support"},
+        {"vrrp_iptables", "this option is not needed: it affects only the firewall rules for "
+                          "keepalived's no_accept mode, and haven does not support that mode"},
         {"vrrp_mcast_group4",
          "haven sends heartbeats by unicast; to use a multicast group, set 'multicast' in each node section"},
         {"vrrp_version", NULL},
@@ -279,9 +281,8 @@ static const struct reason reasons[] = {
         {"garp_master_refresh_repeat", NULL},
         {"alpha", "haven assumes at startup that a real server is up, and sends it connections until a "
                   "health check fails"},
-        {"omega",
-         "haven does not clear the IPVS table of a node when the load balancer fails over to another node, "
-         "so that established connections continue"},
+        {"omega", "haven keeps the IPVS table on the old node after a failover of the load "
+                  "balancer, so that established connections are not interrupted"},
         {"quorum_up", "to run a program on failure and on recovery, add an 'alert exec' section instead"},
         {"quorum_down", "to run a program on failure and on recovery, add an 'alert exec' section instead"},
         {"notify_up", "to run a program on failure and on recovery, add an 'alert exec' section instead"},

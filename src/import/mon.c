@@ -45,8 +45,8 @@ static const char *draft_hosts(struct mon *m, struct item *watch, const struct d
         group->used = true;
         if (mon_is_local(d)) {
                 remark(m->im, REMARK_OTHER, d->at, watch,
-                       "watch %.100s: none of its monitors is passed the hosts of the hostgroup as "
-                       "arguments, so the imported watch lists only localhost",
+                       "watch %.100s: mon passes no host names to any monitor of this watch, so the "
+                       "imported watch lists only localhost",
                        directive_word(d, 1));
                 item_add(m->im, watch, "hosts", "localhost");
                 return NULL;
@@ -137,12 +137,13 @@ static const struct reason reasons[] = {
         {"comp_alerts", NULL},
         {"trapport", "set 'port' in each 'check trap' section instead"},
         {"hostgroup", "no watch uses this hostgroup, or a later hostgroup has the same name"},
-        {"numalerts", "haven does not limit the number of alerts; if the alert section sets 'every', haven "
-                      "repeats the alert until the failure is acknowledged with 'haven ack'"},
+        {"numalerts", "haven does not limit how many times an alert is sent; if the alert section "
+                      "sets a repeat interval ('every'), haven repeats the alert until the failure "
+                      "is acknowledged with 'haven ack'"},
         {"startupalert", "haven sends no alert at startup; 'haven events' shows when a node has started"},
         {"disablealert", "haven sends no alert when you disable a check with 'haven disable'"},
-        {"exclude_hosts", "haven checks every host of a watch; put the excluded hosts into a separate watch "
-                          "section that lacks this service"},
+        {"exclude_hosts", "haven cannot exclude hosts from one service of a watch; move the excluded "
+                          "hosts to a separate watch section that does not define this service"},
         {"exclude_period", "haven does not pause checks; set 'period' in an alert section to choose the "
                            "times at which alerts are sent"},
         {"failure_interval",
@@ -155,7 +156,8 @@ static const struct reason reasons[] = {
         {"dep_behavior",
          "haven's behavior is fixed: while a dependency is down, haven continues to check the dependent "
          "service but sends no alert for that service"},
-        {"view", "haven has no views; 'haven checks' always lists all services"},
+        {"view", "haven has no equivalent of mon's views (named subsets of the status display); "
+                 "'haven checks' always lists all services"},
         {"alias", NULL},
         {NULL, NULL},
 };

@@ -127,9 +127,10 @@ static void add_member(struct pcm *p, struct pcm_unit *u, struct directive *e,
                 else
                         remark(p->im, REMARK_UNSAFE, c->at, NULL,
                                "member %.100s of %.100s is not imported: %s", id, element_get(e, "id"),
-                               !member               ? "no resource has that name"
-                               : depth < NESTING_MAX ? "the resource is listed more than once"
-                                                     : "the resource is nested too deeply");
+                               !member ? "no resource has that name"
+                               : depth < NESTING_MAX
+                                       ? "the resource is listed more than once"
+                                       : "the resource is inside too many levels of groups and clones");
         }
 }
 

@@ -144,8 +144,8 @@ static void audit_parameters(const struct audit *a, struct directive *e, const s
                 }
                 if (conditional)
                         remark(a->im, parameters ? REMARK_UNSAFE : REMARK_LEFT, set->at, NULL,
-                               "rules and references in the %s of resource %.200s are not evaluated by the "
-                               "importer; check that the imported values are the ones that you need",
+                               "rules and id-ref references in the %s of resource %.200s are not evaluated by "
+                               "the importer; check that the imported values are the ones that you need",
                                parameters ? "parameters" : "meta attributes", id);
         }
 }

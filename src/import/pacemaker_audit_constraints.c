@@ -198,8 +198,8 @@ static enum loss audit_pair(struct audit *a, const struct directive *e, const st
         if (!x->place->group || !y->place->group) {
                 *ret_why = arena_format(
                         &a->im->arena,
-                        "%.200s is a fence device or a ping resource, which haven does not run as a resource "
-                        "on a particular node",
+                        "%.200s is a fence device or a ping resource; haven does not assign those to a "
+                        "node, so constraints cannot refer to them",
                         (x->place->group ? y : x)->id);
                 return LOSS_HARMLESS;
         }
@@ -219,7 +219,8 @@ static void audit_relation(struct audit *a, const struct directive *e)
         size_t count = collect_terms(a, e, term);
         bool readable = count > 0 && count <= TERMS_MAX;
         enum loss worst = readable ? LOSS_NONE : LOSS_UNSAFE;
-        const char *why = "the constraint names no resources, or more resources than the importer can verify";
+        const char *why = "the importer cannot verify this constraint, because it names no resources or "
+                          "too many; compare it with the new configuration by hand";
 
         for (size_t i = 0; readable && i < count; i++)
                 for (size_t k = i + 1; k < count && worst != LOSS_UNSAFE; k++) {

@@ -201,7 +201,8 @@ void audit_fencing(struct audit *a)
         }
         if (enabled)
                 remark(a->im, REMARK_OTHER, p->at, NULL,
-                       "the file has no fence device and does not disable fencing, so Pacemaker would start "
-                       "no resources; haven will run the resources without fencing");
+                       "the Pacemaker configuration has no fence device and does not disable fencing, "
+                       "so Pacemaker would start no resources; haven will run the resources without "
+                       "fencing");
         audit_quorum(a);
 }

@@ -99,9 +99,10 @@ static const char *colocation_obstacle(const struct directive *e, double score, 
                 return "haven cannot place a group relative to an unpromoted instance (a replica) of a "
                        "promotable resource";
         if (a.unit->everywhere || (score < 0 && b.unit->everywhere))
-                return "a group that runs on every node cannot be placed relative to another group";
+                return "the constraint involves a clone, which became a group that runs on every "
+                       "node; haven cannot keep such a group with or apart from another group";
         if (score < 0 && *element_get(e, "node-attribute"))
-                return "haven has no node attributes";
+                return "the constraint compares a node attribute, and haven has no node attributes";
         return NULL;
 }
 
@@ -165,9 +166,9 @@ static void take_order(struct pcm *p, const struct directive *e, const struct di
                        element_get(e, "id"), then->title, first->title);
         else
                 remark(p->im, REMARK_OTHER, e->at, NULL,
-                       "mandatory order constraints became 'after' settings, which control only the order in "
-                       "which groups start and stop; unlike Pacemaker, haven does not restart a group when "
-                       "the group that it starts after is restarted");
+                       "mandatory order constraints became 'after' settings, which control only the "
+                       "order in which groups start and stop; unlike Pacemaker, haven does not "
+                       "restart the second group of such a pair when the first group is restarted");
 }
 
 static void take_colocation(struct pcm *p, const struct directive *e, const struct directive *scored,

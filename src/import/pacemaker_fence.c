@@ -275,8 +275,8 @@ static void draft_parameter(struct pcm *p, struct item *f, const struct device *
                                ? "haven automatically delays fencing so that two nodes do not fence each "
                                  "other at once; to change the delay, set 'delay' in the 'fence' section"
                        : action || ends_with(name, "_action")
-                               ? "the actions cannot be changed; haven always calls the agent with the "
-                                 "actions 'off' and 'status', followed by 'on' for a reboot"
+                               ? "the fencing action cannot be overridden; haven always calls the agent with "
+                                 "the actions 'off' and 'status', followed by 'on' for a reboot"
                                : "haven has no equivalent");
         else if (d->plugin)
                 draft_plugin_option(p, f, d, pair->at, name, value);

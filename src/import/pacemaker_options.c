@@ -132,8 +132,9 @@ static const char *property_advice(const struct pcm *p, const char *name, const 
         if (strcmp(name, "default-action-timeout") == 0)
                 return "set 'start-timeout' and 'stop-timeout' in each resource instead";
         if (is_listed(name, "migration-threshold failure-timeout"))
-                return "this is not a cluster property; in each group, set 'restart' (local restarts before "
-                       "a failover) and 'forgive' (time until a failure is cleared) instead";
+                return "haven has no cluster-wide setting for this; in each group, set 'restart' "
+                       "(local restarts before a failover) and 'forgive' (time until a failure is "
+                       "cleared) instead";
         return "haven has no equivalent";
 }
 
@@ -202,9 +203,10 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
                                : NULL;
         if (strcmp(name, "requires") == 0)
                 return strcmp(value, "unfencing") == 0
-                               ? "haven does not unfence nodes"
-                               : "use the 'exclusive' setting of a group to choose whether its failover "
-                                 "waits for fencing";
+                               ? "haven does not unfence nodes (restore a fenced node's access to storage or "
+                                 "the network); restore the access by hand"
+                               : "in haven, the failover of a group waits for fencing only if the group has "
+                                 "'exclusive = data'";
         return "haven has no equivalent";
 }
 
@@ -228,7 +230,8 @@ static void report_pair(struct pcm *p, const struct directive *pair)
                 of = arena_format(&p->im->arena, " of node %.100s", element_get(owner, "uname"));
                 if (element_is(set, "instance_attributes"))
                         advice =
-                                strcmp(name, "standby") != 0 ? "haven has no node attributes"
+                                strcmp(name, "standby") != 0
+                                        ? "haven has no equivalent of Pacemaker's node attributes"
                                 : pcm_is_false(value)
                                         ? NULL
                                         : "standby is not a setting in haven; run 'haven standby NODE' instead";
