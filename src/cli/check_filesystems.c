@@ -19,7 +19,7 @@ static const char *guard_text(const struct config_resource *r)
         case DISK_GUARD_LEASE:
                 return "protected by the cluster and by a disk heartbeat, which shows whether another node is using the disk";
         default:
-                return "protected only by the cluster's choice of a single node that mounts it; the disk "
+                return "haven mounts it on only one node at a time, but the disk "
                        "itself does not block other nodes";
         }
 }

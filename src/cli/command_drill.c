@@ -56,11 +56,13 @@ static enum cli_status open_client(struct drill *d, const char *target)
         int port = 0;
 
         if (sscanf(target, "%63s %d", address, &port) != 2 || strcmp(address, "none") == 0)
-                return cli_fail("group %s has no virtual IP that the drill could test", d->group);
+                return cli_fail("group %s has no virtual IP, which 'haven drill' needs to measure the outage",
+                                d->group);
         if (!client_is_own(address))
-                return cli_fail("%s is not an address of this machine; run the drill on %s, in the network "
-                                "namespace of havend",
-                                address, d->from);
+                return cli_fail(
+                        "%s is not an address of this machine; run 'haven drill' on %s, in the network "
+                        "namespace of havend",
+                        address, d->from);
         if (wanted)
                 port = atoi(wanted);
         d->client = client_new(address, port);
@@ -69,7 +71,7 @@ static enum cli_status open_client(struct drill *d, const char *target)
         if (d->client && client_answered(d->client))
                 return CLI_DONE;
         return cli_fail(
-                "no response from %s port %d, so the drill was not started; check that the service is "
+                "no response from %s port %d, so the failover test was not started; check that the service is "
                 "running, or specify its port with --port",
                 address, port);
 }
@@ -135,11 +137,12 @@ static enum cli_status recover(struct drill *d)
                 return status;
         json_decref(answer);
         if (wait_served(d, NULL, MOVES_WITHIN) != CLI_DONE)
-                return cli_fail("drill failed: %s could not take over %s, and the group is not running; see "
-                                "'haven explain %s'",
-                                d->to, d->group, d->group);
+                return cli_fail(
+                        "failover test failed: %s could not take over %s, and the group is not running; see "
+                        "'haven explain %s'",
+                        d->to, d->group, d->group);
         return cli_fail(
-                "drill failed: %s could not take over %s (see 'haven events' on that node); the group "
+                "failover test failed: %s could not take over %s (see 'haven events' on that node); the group "
                 "is running again after an outage of %s",
                 d->to, d->group, duration_readable(client_longest(d->client), outage));
 }

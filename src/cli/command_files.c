@@ -85,7 +85,7 @@ static enum cli_status show(const struct config_resource *r, json_t *all)
                        "that you do not need.\n",
                        found.files, found.bytes, r->name);
         else
-                puts("  no quarantined files on this node");
+                puts("  no quarantined files (files with changes that never reached the active node) on this node");
         return CLI_DONE;
 }
 
@@ -122,7 +122,7 @@ enum cli_status command_files(const struct command *command, const struct argume
         if (orders && a->count == 0)
                 return command_usage_error(
                         command,
-                        "this option requires a DIRECTORY: specify the path of the mirrored directory");
+                        "--force and --accept-loss require a DIRECTORY: specify the path of the mirrored directory");
         struct config *c = offline_config_at(NULL);
         if (c && a->given[OPTION_RECEIVER]) {
                 status = files_print_receiver(c, a->value[OPTION_RECEIVER]);

@@ -54,7 +54,7 @@ enum cli_status command_lvs(const struct command *command, const struct argument
         } else {
                 lvs_print(lvs, stdout);
                 if (!lvs_has_directors(lvs))
-                        puts("the configuration has no director");
+                        puts("the configuration has no director (IPVS load balancer) section");
         }
         json_decref(answer);
         return CLI_DONE;

@@ -157,7 +157,7 @@ static enum cli_status measure(const struct arguments *a, const struct config *c
                        : " through the page cache, which is safe only if all nodes share this kernel (for "
                          "example, as containers on one host)");
         print_line("write", s.wrote, s.count);
-        print_line("write and read all records", s.took, s.count);
+        print_line("write, then read the data of all nodes", s.took, s.count);
         return judge(c, s.took[s.count - 1]);
 }
 

@@ -131,11 +131,14 @@ static enum cli_status wait_for_guest(const struct invitation *v, int fd)
         for (bool over = false; !over; free(m.bytes)) {
                 fflush(stdout);
                 if (join_talk_hear(fd, &m) != 0)
-                        return cli_fail("haven-join exited unexpectedly; the invitation is canceled");
+                        return cli_fail(
+                                "haven-join exited unexpectedly; the invitation is canceled; run 'haven invite' again");
                 char *text = text_clean((char *)m.bytes);
                 over = m.kind != JOIN_TRIED && m.kind != JOIN_ASKS;
                 if (m.kind == JOIN_TRIED)
-                        fprintf(stderr, "haven: rejected a wrong token from %s\n", text);
+                        fprintf(stderr,
+                                "haven: rejected a wrong token from %s; the new server must use the token in the 'haven join' command shown above\n",
+                                text);
                 else if (m.kind == JOIN_ASKS)
                         node = answer(v, fd, text);
                 else if (m.kind == JOIN_OUTCOME && node >= 0 && !text[0])
@@ -151,7 +154,8 @@ static enum cli_status wait_for_guest(const struct invitation *v, int fd)
                         cli_fail("the invitation has expired: no server joined within %s",
                                  duration_readable(v->lasts, lasts));
                 else
-                        cli_fail("too many attempts with a wrong token; the invitation is canceled");
+                        cli_fail(
+                                "too many attempts to join with a wrong token; the invitation is canceled; run 'haven invite' again for a new token");
         }
         return status;
 }

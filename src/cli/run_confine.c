@@ -134,7 +134,7 @@ enum run_confined run_confine_self(const struct run_child *c, const char *direct
                 why, size,
                 error && json_object_get(answer, "confine")
                         ? error
-                        : "the running havend is too old to provide a cgroup; run 'haven restart' to switch to "
+                        : "the running havend is too old to track the command in a cgroup; run 'haven restart' to switch to "
                           "the installed version");
         json_decref(answer);
         return confined ? RUN_CONFINED : RUN_UNCONFINED;

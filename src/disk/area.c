@@ -259,7 +259,8 @@ static int judge_header(const struct area *a, const struct disk_header *h, const
                          "run 'haven disk init'",
                          h->node_count, node_count);
         else if (a->bytes < DISK_BYTES(h->node_count))
-                snprintf(why, AREA_TEXT, "is smaller than when it was initialized");
+                snprintf(why, AREA_TEXT,
+                         "is smaller than when 'haven disk init' initialized it; restore its size");
         else
                 return 0;
         return -EINVAL;

@@ -160,7 +160,8 @@ static bool observe_own(struct disk_voter *v, const struct voter_result *result)
                 return false;
         }
         if (own->there && (!there || r->seq < own->seq)) {
-                say(v, "this node's record has disappeared from the disk");
+                say(v,
+                    "this node's last write is missing; check whether the disk was overwritten or restored");
                 return false;
         }
         return true;
@@ -190,7 +191,7 @@ static bool observe_all(struct disk_voter *v, const struct voter_result *result)
 {
         for (uint8_t i = 0; i < v->node_count; i++)
                 if (result->found[i].is != DISK_OK && result->found[i].is != DISK_BLANK) {
-                        say(v, "the record of node %u is invalid: %s", i,
+                        say(v, "the arbiter disk slot of node %u is invalid: %s", i,
                             disk_refusal_text(result->found[i].is));
                         return false;
                 }
@@ -209,7 +210,7 @@ static bool observe_all(struct disk_voter *v, const struct voter_result *result)
 static const char *obstacle(const struct disk_voter *v, const struct arbiter_question *q)
 {
         if (others_term(v) >= q->term || v->of[v->self].term > q->term)
-                return "the disk has a record of the same or a higher election term";
+                return "the arbiter disk shows a competing or later leader election";
         if (q->ask != ARBITER_RENEW && version_compare(v->newest, q->newest) > 0)
                 return "the disk has a newer cluster state";
         return NULL;
@@ -304,15 +305,14 @@ static bool judge(struct disk_voter *v, const struct voter_result *result, struc
         case ARBITER_VOTE:
                 if (!in_the_way && !(q->ask == ARBITER_VOTE && stands(v, q->term)) &&
                     leader_is_near(v, q, result->read_began))
-                        in_the_way = "a leader has just renewed its lease on the disk";
+                        in_the_way = "the arbiter disk shows that a cluster leader is still active";
                 answer->age = span_max(SPAN_ZERO, span_between(last_change(v), result->read_began));
                 answer->left = promised(v, result->read_began);
                 break;
         case ARBITER_RENEW: answer->defeated = others_term(v) >= q->term; break;
         }
         say(v, "%s",
-            in_the_way ? in_the_way
-                       : "no other node has written this election term or a higher term to the disk");
+            in_the_way ? in_the_way : "the arbiter disk shows no competing node in this leader election");
         return !in_the_way && (q->ask == ARBITER_PREVOTE || stands(v, q->term));
 }
 

@@ -246,7 +246,7 @@ static int give(const struct giver *g, struct disk_life *life)
         if (sign == SIGN_ANOTHER)
                 return say(
                         1,
-                        "the node's boot ID differs from the boot ID recorded on the disk; the poison pill was withdrawn");
+                        "the node's boot ID differs from the one in the poison pill, so its reset cannot be confirmed; the pill was withdrawn");
         return say(1, "the node did not accept the poison pill (it is down or cannot reach the disk); the "
                       "pill was withdrawn");
 }
@@ -257,8 +257,10 @@ static int off(const struct giver *g)
         enum disk_refusal is = life_read(g, &life);
 
         if (is != DISK_OK)
-                return say(1, "the node has not registered for poison pills on the disk: %s",
-                           disk_refusal_text(is));
+                return say(
+                        1,
+                        "the disk does not show that the node checks it for poison pills (reset requests); the node's slot: %s",
+                        disk_refusal_text(is));
         return watchdog_suffices(g, &life) ? give(g, &life) : 1;
 }
 
@@ -272,14 +274,17 @@ static int status(const struct giver *g)
                 return say(1, "cannot write to %s: %s", g->told->device, strerror(-error));
         enum disk_refusal is = life_read(g, &first);
         if (is != DISK_OK)
-                return say(1, "the node has not registered for poison pills on the disk: %s",
-                           disk_refusal_text(is));
+                return say(
+                        1,
+                        "the disk does not show that the node checks it for poison pills (reset requests); the node's slot: %s",
+                        disk_refusal_text(is));
         instant until = instant_add(instant_now(), ALIVE_FOR);
         while (instant_before(instant_now(), until)) {
                 pause_ms(LOOK_MS);
                 if (life_read(g, &now) == DISK_OK && now.count != first.count)
                         return watchdog_suffices(g, &now)
-                                       ? say(0, "the node is checking the disk for poison pills")
+                                       ? say(0,
+                                             "the node can be fenced: it is checking the disk for poison pills (reset requests)")
                                        : 1;
         }
         return say(

@@ -109,7 +109,7 @@ static void turn(struct pill *p)
                           "machine with a poison pill",
                           strerror(-error));
         else if (!error && p->told)
-                log_info("pill: the disk is accessible again");
+                log_info("pill: the disk used for poison pill fencing is accessible again");
         p->told = error;
 }
 

@@ -63,7 +63,8 @@ void daemon_ready(struct supervisor *s)
                 log_open("havend", false, LOG_LEVEL_INFO);
                 stdio_detach();
                 if (write(s->parent, "", 1) != 1)
-                        log_warning("cannot report readiness: the process that started havend has exited");
+                        log_warning(
+                                "cannot notify the process that started havend that startup is complete, because that process has exited");
                 close(s->parent);
                 s->parent = -1;
         }

@@ -150,7 +150,7 @@ void release_watch(struct supervisor *s, instant now)
                 return;
         }
         if (held || release_abandoned(s, now)) {
-                snprintf(why, sizeof(why), "the lease expired %s ago and haven-core %s",
+                snprintf(why, sizeof(why), "the lease to run groups expired %s ago and haven-core %s",
                          duration_readable(span_ms(span_to_ms(span_between(lease_end, now))), late),
                          held      ? "had not released its resources"
                          : s->core ? "hung while releasing its resources"
@@ -160,7 +160,7 @@ void release_watch(struct supervisor *s, instant now)
                 addresses_remove(l, false, &removed);
                 if (removed)
                         log_warning(
-                                "address: removed %u virtual IPs that haven-core had not finished releasing",
+                                "address: removed %u virtual IPs from this node, because haven-core had not removed them in time",
                                 removed);
         }
         if (addresses_left(l) > 0 || release_unfinished(s))
@@ -175,8 +175,9 @@ void release_gate(struct supervisor *s)
                 return;
         int error = gate_sweep(text_id(s->options.run_dir));
         if (error)
-                log_warning("gate: cannot detach the eBPF lease filter from all interfaces: %s",
-                            strerror(-error));
+                log_warning(
+                        "gate: cannot detach the eBPF lease filter (which blocks virtual IP traffic if this node hangs) from all interfaces: %s",
+                        strerror(-error));
 }
 
 static bool is_core_or_guard(int pid)

@@ -217,7 +217,7 @@ static void hunger(struct supervisor *s, instant now)
                         "watchdog: keepalives stopped because %s; unless the keepalives resume, the machine is reset in %s",
                         atomic_load(&s->ledger->reset_wanted)
                                 ? "a reset was requested"
-                                : "the lease expired before all resources were released",
+                                : "this node's permission to run groups (lease) expired before all resources were stopped",
                         duration_readable(span_ms(span_to_ms(span_between(now, bites))), left));
         s->watchdog_hungry = true;
         s->watchdog_due = instant_add(now, span_ms(100)); /* to feed it again when all is let go */

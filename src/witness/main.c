@@ -168,8 +168,10 @@ static void begin_serving(struct witness_process *p)
                 while (life == 0);
                 witness_init(&s->witness, &kept, life, instant_now());
                 s->refilled = instant_now();
-                log_info("%s: %s, term %u", s->name,
-                         kept.voter ? "serving" : "waiting to be accepted as a voter", kept.term);
+                log_info("%s: %s, election term %u", s->name,
+                         kept.voter ? "serving"
+                                    : "waiting for the cluster leader to accept this witness as a voter",
+                         kept.term);
         }
 }
 
