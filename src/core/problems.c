@@ -167,13 +167,24 @@ void core_problems_turn(struct core *core)
                 return;
         if (instant_reached(instant_now(), core->problems->due))
                 collect(core);
-        if (core->problems->due.us != INSTANT_NEVER.us) /* not during a collection */
+        if (core->problems->due.us != INSTANT_NEVER.us) /* not during a collection or a reload */
                 core_health_turn(core);
 }
 
 struct health_marks *core_health_marks(const struct core *core)
 {
         return core->problems ? &core->problems->marks : NULL;
+}
+
+void core_problems_suspend(struct core *core)
+{
+        core->problems->due = INSTANT_NEVER;
+}
+
+void core_problems_resume(struct core *core)
+{
+        core->problems->due = INSTANT_LONG_AGO;
+        core_problems_recheck(core);
 }
 
 void core_problems_recheck(struct core *core)

@@ -10,6 +10,9 @@ int core_problems_open(struct core *core);
 void core_problems_close(struct core *core);
 /* After each turn. Collects this node's problems if a second has passed. */
 void core_problems_turn(struct core *core);
+/* No problems are collected between these calls, while parts of the core still use the previous configuration. */
+void core_problems_suspend(struct core *core);
+void core_problems_resume(struct core *core);
 /* Makes all readiness checks of this node run again at once. */
 void core_problems_recheck(struct core *core);
 /* The cluster's list as of the last collection, in the order of problem_list_rank(). Valid until the next collection. */

@@ -133,6 +133,7 @@ struct config *core_put_in_place(struct core *core, struct config *fresh, const 
                               to);
         free(core->settings);
         core->settings = settings;
+        core_problems_suspend(core);
         core->config = fresh;
         if (confirm)
                 core_confirm_note(core, old, *confirm);
@@ -152,9 +153,9 @@ struct config *core_put_in_place(struct core *core, struct config *fresh, const 
         core_door_reload(core);
         core_checks_reload(core, old);
         core_health_open(core, old);
-        core_problems_recheck(core);
         if (core_watch_reload(core) < 0)
                 abort(); /* out of memory: the next core reads the new file from the start */
+        core_problems_resume(core);
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_TIME});
         core_before_keep(core);
         return old;
