@@ -171,9 +171,9 @@ the problem without waiting for a second failure.
 
 *Action*
 	The query is the action *status*, with the same options, password, user and timeout as real fencing. The agent can recognize the query
-	by the environment variable *HAVEN_READINESS_CHECK=1*. For a device with *confirm* = no, which has no status query, haven uses the
-	action *monitor* instead, and only if the agent's path matches /usr/sbin/fence\_\*. haven does not call any other agent of such a
-	device, because a custom script might ignore the action and switch the power off. haven then checks only that the agent's program, user
+	by the environment variable *HAVEN_READINESS_CHECK=1*. haven never calls the agent of a device with *confirm* = no, which has no
+	status query, because a custom script might ignore the action and switch the power off. A failure of such a device is therefore not
+	detected before it is needed. haven checks only that the agent's program, user
 	account and password file are usable.
 
 *Rate*

@@ -31,7 +31,7 @@ struct agent_call {
         void *user;
 };
 
-static const char *const action_names[] = {"off", "on", "status", "metadata", "monitor"};
+static const char *const action_names[] = {"off", "on", "status", "metadata"};
 
 const char *agent_action_name(enum agent_action action)
 {

@@ -9,7 +9,7 @@
 
 #include <uv.h>
 
-enum agent_action { AGENT_OFF, AGENT_ON, AGENT_STATUS, AGENT_METADATA, AGENT_MONITOR };
+enum agent_action { AGENT_OFF, AGENT_ON, AGENT_STATUS, AGENT_METADATA };
 const char *agent_action_name(enum agent_action action);
 
 /* AGENT_METADATA is DONE if the agent switches power, and NOT_POWER if its metadata says that it does not. */

@@ -19,7 +19,6 @@
 #define REFUSALS_AT_ONCE 3          /* logins that may be refused before the retries become rare */
 #define REFUSED_RETRY    span_s(900)
 #define FAILOVER_PAUSE   span_s(30) /* after a node has gone offline, because it may be fenced next */
-#define PACKAGED_AGENTS  "/usr/sbin/fence_"
 
 /* One device, checked for one node. */
 struct probe {
@@ -162,21 +161,13 @@ static void on_answer(void *user, enum agent_result result, const char *text)
         release_agent(q);
 }
 
-/* With confirm = no, the device has no status query. A local script may then ignore the action and always switch the power
- * off, so only packaged agents are called. */
-static bool choose_action(const struct agent *a, enum agent_action *ret_action)
-{
-        *ret_action = a->confirm || a->proves ? AGENT_STATUS : AGENT_MONITOR;
-        return *ret_action == AGENT_STATUS ||
-               strncmp(a->needs.program, PACKAGED_AGENTS, strlen(PACKAGED_AGENTS)) == 0;
-}
-
+/* With confirm = no, the device has no status query. Its agent is never called, because it may be a local script that
+ * ignores the action and always switches the power off. */
 static void start_query(struct probe *q, const struct agent *a, instant now)
 {
-        enum agent_action action;
         int error = -ENOMEM;
 
-        if (!choose_action(a, &action)) {
+        if (!a->confirm && !a->proves) {
                 readiness_passed(&q->check, now);
                 return;
         }
@@ -184,7 +175,7 @@ static void start_query(struct probe *q, const struct agent *a, instant now)
         if (q->agent) {
                 *q->agent = *a;
                 q->agent->readiness_check = true;
-                error = agent_start(q->prober->loop, q->agent, action, on_answer, q, &q->call);
+                error = agent_start(q->prober->loop, q->agent, AGENT_STATUS, on_answer, q, &q->call);
         }
         if (error) {
                 release_agent(q);

@@ -156,17 +156,15 @@ def test_a_file_with_one_outlet_for_two_nodes_is_refused_but_still_starts(lab, c
     wait_healthy(c)
 
 
-def test_a_packaged_agent_without_a_status_query_is_monitored(lab, cluster):
+def test_an_agent_without_a_status_query_is_never_called(lab, cluster):
+    """Custom scripts are installed in /usr/sbin too, and might switch the power off whatever the action is."""
     device = Device(lab, "fence_lab", "alpha", "confirm = no")
     c = cluster(timing=NO_DEATH, extra=device.text.replace(device.agent, "fence_lab"))
     sbin = os.path.join(lab.directory, "sbin")
     os.mkdir(sbin)
     write(os.path.join(sbin, "fence_lab"), "#!/bin/sh\nexec %s\n" % device.agent, 0o755)
     c.machine("beta").run("mount", "-t", "overlay", "overlay", "-o", "lowerdir=%s:/usr/sbin" % sbin, "/usr/sbin")
-    write(device.agent + ".unreachable")
+    write(device.agent + ".calls")
     c.start()
-    wait_problem(c, "fence-device-failed", node="alpha")
-    os.unlink(device.agent + ".unreachable")
-    c["beta"].haven("reload")
     wait_healthy(c)
-    assert set(device.calls()) == {"monitor"}
+    assert set(device.calls()) <= {"metadata"}
