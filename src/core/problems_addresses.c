@@ -251,6 +251,19 @@ static bool link_is_down(const struct core *core, int node, int link, instant no
         return state != LINK_UP && state != LINK_LATE;
 }
 
+/* Serial and disk links carry no problem reports, so the last report of a node that is heard only there may be outdated. */
+static bool receives_reports(const struct core *core, int node, instant now)
+{
+        for (int link = 0; link < (int)core->config->link_count; link++) {
+                enum link_kind kind = core->config->link[link].kind;
+                if (kind != LINK_SERIAL && kind != LINK_DISK &&
+                    config_link_shared(core->config, link, core->self, node) &&
+                    !link_is_down(core, node, link, now))
+                        return true;
+        }
+        return false;
+}
+
 static void compare_with_peers(struct core *core, struct neighbor *n, const char *object, instant now)
 {
         bool fails = n->misses > 0 && n->is_essential && !n->error && !is_cluster_node(core, &n->ip);
@@ -266,7 +279,8 @@ static void compare_with_peers(struct core *core, struct neighbor *n, const char
                      silent = is_peer && reports(core, i, object);
 
                 n->urgent |= down || silent;
-                if (!fails || !is_peer || silent || cannot_tell(core, i, n->groups))
+                if (!fails || !is_peer || silent || cannot_tell(core, i, n->groups) ||
+                    !receives_reports(core, i, now))
                         n->evidence[i] = 0;
                 else if (n->missed && !n->cut_off)
                         n->evidence[i] += is_new ? EVIDENCE_NEW

@@ -215,7 +215,8 @@ void survey_ask(struct takeover *t, instant now)
         for (struct segment *s = survey->segments; s; s = s->next)
                 s->count = 0;
         for (struct neighbor *n = survey->neighbors; n; n = n->next)
-                n->asked = is_due(n, now) && segment_add(n->segment, &n->ip, true);
+                /* A solicitation without a source would fail the duplicate address detection of a booting router. */
+                n->asked = is_due(n, now) && segment_add(n->segment, &n->ip, n->ip.family == AF_INET);
         for (struct address *a = t->first; a; a = a->next) {
                 if (a->cut_off != (lost_neighbor(a) != NULL))
                         address_due(a, DUE_CUT_OFF, now);
