@@ -221,6 +221,13 @@ void action_end(struct action *a)
         go_on_ending(a);
 }
 
+void action_kill(struct action *a)
+{
+        action_end(a);
+        if (a->ending == TERMINATED)
+                go_on_ending(a);
+}
+
 void action_free(struct action *a)
 {
         if (!a)

@@ -38,6 +38,8 @@ int action_run(uv_loop_t *loop, const struct action_want *want, action_done_fn *
                struct action **ret_action);
 /* TERM now, KILL after ACTION_GRACE; `on_done` is called when it has ended. */
 void action_end(struct action *a);
+/* KILL now; `on_done` is called when it has ended. */
+void action_kill(struct action *a);
 /* Forgets it: it goes on by itself, and `on_done` is not called. */
 void action_free(struct action *a);
 

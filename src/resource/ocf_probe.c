@@ -121,7 +121,7 @@ void ocf_probe_cancel(struct ocf_probe *probe)
 {
         if (!probe->action)
                 return;
-        action_end(probe->action);
+        action_kill(probe->action);
         readiness_reset(&probe->readiness);
 }
 

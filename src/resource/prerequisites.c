@@ -187,7 +187,6 @@ static struct job *job_new(const struct resource *r, const struct prerequisite *
                 return NULL;
         struct prerequisites_probe *probe = &job->probe;
         job->loop = r->world->setup.loop;
-        probe->is_active = r->state != RESOURCE_STOPPED;
         probe->list = calloc(count + 1, sizeof(*list));
         probe->mount_points = strings_copy(NULL);
         probe->environment = resource_environment(r, false);

@@ -315,8 +315,7 @@ static void check_standby(struct storage *s, const struct problem_sink *to)
         const struct config *config = r->world->setup.config;
         int g = config_find_group(config, r->group);
 
-        if (g < 0 ||
-            (r->state != RESOURCE_STOPPED && r->state != RESOURCE_UNKNOWN && r->state != RESOURCE_FAILED)) {
+        if (g < 0 || (r->state != RESOURCE_STOPPED && r->state != RESOURCE_UNKNOWN)) {
                 readiness_reset(&s->standby);
                 return;
         }
