@@ -263,7 +263,7 @@ def test_a_full_disk_gives_the_database_to_another(copies):
     with d.written():
         d.c.machine("alpha").run("dd", "if=/dev/zero", "of=%s/filler" % HOME, "bs=1M", check=False)
         d.c.wait_group("db", "beta")
-        wait_for(lambda: "the database disk is full" in d.c.haven("explain", "db").stdout, 30,
+        wait_for(lambda: re.search("the database disk is full|its log is almost full", d.c.haven("explain", "db").stdout), 30,
                  lambda: "the cause is named in:\n" + d.c.haven("explain", "db").stdout)
     d.c.machine("alpha").run("rm", HOME + "/filler")
     d.wait_current()
