@@ -56,4 +56,6 @@ bool group_run_is_outdated(const struct group_run *g);
 bool group_run_is_stray(const struct group_run *g, const struct resource *r);
 size_t group_run_count(const struct group_run *g);
 const struct resource *group_run_resource(const struct group_run *g, size_t i);
+/* Whether no resource of the named group is running, starting or stopping on this node. */
+bool group_is_idle(const struct resource_world *world, const char *name);
 void group_run_problems(struct group_run *g, const struct problem_sink *to);

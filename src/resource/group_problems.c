@@ -3,7 +3,17 @@
 
 #include "base/text.h"
 #include "problem/problem.h"
+
 #include "resource/prerequisites.h"
+#include <string.h>
+
+bool group_is_idle(const struct resource_world *world, const char *name)
+{
+        for (const struct group_run *g = world->groups; g; g = g->next)
+                if (strcmp(g->name, name) == 0)
+                        return g->state == GROUP_IDLE;
+        return true;
+}
 
 static void resource_problems(struct resource *r, const struct problem_sink *to)
 {

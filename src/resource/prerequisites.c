@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "child/beside.h"
 #include "problem/readiness.h"
+#include "resource/group.h"
 #include "resource/prerequisites_probe.h"
 
 #include <limits.h>
@@ -151,6 +152,9 @@ static bool find_providers(struct prerequisites_probe *probe, const struct resou
         size_t count = 0;
 
         mark_earlier_groups(config, own, earlier);
+        for (int g = 0; g < (int)config->group_count; g++)
+                probe->is_active |=
+                        (g == own || earlier[g]) && !group_is_idle(r->world, config->group[g].name);
         for (int g = 0; g < (int)config->group_count; g++)
                 for (size_t i = 0; i < config->group[g].resource_count; i++) {
                         const struct config_resource *c = &config->group[g].resource[i];

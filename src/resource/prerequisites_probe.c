@@ -255,7 +255,7 @@ static bool check_program(struct prerequisites_probe *p, const struct account *a
                 return fail(p, "cannot run %s%s%s: %s", path, a->name ? " as user " : "",
                             a->name ? a->name : "", strerror(l.error));
         /* A script that unmounts a file system may kill every process that has a file open on it. */
-        if (l.skipped || (p->has_unknown_provider && !is_system_path(l.path)))
+        if (l.skipped || (p->has_unknown_provider && p->is_active && !is_system_path(l.path)))
                 return true;
         int fd = open(l.path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
         if (fd == -1) /* a binary can be executable without being readable */

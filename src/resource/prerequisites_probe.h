@@ -11,6 +11,7 @@ struct prerequisites_probe {
         char **environment;  /* of the resource, for its PATH; NULL-terminated */
         /* A script, agent, unit or process starts first, and may mount or create something that haven does not know. */
         bool has_unknown_provider;
+        bool is_active; /* the resource's group, or one that starts before it, is not idle on this node */
 
         const struct prerequisite *unmet; /* the result; NULL if all are met */
         char cause[PROBLEM_TEXT_SIZE];
