@@ -107,7 +107,8 @@ def test_faults_of_a_standby_node_are_listed_on_every_node(cluster):
     c.echoes["beta"].stop()
     wait_problem(c, "node-check-down", node="beta")
     status = wait_survives(c, False, "check tcp of beta is down")
-    assert status["quorum"]["survives"].startswith("cannot tolerate") and status["quorum"]["stops"] == "if alpha fails, web stops"
+    assert status["quorum"]["survives"].startswith("failover is not assured")
+    assert status["quorum"]["stops"] == "if alpha fails, web stops"
     c.start_service("beta")
     wait_cleared(c, "node-check-down")
 
@@ -204,7 +205,7 @@ def test_the_forecast_includes_the_arbiter_and_the_fence_device(lab, cluster):
     switch.touch("broken")
     c["beta"].haven("clear", "web")  # repeats the readiness checks
     status = wait_survives(c, False, "beta cannot fence alpha")
-    assert status["quorum"]["survives"].startswith("cannot tolerate")
+    assert status["quorum"]["survives"].startswith("failover is not assured")
     switch.end()
 
 
