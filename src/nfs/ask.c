@@ -20,7 +20,10 @@ enum { OP_GETFH = 10, OP_LOOKUP = 15, OP_PUTROOTFH = 24 };
 
 const char *probe_address(const struct server *s)
 {
-        return s->address[0] ? s->address : "127.0.0.1";
+        /* A wildcard is no source address, and in a list of clients it would admit every host. */
+        if (strcmp(s->address, "::") == 0)
+                return "::1";
+        return s->address[0] && strcmp(s->address, "0.0.0.0") != 0 ? s->address : "127.0.0.1";
 }
 
 /* The connection comes from probe_address() as well, because the exports admit that address. */

@@ -34,7 +34,7 @@ static bool moves_with_group(const struct server *s, const char *real)
         for (const char *at = s->filesystems; next_line(&at, point);)
                 if (realpath(point, real_point) && mount_path_is_in(real, real_point))
                         return true;
-        return !s->filesystems[0];
+        return false;
 }
 
 const char *export_directory(const struct server *s, const char *path, char real[static PATH_MAX])
@@ -56,7 +56,7 @@ static bool is_exported(const struct server *s, const char *path, char *why, siz
         if (status == NFS4_OK || status == NFS4ERR_ACCESS || status == NFS4ERR_DELAY ||
             status == NFS4ERR_GRACE)
                 return true;
-        if (realpath(path, real) && !moves_with_group(s, real))
+        if (realpath(path, real) && strcmp(path, real) != 0 && !moves_with_group(s, real))
                 text_format(
                         why, size,
                         "%s is not exported, because the path resolves to %s, outside the group's file systems",

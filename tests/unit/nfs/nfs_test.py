@@ -100,6 +100,15 @@ def test_a_server_without_any_export_does_not_start(call, disk, tmp_path):
     assert done.returncode == 1 and "outside the group's file systems" in done.stderr, done.stderr
 
 
+def test_a_group_without_file_systems_follows_no_link(call, disk, tmp_path):
+    (disk / "plain").mkdir()
+    assert call("start", exports=str(disk / "plain"), filesystems="").returncode == 0
+    assert call("stop").returncode == 0
+    (disk / "link").symlink_to("plain")
+    done = call("start", exports=str(disk / "link"))
+    assert done.returncode == 1 and "outside the group's file systems" in done.stderr, done.stderr
+
+
 def test_the_health_check_reports_a_missing_export_and_a_full_disk(call, disk, tmp_path):
     (tmp_path / "local").mkdir()
     (disk / "link").symlink_to(tmp_path / "local")
