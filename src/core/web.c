@@ -32,6 +32,8 @@ static const struct problem_type web_server_failed = {
 struct web_way {
         struct child *child; /* NULL: none runs */
         int life;            /* carries the reports of haven-web (web/lifecycle.h); -1: none */
+        pid_t predecessor;   /* a replaced haven-web, which serves until its successor listens */
+        instant predecessor_until;
         instant started;
         instant due;                 /* when it is started again */
         const struct config *config; /* in force when it was last looked at */
@@ -198,6 +200,10 @@ static void stop(struct web_way *w, bool replaced)
 {
         if (w->child && !replaced)
                 (void)send(w->life, "q", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+        if (w->child && replaced) {
+                w->predecessor = child_pid(w->child);
+                w->predecessor_until = instant_add(instant_now(), span_ms(HANDOVER_MS));
+        }
         if (w->child)
                 child_forget(w->child, replaced ? HANDOVER_MS : 1000);
         forget(w);
@@ -276,7 +282,10 @@ void core_web_problems(struct core *core, const struct problem_sink *to)
 
 bool core_web_is(const struct core *core, pid_t pid)
 {
-        return core->web && core->web->child && child_pid(core->web->child) == pid;
+        const struct web_way *w = core->web;
+
+        return w && ((w->child && child_pid(w->child) == pid) ||
+                     (w->predecessor == pid && instant_before(instant_now(), w->predecessor_until)));
 }
 
 void core_web_close(struct core *core)

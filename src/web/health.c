@@ -125,6 +125,8 @@ struct health_answer health_of_replica(const json_t *view, const char *group, co
                 return unavailable("this node has no quorum");
         if (!has_text(copy, "role", "follows") || !json_is_true(json_object_get(copy, "counts")))
                 return unavailable("not a synchronous replica");
+        if (!lag && !json_object_get(view, "health")) /* havend is still of a release that reports no lag */
+                return (struct health_answer){MHD_HTTP_OK, "synchronous replica"};
         return compare_lag(copy, &limit);
 }
 
