@@ -113,8 +113,11 @@ static bool read_message(struct message *m)
                 return false;
         }
         m->probe = json_is_object(json_object_get(m->json, "probe"));
-        if (m->probe)
-                m->json = json_object_get(m->json, "probe");
+        if (m->probe) {
+                json_t *outer = m->json;
+                m->json = json_incref(json_object_get(outer, "probe"));
+                json_decref(outer);
+        }
         m->deadline = instant_add(instant_now(),
                                   span_ms(json_integer_value(json_object_get(m->json, "timeout_ms"))));
         return true;
