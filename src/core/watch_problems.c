@@ -135,7 +135,7 @@ static void announce_ends(struct watching *w, instant now, struct problem_list *
                 if (!read_record(r, &p) || may_persist(w->core, &p, now))
                         continue;
                 const struct problem *before = problem_list_find(&w->absent, &p);
-                instant since = before ? (instant){before->since_us} : now;
+                instant since = {before ? before->since_us : now.us};
                 span needed = p.severity == SEVERITY_WARNING ? WARNING_ABSENT_FOR : ABSENT_FOR;
                 if (instant_reached(now, instant_add(since, needed))) {
                         announce_end(w, &p);

@@ -60,9 +60,9 @@ struct problem_exchange *problem_exchange_new(uint32_t instance)
 
 void problem_exchange_forget(struct problem_exchange *x, int peer)
 {
+        assert(peer >= 0 && peer < PROBLEM_PEERS_MAX);
         struct peer *p = &x->peer[peer];
 
-        assert(peer >= 0 && peer < PROBLEM_PEERS_MAX);
         free(p->incoming);
         problem_list_free(&p->report);
         *p = (struct peer){0};
