@@ -91,6 +91,8 @@ class Writer:
 class Storm:
     """`faults` of them, chosen by `seed`. run() returns [Fault]; it raises when the service does not come back."""
 
+    survived = 0  # faults that followed a health of "ok" and lasted until the service had returned
+
     def __init__(self, lab, seed, bound=30, say=lambda text: None, **named):
         self.random = random.Random(seed)
         self.lab, self.bound, self.say = lab, bound, say
@@ -101,7 +103,6 @@ class Storm:
         for name in names:
             self.cluster.configure(name, self.cluster.text)
         self.address, self.faults, self.writer = address, [], None
-        self.survived = 0  # faults that followed a health of "ok" and lasted until the service had returned
 
     def make_cluster(self, names, address, **named):
         named.setdefault("groups", [group_text("register", names, address, first=register_text())])
