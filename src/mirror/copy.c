@@ -1,6 +1,7 @@
 #include "mirror/copy.h"
 
 #include "base/text.h"
+#include "mirror/copy_round.h"
 #include "mirror/foreign.h"
 
 #include <dirent.h>
@@ -11,9 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ROUND_BYTES  (64U << 20) /* that show at once, or COPY_ROUND files */
-#define WINDOW       128         /* questions that travel together, */
-#define WINDOW_BYTES 32768       /* or as much of them: who answers need not wait for the rest */
+#define ROUND_BYTES (64U << 20) /* that show at once, or COPY_ROUND files */
 
 bool copy_stopped(const struct copy *c)
 {
@@ -108,33 +107,6 @@ void copy_sight(struct copy *c, uint64_t version)
 
 /* --- a part of what is wanted, small enough for memory --- */
 
-enum made {
-        MADE_NOT, /* it cannot be had now */
-        MADE_ASKED,
-        MADE_NEW,   /* lies in the work area */
-        MADE_SMALL, /* is made meanwhile: copy_small.c */
-        MADE_ALIKE, /* as another of this round, which is the same file */
-        MADE_PLACED /* is in the tree */
-};
-
-struct piece {
-        struct wanted w;
-        uint64_t number;
-        enum made made;
-        size_t alike;
-        struct small_file *small;
-        struct placed placed;
-};
-
-struct round {
-        struct copy *copy;
-        size_t count;
-        uint64_t bytes;
-        struct piece *piece;    /* COPY_ROUND of them */
-        size_t asked, answered; /* pieces up to these were */
-        int error;
-};
-
 static bool collect(void *user, const struct wanted *w)
 {
         struct round *r = user;
@@ -161,7 +133,7 @@ static void empty(struct round *r)
         r->bytes = 0;
 }
 
-static void collect_part(struct round *r, enum wanted_part part)
+void round_collect(struct round *r, enum wanted_part part)
 {
         empty(r);
         wanted_each(r->copy->manifest, part, WANTED_WAITS, collect, r);
@@ -180,7 +152,7 @@ static void explain(struct copy *c, const struct wanted *w, int error)
                     n > most ? path + n - most : path, strerror(-error));
 }
 
-static void finish(struct copy *c, const struct wanted *w, int error)
+void round_finish(struct copy *c, const struct wanted *w, int error)
 {
         if (!error) {
                 wanted_drop(c->manifest, w->dir, w->name);
@@ -299,7 +271,7 @@ static bool is_own(struct copy *c, const struct wanted *w, const struct row *r)
 
 /* Whether nothing has to be done: what is at that name, or above it, is no copy and becomes none; or it is here already, as it is
  * told, and only the stamp is new. */
-static bool is_done(struct copy *c, const struct wanted *w)
+bool round_is_done(struct copy *c, const struct wanted *w)
 {
         char path[ITEM_PATH];
         struct row r;
@@ -326,11 +298,11 @@ static int do_directories(struct round *r, uint64_t told)
 {
         struct copy *c = r->copy;
 
-        for (collect_part(r, WANTED_DIRECTORIES); r->count > 0 && !r->error && !copy_stopped(c);
-             collect_part(r, WANTED_DIRECTORIES))
+        for (round_collect(r, WANTED_DIRECTORIES); r->count > 0 && !r->error && !copy_stopped(c);
+             round_collect(r, WANTED_DIRECTORIES))
                 for (size_t i = 0; i < r->count; i++) {
                         const struct wanted *w = &r->piece[i].w;
-                        finish(c, w, is_done(c, w) ? 0 : do_directory(c, w, told));
+                        round_finish(c, w, round_is_done(c, w) ? 0 : do_directory(c, w, told));
                 }
         return r->error;
 }
@@ -356,190 +328,17 @@ static void restore_times(struct copy *c)
         marks_clear(&c->touched);
 }
 
-/* --- files --- */
-
-static bool find_alike(struct round *r, size_t i)
-{
-        struct piece *p = &r->piece[i];
-
-        for (size_t j = 0; p->w.is.shared && j < i; j++)
-                if (r->piece[j].made != MADE_NOT && r->piece[j].made != MADE_ALIKE &&
-                    item_equal(&r->piece[j].w.is, &p->w.is)) {
-                        p->made = MADE_ALIKE;
-                        p->alike = j;
-                        return true;
-                }
-        return false;
-}
-
-static void take_answer(struct round *r)
-{
-        struct copy *c = r->copy;
-
-        while (r->answered < r->count && r->piece[r->answered].made != MADE_ASKED)
-                r->answered++;
-        if (r->answered == r->count)
-                return;
-        struct piece *p = &r->piece[r->answered++];
-        int error = copy_receive(c, &p->w, p->number);
-        p->made = error ? MADE_NOT : MADE_NEW;
-        if (error == -ENOTCONN)
-                r->error = error;
-        else if (error)
-                finish(c, &p->w, error);
-}
-
-/* What came with the news need not be looked for; but names of one file are to be so here, too. */
-static int make(struct copy *c, const struct wanted *w, uint64_t number)
-{
-        bool may_come = w->is.kind == ITEM_FILE;
-        int error = may_come && !w->is.shared ? copy_take(c, w, number) : -ENOENT;
-
-        if (error == -ENOENT)
-                error = copy_make(c, w, number);
-        return error == -ENOENT && may_come && w->is.shared ? copy_take(c, w, number) : error;
-}
-
-static void make_files(struct round *r)
-{
-        struct copy *c = r->copy;
-        size_t open = 0, bytes = 0;
-
-        for (size_t i = 0; i < r->count && !r->error && !copy_stopped(c); i++) {
-                struct piece *p = &r->piece[i];
-                p->number = c->number++;
-                if (is_done(c, &p->w)) {
-                        finish(c, &p->w, 0);
-                        continue;
-                }
-                if (find_alike(r, i))
-                        continue;
-                p->small = small_find(&c->small, &p->w);
-                if (p->small) {
-                        p->made = MADE_SMALL;
-                        continue;
-                }
-                int error = make(c, &p->w, p->number);
-                if (error == -ENOENT && p->w.is.kind == ITEM_FILE && p->w.is.size >= COPY_LARGE) {
-                        for (; open > 0 && !r->error; open--)
-                                take_answer(r);
-                        error = r->error ? r->error : copy_change(c, &p->w, p->number);
-                        if (error == -ENOTCONN)
-                                r->error = error;
-                }
-                if (r->error)
-                        break;
-                if (error == -ENOENT && p->w.is.kind == ITEM_FILE) {
-                        r->error = c->owner.ask(c->owner.user, &p->w);
-                        p->made = MADE_ASKED;
-                        bytes += strlen(p->w.dir) + strlen(p->w.name) + 32;
-                        if (++open == WINDOW || bytes > WINDOW_BYTES)
-                                for (bytes = 0; open > 0 && !r->error; open--)
-                                        take_answer(r);
-                } else if (error) {
-                        finish(c, &p->w, error);
-                } else {
-                        p->made = MADE_NEW;
-                }
-        }
-        while (open-- > 0 && !r->error)
-                take_answer(r);
-}
-
-/* Other names of a file that was made in this round. */
-static void make_alike(struct round *r)
-{
-        int at = r->copy->tree->part[TREE_NEW];
-        char from[COPY_FILE], to[COPY_FILE];
-
-        for (size_t i = 0; i < r->count; i++) {
-                struct piece *p = &r->piece[i];
-                if (p->made != MADE_ALIKE)
-                        continue;
-                bool made = r->piece[p->alike].made == MADE_NEW &&
-                            linkat(at, copy_file(r->piece[p->alike].number, from), at,
-                                   copy_file(p->number, to), 0) == 0;
-                p->made = made ? MADE_NEW : MADE_NOT;
-                if (!made)
-                        finish(r->copy, &p->w, -ESTALE);
-        }
-}
-
-/* M12: else a power cut leaves halves. And what is in the tree and could not be written down would pass for somebody's own. */
-static int prepare_made(struct round *r)
-{
-        uint64_t number[COPY_ROUND];
-        size_t count = 0, small = 0;
-
-        for (size_t i = 0; i < r->count; i++)
-                if (r->piece[i].made == MADE_NEW)
-                        number[count++] = r->piece[i].number;
-                else
-                        small += r->piece[i].made == MADE_SMALL;
-        if (count + small > 0 && !manifest_has_room(r->copy->manifest))
-                return -ENOSPC;
-        return copy_sync_new(r->copy, number, count);
-}
-
-static int place(struct round *r, struct piece *p, int not_ready, uint64_t told)
-{
-        int file = p->made == MADE_SMALL ? small_take(&r->copy->small, p->small) : -1;
-
-        if (p->made == MADE_SMALL && file < 0)
-                return file;
-        if (not_ready && file == -1)
-                copy_drop(r->copy, p->number);
-        int error = not_ready ? not_ready : copy_place(r->copy, &p->w, p->number, file, told, &p->placed);
-        if (file != -1)
-                close(file);
-        return error;
-}
-
-/* Nobody has to wait until it is written down where they are: that counts when all of it does. */
-static void place_made(struct round *r, int not_ready, uint64_t told)
-{
-        for (size_t i = 0; i < r->count; i++) {
-                struct piece *p = &r->piece[i];
-                if (p->made != MADE_NEW && p->made != MADE_SMALL)
-                        continue;
-                int error = place(r, p, not_ready, told);
-                p->made = error ? MADE_NOT : MADE_PLACED;
-                if (error)
-                        finish(r->copy, &p->w, error);
-        }
-        for (size_t i = 0; i < r->count; i++)
-                if (r->piece[i].made == MADE_PLACED) {
-                        copy_note(r->copy, &r->piece[i].w, &r->piece[i].placed);
-                        finish(r->copy, &r->piece[i].w, 0);
-                }
-}
-
-static int do_files(struct round *r, uint64_t told)
-{
-        struct copy *c = r->copy;
-
-        for (collect_part(r, WANTED_FILES); r->count > 0 && !r->error && !copy_stopped(c);
-             collect_part(r, WANTED_FILES)) {
-                make_files(r);
-                make_alike(r);
-                place_made(r, prepare_made(r), told);
-                int failed = manifest_commit(c->manifest);
-                manifest_begin(c->manifest);
-                c->ahead |= failed != 0;
-                r->error = r->error ? r->error : failed;
-        }
-        return r->error;
-}
+/* --- deletions --- */
 
 static int do_deletions(struct round *r, uint64_t told)
 {
         struct copy *c = r->copy;
 
-        for (collect_part(r, WANTED_GONE); r->count > 0 && !r->error && !copy_stopped(c);
-             collect_part(r, WANTED_GONE))
+        for (round_collect(r, WANTED_GONE); r->count > 0 && !r->error && !copy_stopped(c);
+             round_collect(r, WANTED_GONE))
                 for (size_t i = 0; i < r->count; i++) {
                         int error = copy_remove(c, &r->piece[i].w, told);
-                        finish(c, &r->piece[i].w, error == -EBUSY ? 0 : error);
+                        round_finish(c, &r->piece[i].w, error == -EBUSY ? 0 : error);
                 }
         return r->error;
 }
@@ -614,7 +413,7 @@ int copy_batch(struct copy *c, uint64_t told, uint64_t sight)
         manifest_begin(c->manifest);
         wanted_begin(c->manifest);
         error = error ? error : do_directories(&r, told);
-        error = error ? error : do_files(&r, told);
+        error = error ? error : round_files(&r, told);
         error = error ? error : do_deletions(&r, told);
         restore_times(c);
         if (!error && copy_stopped(c))

@@ -122,6 +122,7 @@ struct placed {
 
 /* --- between the files copy*.c ---
  * copy.c        batches: what comes first, how far it has come
+ * copy_files.c  the files of a batch, round by round
  * copy_make.c   new files
  * copy_place.c  in and out of the tree; what becomes of the old
  * copy_small.c  small new files, made while others are put into the tree
