@@ -55,7 +55,14 @@ static const struct {
         [OPTION_NO_WAIT] = {"no-wait", 0, NULL, "do not wait until the group has moved"},
         [OPTION_TIMEOUT] = {"timeout", 0, "DURATION",
                             "how long to wait for the first check results (default 8s)"},
+        [OPTION_REPAIR] = {"repair", 0, NULL, "repair the copies that differ"},
+        [OPTION_SINCE] = {"since", 0, "DURATION", "select only the files that were deleted within DURATION"},
 };
+
+const char *arguments_option_name(enum cli_option option)
+{
+        return options[option].name;
+}
 
 static bool allowed(const struct command *c, int option)
 {

@@ -54,6 +54,8 @@ enum cli_option {
         OPTION_WAIT_FOR,
         OPTION_RECEIVER,
         OPTION_TIMEOUT,
+        OPTION_REPAIR,
+        OPTION_SINCE,
         OPTIONS,
 };
 
@@ -96,6 +98,8 @@ enum cli_status cli_flush(void);
 /* Sorts options from words. CLI_DONE, or a usage error after saying why. `argv` starts behind the command's name;
  * its order changes. */
 enum cli_status arguments_parse(const struct command *command, int argc, char **argv, struct arguments *ret);
+/* Without the leading dashes. */
+const char *arguments_option_name(enum cli_option option);
 void usage_print(FILE *to);
 void usage_print_command(const struct command *command, FILE *to);
 /* The options of the command that begin like `start`, one a line. */
@@ -151,6 +155,7 @@ enum cli_status command_init(const struct command *command, const struct argumen
 enum cli_status command_invite(const struct command *command, const struct arguments *a);
 enum cli_status command_join_cluster(const struct command *command, const struct arguments *a);
 enum cli_status command_database(const struct command *command, const struct arguments *a);
+enum cli_status command_mirror(const struct command *command, const struct arguments *a);
 enum cli_status command_disk(const struct command *command, const struct arguments *a);
 enum cli_status command_files(const struct command *command, const struct arguments *a);
 enum cli_status command_firewall(const struct command *command, const struct arguments *a);

@@ -1,6 +1,7 @@
 #include "mirror/content.h"
 
 #include "base/text.h"
+#include "mirror/backlog.h"
 #include "mirror/foreign.h"
 #include "mirror/holes.h"
 
@@ -219,6 +220,7 @@ static enum content_read failed(struct look *l, const char *dir, const char *nam
 {
         text_format(l->why, sizeof(l->why), "%s%s%s cannot be read: %s", dir, dir[0] ? "/" : "", name,
                     strerror(errno));
+        backlog_set(BACKLOG_SCAN, dir, name, BACKLOG_FAILED, "cannot be read: %s", strerror(errno));
         return CONTENT_ERROR;
 }
 

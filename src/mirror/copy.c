@@ -1,6 +1,7 @@
 #include "mirror/copy.h"
 
 #include "base/text.h"
+#include "mirror/backlog.h"
 #include "mirror/copy_round.h"
 #include "mirror/foreign.h"
 
@@ -156,14 +157,20 @@ void round_finish(struct copy *c, const struct wanted *w, int error)
 {
         if (!error) {
                 wanted_drop(c->manifest, w->dir, w->name);
+                backlog_clear(BACKLOG_COPY, w->dir, w->name);
                 c->done++;
                 return;
         }
         wanted_set(c->manifest, w->dir, w->name, WANTED_TRIED);
         c->unfinished++;
         c->full |= error == -ENOSPC || error == -EDQUOT;
-        if (error != -ESTALE && error != -ENOENT)
-                explain(c, w, error);
+        if (error == -ESTALE || error == -ENOENT) {
+                backlog_set(BACKLOG_COPY, w->dir, w->name, BACKLOG_PENDING,
+                            "changed again on the primary before it was transferred");
+                return;
+        }
+        backlog_set(BACKLOG_COPY, w->dir, w->name, BACKLOG_FAILED, "cannot be updated: %s", strerror(-error));
+        explain(c, w, error);
 }
 
 /* Whether the directory is in something that is this machine's own: a mount, a database. */
@@ -412,14 +419,17 @@ int copy_batch(struct copy *c, uint64_t told, uint64_t sight)
         c->why[0] = '\0';
         manifest_begin(c->manifest);
         wanted_begin(c->manifest);
+        backlog_pass_begin(BACKLOG_COPY);
         error = error ? error : do_directories(&r, told);
         error = error ? error : round_files(&r, told);
         error = error ? error : do_deletions(&r, told);
         restore_times(c);
         if (!error && copy_stopped(c))
                 error = -ECANCELED;
-        if (!error)
+        if (!error) {
+                backlog_pass_end(BACKLOG_COPY);
                 weigh(c, told, sight);
+        }
         int failed = manifest_commit(c->manifest);
         c->ahead |= failed != 0;
         if (r.piece)

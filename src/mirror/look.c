@@ -1,6 +1,7 @@
 #include "mirror/look.h"
 
 #include "base/text.h"
+#include "mirror/backlog.h"
 #include "mirror/content.h"
 #include "mirror/foreign.h"
 #include "mirror/listing.h"
@@ -111,6 +112,7 @@ static void forget_left(struct look *l, const char *dir, const char *name)
 {
         char path[ITEM_PATH];
 
+        backlog_clear(BACKLOG_SCAN, dir, name);
         if (!l->left[0] || !item_path(dir, name, path))
                 return;
         size_t n = strlen(path);
@@ -280,6 +282,15 @@ static const char *left_alone(const struct look *l, int fd, const char *dir, con
 static void say_left(struct look *l, const char *dir, const char *name, const char *why)
 {
         text_format(l->left, sizeof(l->left), "%s%s%s %s", dir, dir[0] ? "/" : "", name, why);
+        backlog_set(BACKLOG_SCAN, dir, name, BACKLOG_SKIPPED, "%s", why);
+}
+
+static void say_unreadable(struct look *l, const char *dir, const char *name)
+{
+        const char *why = strerror(errno);
+
+        text_format(l->why, sizeof(l->why), "%s%s%s cannot be read: %s", dir, dir[0] ? "/" : "", name, why);
+        backlog_set(BACKLOG_SCAN, dir, name, BACKLOG_FAILED, "cannot be read: %s", why);
 }
 
 /* What is there now, with the time of it; 0: it may still change without showing it. */
@@ -313,8 +324,7 @@ static enum content_read see(struct look *l, int fd, const char *dir, const char
                 *ret_ctime = item_time(&st->st_ctim); /* M15 */
         }
         if (r == CONTENT_ERROR && !S_ISREG(st->st_mode))
-                text_format(l->why, sizeof(l->why), "%s%s%s cannot be read: %s", dir, dir[0] ? "/" : "", name,
-                            strerror(errno));
+                say_unreadable(l, dir, name);
         *ret_item = i;
         return r;
 }
@@ -347,8 +357,7 @@ static bool take_back(struct look *l, const char *dir, const char *name, const s
 
 static void cannot_stat(struct look *l, const char *dir, const char *name)
 {
-        text_format(l->why, sizeof(l->why), "%s%s%s cannot be read: %s", dir, dir[0] ? "/" : "", name,
-                    strerror(errno));
+        say_unreadable(l, dir, name);
         l->errors++;
 }
 
@@ -357,6 +366,9 @@ static void defer(struct look *l, const char *dir, const char *name, enum pendin
 {
         if (l->line && !pending_add(&l->pending, dir, name, kind, l->after_ms))
                 l->again.whole = true;
+        if (l->line)
+                backlog_set(BACKLOG_SCAN, dir, name, BACKLOG_PENDING,
+                            "is being written, and the primary has not read its latest changes yet");
 }
 
 /* A file that is open for writing has no recorded ctime, and may nevertheless be as it was published. */
@@ -379,6 +391,8 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
                         cannot_stat(l, dir, name);
                 else if (old)
                         vanish(l, dir, old);
+                else
+                        backlog_clear(BACKLOG_SCAN, dir, name);
                 return false;
         }
         if (old && old->is.kind == ITEM_LEFT && !l->line && old->stamp.line)
@@ -455,6 +469,7 @@ static void cannot_visit(struct look *l, const char *dir, int error)
         }
         text_format(l->why, sizeof(l->why), "%s cannot be read: %s", dir[0] ? dir : l->tree->path,
                     strerror(-error));
+        backlog_set(BACKLOG_SCAN, dir, "", BACKLOG_FAILED, "cannot be read: %s", strerror(-error));
         l->errors++;
 }
 
@@ -639,6 +654,7 @@ bool look_whole(struct look *l, bool (*between)(void *user), void *user)
                 return false;
         }
         l->left[0] = '\0';
+        backlog_pass_begin(BACKLOG_SCAN);
         bool first = manifest_is_empty(l->manifest);
         if (first)
                 manifest_fill(l->manifest, true);
@@ -656,6 +672,8 @@ bool look_whole(struct look *l, bool (*between)(void *user), void *user)
                         (!between || between(user));
         }
         marks_clear(&left);
+        if (whole)
+                backlog_pass_end(BACKLOG_SCAN);
         if (first)
                 manifest_fill(l->manifest, false);
         return whole;

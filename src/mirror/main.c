@@ -3,10 +3,13 @@
 #include "base/log.h"
 #include "base/privilege.h"
 #include "base/text.h"
+#include "mirror/backlog.h"
 #include "mirror/content.h"
 #include "mirror/door.h"
 #include "mirror/mirror.h"
+#include "mirror/problems.h"
 #include "mirror/receive.h"
+#include "mirror/request.h"
 #include "mirror/secret.h"
 #include "mirror/shield.h"
 #include "mirror/talk.h"
@@ -37,6 +40,7 @@ static struct {
         struct mirror_settings settings;
         struct mirror_want want;
         enum mirror_goal runs; /* the role that has a thread */
+        enum mirror_goal ran;  /* the last role that had one */
         pthread_t thread;
         atomic_bool ended; /* its thread has nothing left to do */
         enum mirror_mark mark;
@@ -231,7 +235,9 @@ static void begin(enum mirror_goal goal)
         atomic_store(&m->stop, false);
         atomic_store(&m->finish, false);
         atomic_store(&self.ended, false);
-        self.runs = goal;
+        if (goal != self.ran)
+                backlog_reset();
+        self.runs = self.ran = goal;
         if (pthread_create(&self.thread, NULL, run, NULL) != 0)
                 self.runs = MIRROR_REST;
 }
@@ -372,6 +378,7 @@ static void say(void)
         text_clean(s.lacks);
         if (self.runs == MIRROR_LEAD)
                 count_receivers(&s);
+        mirror_problems_report(&s);
         tell(&s, is.heard_ms, self.want.owner[0] || self.m.node_count > 0);
         size_t n = mirror_said_write(&s, text, sizeof(text));
         if (n > 0)
@@ -543,6 +550,7 @@ int main(int argc, char **argv)
         if (sodium_init() < 0)
                 give_up("cannot initialize libsodium");
         set_up();
+        request_listen(&self.m, &self.settings);
         for (;;) {
                 struct pollfd fds[] = {{.fd = MIRROR_FD, .events = POLLIN},
                                        {.fd = self.m.bell, .events = POLLIN}};
@@ -552,6 +560,8 @@ int main(int argc, char **argv)
                 bool news = read(self.m.bell, &rings, sizeof(rings)) > 0;
                 news |= take_orders();
                 step();
+                request_set_node(&(struct request_node){
+                        .role = self.runs, .tree_is_open = self.m.tree.root != -1, .want = self.want});
                 if (news || mirror_now_ms() - self.said_at >= SAY_EVERY)
                         say();
         }

@@ -154,6 +154,8 @@ static void describe(const struct mirror_said *s, char *text, size_t size)
 {
         if (s->text[0])
                 text_copy(text, size, s->text);
+        else if (s->problem_count > 0)
+                text_copy(text, size, s->problem[0].cause);
         else if (s->unfinished > 0)
                 text_format(text, size, "%llu file%s pending", (unsigned long long)s->unfinished,
                             s->unfinished > 1 ? "s" : "");

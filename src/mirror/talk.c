@@ -40,6 +40,15 @@ size_t mirror_want_write(const struct mirror_want *w, char *text, size_t size)
                          text, size);
 }
 
+static json_t *write_problems(const struct mirror_said *s)
+{
+        json_t *problems = json_object();
+
+        for (size_t i = 0; i < s->problem_count; i++)
+                json_object_set_new(problems, s->problem[i].code, json_string(s->problem[i].cause));
+        return problems;
+}
+
 size_t mirror_said_write(const struct mirror_said *s, char *text, size_t size)
 {
         json_t *list = json_array();
@@ -65,6 +74,8 @@ size_t mirror_said_write(const struct mirror_said *s, char *text, size_t size)
         json_object_set_new(json, "sent_ms", json_integer(s->sent_ms));
         json_object_set_new(json, "received_ms", json_integer(s->received_ms));
         json_object_set_new(json, "idle_ms", json_integer(s->idle_ms));
+        if (s->problem_count > 0)
+                json_object_set_new(json, "problems", write_problems(s));
         return write_out(json, text, size);
 }
 
@@ -150,6 +161,23 @@ static void read_receivers(const json_t *list, struct mirror_said *s)
         }
 }
 
+static void read_problems(json_t *problems, struct mirror_said *s)
+{
+        const char *code;
+        const json_t *cause;
+
+        s->problem_count = 0;
+        json_object_foreach(problems, code, cause)
+        {
+                if (s->problem_count == MIRROR_PROBLEMS || !json_is_string(cause))
+                        break;
+                struct mirror_problem *p = &s->problem[s->problem_count++];
+                text_copy(p->code, sizeof(p->code), code);
+                text_copy(p->cause, sizeof(p->cause), json_string_value(cause));
+                text_clean(p->cause);
+        }
+}
+
 bool mirror_said_read(const char *text, size_t n, struct mirror_said *ret)
 {
         json_t *json = json_loadb(text, n, 0, NULL);
@@ -182,6 +210,7 @@ bool mirror_said_read(const char *text, size_t n, struct mirror_said *ret)
                 if (take(json, "lacks", ret->lacks, sizeof(ret->lacks)))
                         text_clean(ret->lacks);
                 read_receivers(json_object_get(json, "receivers"), ret);
+                read_problems(json_object_get(json, "problems"), ret);
         }
         json_decref(json);
         return good;

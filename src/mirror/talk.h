@@ -20,6 +20,7 @@
 #define MIRROR_NAMES       ((MIRROR_OTHERS)*64)
 #define MIRROR_COPIES      ((MIRROR_NODES)*64)
 #define MIRROR_NAME        256
+#define MIRROR_PROBLEMS    12
 #define MIRROR_ANY_HEIR    "*"
 #define MIRROR_UNPUBLISHED INT64_MAX /* a version that no replica reaches */
 
@@ -82,6 +83,11 @@ struct mirror_reboot {
         bool unpublished; /* the disk has changes that no position counts */
 };
 
+/* A condition for `haven health` (problems.h). */
+struct mirror_problem {
+        char code[48], cause[256];
+};
+
 struct mirror_said {
         enum mirror_role role;
         uint64_t order; /* of the want that it obeys */
@@ -103,6 +109,8 @@ struct mirror_said {
         char lacks[512];     /* likewise: one of the files that this copy cannot have, and why; "": none */
         size_t count;
         struct mirror_receiver receiver[MIRROR_NODES + MIRROR_OTHERS];
+        size_t problem_count;
+        struct mirror_problem problem[MIRROR_PROBLEMS];
 };
 
 /* The same on all nodes, and no other mirror's. */

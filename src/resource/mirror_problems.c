@@ -4,6 +4,8 @@
 #include "base/text.h"
 #include "problem/problem.h"
 
+#include <string.h>
+
 #define STALE_AFTER   span_s(10) /* haven-mirror reports every second */
 #define STALLED_AFTER span_s(30)
 
@@ -42,6 +44,22 @@ static const struct problem_type receiver_disconnected = {
                   "configuration",
 };
 
+/* The problems that haven-mirror detects itself (mirror/problems.h). */
+static const struct problem_type reported[] = {
+        {.code = "mirror-mass-deletion",
+         .severity = SEVERITY_WARNING,
+         .remedy =
+                 "if the deletion was a mistake, run 'haven mirror restore'; otherwise the problem ends by itself"},
+};
+
+static void check_reported(const struct mirror_said *s, const struct problem_sink *to)
+{
+        for (size_t i = 0; i < s->problem_count; i++)
+                for (size_t k = 0; k < COUNT(reported); k++)
+                        if (strcmp(s->problem[i].code, reported[k].code) == 0)
+                                problem_raise(to, &reported[k], "%s", s->problem[i].cause);
+}
+
 static void check_receivers(const struct mirrored *m, const struct problem_sink *to)
 {
         char names[PROBLEM_TEXT_SIZE];
@@ -76,11 +94,11 @@ static void check_replica(const struct mirrored *m, const struct problem_sink *t
 void mirror_readiness(struct resource *r, const struct problem_sink *to)
 {
         const struct mirrored *m = (const struct mirrored *)r;
-        instant reported = {.us = m->said.sent_ms * 1000};
+        instant sent = {.us = m->said.sent_ms * 1000};
 
         if (!m->wanted)
                 return;
-        if (!m->heard || instant_reached(to->now, instant_add(reported, STALE_AFTER)))
+        if (!m->heard || instant_reached(to->now, instant_add(sent, STALE_AFTER)))
                 problem_raise(to, &state_unknown, "haven-mirror, which replicates the directory, %s",
                               !m->child  ? "is not running"
                               : m->heard ? "has stopped reporting"
@@ -90,4 +108,6 @@ void mirror_readiness(struct resource *r, const struct problem_sink *to)
                 check_receivers(m, to);
         else
                 check_replica(m, to);
+        if (m->heard)
+                check_reported(&m->said, to);
 }

@@ -1,11 +1,13 @@
 """A cluster whose group "site" mirrors /mnt/www, on disks that lose unsynced data in a power cut."""
 import contextlib
 import hashlib
+import json
 import os
 import re
 import time
 
 from lab import wait_for
+from lab.haven import haven_program
 
 PATIENCE = 180  # seconds, of a busy machine
 WWW = "/mnt/www"
@@ -40,6 +42,16 @@ class Site:
 
     def sh(self, node, script):
         return self.c.machine(node).run("sh", "-ec", "cd %s\n%s" % (WWW, script)).stdout
+
+    def mirror_command(self, node, *words):
+        return ["env", "HAVEN_CONFIG=" + self.c.config_path(node), haven_program(), "mirror", *words]
+
+    def mirror(self, node, *words, check=True):
+        """Runs `haven mirror` on that node."""
+        return self.c.machine(node).run(*self.mirror_command(node, *words), check=check)
+
+    def mirror_rows(self, node, *words, check=True):
+        return [json.loads(line) for line in self.mirror(node, *words, "--json", check=check).stdout.splitlines()]
 
     def files(self, node):
         return checksums(self.c.machine(node).path(WWW))

@@ -1,0 +1,43 @@
+/* mirror.h - what the operations of `haven mirror` share. */
+#pragma once
+
+#include "base/instant.h"
+#include "cli/cli.h"
+#include "config/config.h"
+#include "mirror/request_format.h"
+
+#include <limits.h>
+
+#define MIRROR_PRIMARY (-1) /* in place of the index of a node */
+#define MIRROR_LOCAL   (-2)
+
+/* One operation on one path. */
+struct mirror_run {
+        const struct arguments *arguments;
+        const struct config *config;
+        const struct config_group *group;
+        const struct config_resource *mirror;
+        char path[PATH_MAX]; /* relative to the mirrored directory; "" is all of it */
+        enum cli_status status;
+        char error[REQUEST_ERROR]; /* of the last request that has failed */
+};
+
+typedef void mirror_row_fn(struct mirror_run *run, const json_t *row, void *user);
+
+/* mirror_run.c */
+/* Sends a request through this node's haven-mirror to `node`, an index into config.node, and calls `on_row` for each row of the reply.
+ * Takes over the reference to `request`, and adds the path to it. `silence` limits the wait for each row; 0 means no limit. False:
+ * `run->error` has the reason, which has not been printed. */
+bool mirror_request(struct mirror_run *run, int node, json_t *request, span silence, mirror_row_fn *on_row,
+                    void *user);
+/* Prints `run->error` as the failure of `node`, and sets the exit status. */
+void mirror_report_error(struct mirror_run *run, int node);
+/* Asks every node of the group. Returns all rows, each with the member "node", sorted by path. Failures have been reported. */
+json_t *mirror_collect(struct mirror_run *run, const char *operation);
+/* Prints a row as one line of JSON, with the member "mirror" and with an absolute "path". */
+void mirror_print_json(const struct mirror_run *run, const json_t *row);
+/* Prints the absolute path of a row. */
+void mirror_print_path(const struct mirror_run *run, const json_t *row);
+
+/* The operations. */
+void mirror_list(struct mirror_run *run);

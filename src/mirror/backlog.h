@@ -1,0 +1,50 @@
+/* backlog.h - the paths that this node has not replicated, each with its reason, for `haven mirror list`.
+ *
+ * The list only informs; no decision about a file may depend on it. There is one list per process, and any thread may use it. It is
+ * emptied when the node changes its role. A path is given as in the manifest; `name` may also be a whole path if `dir` is "". */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define BACKLOG_MAX 100000 /* entries per source; the list is marked as incomplete if there are more */
+
+enum backlog_state {
+        BACKLOG_PENDING, /* it will be replicated without intervention */
+        BACKLOG_FAILED,  /* an attempt has failed */
+        BACKLOG_SKIPPED, /* it is not replicated by design */
+        BACKLOG_STATES
+};
+
+/* A path has at most one entry per source, and a source changes only its own entries. */
+enum backlog_source {
+        BACKLOG_SCAN,       /* removed when a scan reads the path or finds that it is gone */
+        BACKLOG_COPY,       /* removed when the replica has applied the change, or no longer has to */
+        BACKLOG_ATTRIBUTES, /* the content is replicated, but an owner or attribute is not */
+        BACKLOG_VERIFY,
+        BACKLOG_SOURCES
+};
+
+struct backlog_entry {
+        enum backlog_source source;
+        enum backlog_state state;
+        int64_t since; /* seconds since 1970 */
+        const char *path, *reason;
+};
+
+/* Adds or replaces an entry. The reason does not repeat the path. */
+void backlog_set(enum backlog_source source, const char *dir, const char *name, enum backlog_state state,
+                 const char *format, ...) __attribute__((format(printf, 5, 6)));
+/* Cheap enough to be called for every file. */
+void backlog_clear(enum backlog_source source, const char *dir, const char *name);
+/* Enclose a complete pass. The end removes the entries of the source that were not set during the pass. */
+void backlog_pass_begin(enum backlog_source source);
+void backlog_pass_end(enum backlog_source source);
+void backlog_reset(void);
+
+size_t backlog_count(enum backlog_source source, enum backlog_state state);
+/* Calls `fn` for a copy of each entry, in no particular order and without holding a lock, until it returns false. Returns false if
+ * the list is incomplete. */
+bool backlog_each(bool (*fn)(void *user, const struct backlog_entry *e), void *user);
+const char *backlog_state_name(enum backlog_state state);

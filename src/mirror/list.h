@@ -1,0 +1,6 @@
+/* list.h - the operation `list`: the paths that are pending, failed or skipped on this node. */
+#pragma once
+
+#include "mirror/request.h"
+
+void list_serve(struct mirror_request *r);

@@ -1,0 +1,22 @@
+/* The operations that haven-mirror runs on request. */
+#include "mirror/request.h"
+
+#include "base/text.h"
+#include "mirror/list.h"
+
+#include <string.h>
+
+static const struct {
+        const char *name;
+        request_operation_fn *run;
+} operations[] = {
+        {"list", list_serve},
+};
+
+request_operation_fn *request_find_operation(const char *name)
+{
+        for (size_t i = 0; i < COUNT(operations); i++)
+                if (strcmp(operations[i].name, name) == 0)
+                        return operations[i].run;
+        return NULL;
+}
