@@ -22,6 +22,7 @@
  *   unpublished  1 while changes have been unpublished for seconds
  *   boot      of the machine then, and `epoch` of the owner
  *   opened    the newest timeline that this node began; 0 once it has followed another
+ *   rebuilt   1 while account_is_rebuilt()
  *   seen      the newest timeline that was followed (M10) */
 
 static void read_boot(char boot[static BOOT])
@@ -211,6 +212,49 @@ void account_away(struct mirror *m)
         manifest_begin(m->manifest);
         if (manifest_bytes(m->manifest, "epoch", epoch, sizeof(epoch)) > 0)
                 manifest_set_bytes(m->manifest, "epoch", "", 0);
+        (void)manifest_commit(m->manifest);
+}
+
+int account_rebuild(struct mirror *m)
+{
+        struct manifest *k = m->manifest;
+        int error = manifest_begin_rebuild(k);
+
+        if (error)
+                return error;
+        uint64_t line = manifest_number(k, "line"), synced = manifest_number(k, "synced");
+        if (line && has_booted_since(k)) { /* M22 needs the entries to verify anything after the last sync */
+                if (manifest_number(k, "shared") > synced)
+                        manifest_set_number(k, "damaged", line);
+                manifest_set_number(k, "version", synced);
+        }
+        if (m->hash)
+                manifest_set_bytes(k, "seed", m->seed, HASH_SEED);
+        manifest_set_bytes(k, "epoch", "", 0);
+        manifest_set_number(k, "rebuilt", 1);
+        error = manifest_commit(k);
+        return error ? error : manifest_sync(k);
+}
+
+bool account_is_rebuilt(struct mirror *m)
+{
+        return manifest_number(m->manifest, "rebuilt") != 0;
+}
+
+void account_publish_rebuilt(struct mirror *m, struct lines *past)
+{
+        if (!account_is_rebuilt(m))
+                return;
+        *past = (struct lines){0};
+        manifest_set_lines(m->manifest, "mine", past);
+        manifest_set_number(m->manifest, "rebuilt", 0);
+}
+
+void account_compared(struct mirror *m)
+{
+        manifest_begin(m->manifest);
+        if (account_is_rebuilt(m))
+                manifest_set_number(m->manifest, "rebuilt", 0);
         (void)manifest_commit(m->manifest);
 }
 

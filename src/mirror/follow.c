@@ -250,7 +250,7 @@ static int greet(struct follow *f)
         /* what was wanted is forgotten with the connection: it is told again from where this copy is whole */
         struct stamp newest = lines_newest(&f->copy.mine);
         f->told = newest.line == w.line ? newest.version : 0;
-        f->all |= f->told == 0;
+        f->all |= f->told == 0 || account_is_rebuilt(m);
         manifest_begin(m->manifest);
         wanted_clear(m->manifest);
         int failed = manifest_commit(m->manifest);
@@ -490,6 +490,11 @@ int follow_turn(struct follow *f)
                             strerror(ENOSPC));
         f->told = told.version;
         f->all = false;
+        f->compares |= told.all;
+        if (f->compares && f->copy.unfinished == 0) {
+                f->compares = false;
+                account_compared(f->m);
+        }
         dress_root(f);
         note_level(f); /* by the sync of this batch */
                        /* M20 */
@@ -599,6 +604,7 @@ static void tell_error(const struct follow *f, int error)
         case 0:
         case -EAGAIN:
         case -EHOSTDOWN:
+        case -EUCLEAN: /* main.c rebuilds the manifest */
         case -ECANCELED: return;
         case -EACCES:
                 mirror_say(

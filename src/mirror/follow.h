@@ -24,6 +24,7 @@ struct follow {
         struct wire *wire;         /* NULL: nobody is followed now */
         uint64_t told;             /* of the timeline that is followed */
         bool all;                  /* everything is to be told, not only what is new */
+        bool compares;             /* everything was told, and some of it is unfinished */
         unsigned names;            /* former ones, heard since the oldest were forgotten */
         bool cuts;                 /* the owner knows CHUNKS */
         int64_t level_ms;          /* mirror_now_ms() when it had everything */

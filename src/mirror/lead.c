@@ -328,6 +328,7 @@ int lead_open(struct lead *l)
         if (!look_first(l))
                 return -ECANCELED;
         manifest_begin(m->manifest);
+        account_publish_rebuilt(m, &l->past);
         manifest_content_found(m->manifest);
         manifest_forget_gone(m->manifest, l->look.line);
         if (!l->before) /* else it is one run, of which a power cut may yet take back a part */

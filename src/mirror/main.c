@@ -30,10 +30,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SAY_EVERY    1000 /* ms */
-#define TRY_AGAIN    1000
-#define SHIELD_AGAIN 10000 /* ms until it is seen whether the tree is still read-only for others, */
-#define WRITER_AGAIN 2000  /* and whether the one who writes still does */
+#define SAY_EVERY     1000 /* ms */
+#define TRY_AGAIN     1000
+#define REBUILD_AGAIN 30000 /* ms at least between two rebuilds of the manifest */
+#define SHIELD_AGAIN  10000 /* ms until it is seen whether the tree is still read-only for others, */
+#define WRITER_AGAIN  2000  /* and whether the one who writes still does */
 
 static struct {
         struct mirror m;
@@ -54,6 +55,8 @@ static struct {
         bool shield_denied, mark_denied; /* the missing privilege has been logged */
         char writer[SHIELD_TEXT];        /* who writes on a copy all the same; "": nobody */
         int64_t try_at, said_at;
+        int64_t rebuild_at;
+        int rebuild_error; /* of the last attempt */
 } self;
 
 static _Noreturn __attribute__((format(printf, 1, 2))) void give_up(const char *format, ...)
@@ -196,6 +199,43 @@ static void take_order(void)
         self.try_at = 0;
 }
 
+static bool must_rebuild(void)
+{
+        return manifest_is_damaged() && mirror_now_ms() >= self.rebuild_at;
+}
+
+/* While no role runs. */
+static void rebuild_manifest(void)
+{
+        struct mirror *m = &self.m;
+
+        log_warning("%s: the manifest (file index) %s is damaged; rebuilding it from the mirrored files",
+                    self.settings.path, m->manifest_path);
+        self.rebuild_at = mirror_now_ms() + REBUILD_AGAIN;
+        self.rebuild_error = account_rebuild(m);
+        if (self.rebuild_error)
+                log_error("%s: cannot rebuild the manifest (file index) %s: %s", self.settings.path,
+                          m->manifest_path, strerror(-self.rebuild_error));
+        close_tree();
+        self.try_at = 0;
+}
+
+/* The damage is the cause of whatever else `text` says. */
+static void report_manifest(char *text, size_t size)
+{
+        if (!manifest_is_damaged()) {
+                mirror_problem_clear("mirror-manifest-damaged");
+                return;
+        }
+        if (self.rebuild_error)
+                text_format(text, size, "the manifest (file index) %s is damaged and cannot be rebuilt: %s",
+                            self.m.manifest_path, strerror(-self.rebuild_error));
+        else
+                text_format(text, size, "the manifest (file index) %s is damaged and is about to be rebuilt",
+                            self.m.manifest_path);
+        mirror_problem_set("mirror-manifest-damaged", "%s", text);
+}
+
 /* --- roles --- */
 
 static void *run(void *user)
@@ -290,6 +330,8 @@ static void step(void)
                 else
                         mirror_stop(m);
         }
+        if (self.runs != MIRROR_REST && must_rebuild())
+                mirror_stop(m);
         if (self.runs != MIRROR_REST && atomic_load(&self.ended)) {
                 pthread_join(self.thread, NULL);
                 self.runs = MIRROR_REST;
@@ -306,6 +348,8 @@ static void step(void)
                         account_away(m);
                 self.try_at = 0;
         }
+        if (must_rebuild())
+                rebuild_manifest();
         if (m->tree.root == -1 && !open_tree_again()) {
                 account_away(m);
                 return;
@@ -373,6 +417,7 @@ static void say(void)
                   : is.text[0]     ? is.text
                   : self.writer[0] ? self.writer
                                    : is.left);
+        report_manifest(s.text, sizeof(s.text));
         text_copy(s.lacks, sizeof(s.lacks), is.lacks);
         text_clean(s.text); /* names of files need be no text */
         text_clean(s.lacks);

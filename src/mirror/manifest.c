@@ -126,6 +126,8 @@ static void fail(struct manifest *m, const char *what)
                    : code == SQLITE_NOMEM                            ? -ENOMEM
                    : code == SQLITE_CORRUPT || code == SQLITE_NOTADB ? -EUCLEAN
                                                                      : -EIO;
+        if (m->error == -EUCLEAN)
+                manifest_note_damage(true);
         if (m->error != m->said)
                 log_error("manifest: %s: %s", what, sqlite3_errmsg(m->db));
         m->said = m->error;
@@ -255,20 +257,14 @@ static int read_layout(struct manifest *m)
         return layout;
 }
 
-static int set_up(struct manifest *m, const char *path, bool write)
+/* A power failure may undo a commit, which makes the copy seem older than it is. It does not damage the file. */
+#define JOURNAL "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
+
+int manifest_create(struct manifest *m)
 {
         char sql[64];
-        int flags = write ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READWRITE;
 
-        if (sqlite3_open_v2(path, &m->db, flags | SQLITE_OPEN_NOMUTEX, NULL) != SQLITE_OK) {
-                fail(m, path);
-                return m->error;
-        }
-        sqlite3_busy_timeout(m->db, 10000);
-        /* a commit may be lost by a power cut, which makes the copy seem older than it is; never damaged */
-        execute(m, "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;");
-        if (!write)
-                return m->error;
+        execute(m, JOURNAL);
         int layout = read_layout(m);
         if (layout != 0 && layout != LAYOUT)
                 return -EUCLEAN;
@@ -276,6 +272,18 @@ static int set_up(struct manifest *m, const char *path, bool write)
         execute(m, sql);
         execute(m, tables);
         return execute(m, own_tables);
+}
+
+static int set_up(struct manifest *m, const char *path, bool write)
+{
+        int flags = write ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READWRITE;
+
+        if (sqlite3_open_v2(path, &m->db, flags | SQLITE_OPEN_NOMUTEX, NULL) != SQLITE_OK) {
+                fail(m, path);
+                return m->error;
+        }
+        sqlite3_busy_timeout(m->db, 10000);
+        return write ? manifest_create(m) : execute(m, JOURNAL);
 }
 
 static void remove_file(const char *path)
@@ -307,6 +315,7 @@ int manifest_open(const char *path, bool write, struct manifest **ret_manifest)
                         "manifest: %s is damaged or has an unknown format; rebuilding this file index from the mirrored files",
                         path);
                 remove_file(path);
+                manifest_note_damage(false);
         }
 }
 

@@ -44,6 +44,14 @@ int manifest_commit(struct manifest *m);
 /* Makes all commits so far survive a power failure. Outside of a transaction. 0 or -EIO. */
 int manifest_sync(struct manifest *m);
 
+/* Whether any connection of this process has found the file damaged. */
+bool manifest_is_damaged(void);
+/* Reads the whole file in search of damage. Outside of a transaction. */
+void manifest_check(struct manifest *m);
+/* Erases everything except the values of manifest_bytes(), which are kept if all of them are readable. 0: a transaction is open, and
+ * the caller commits it. Otherwise a negative errno. */
+int manifest_begin_rebuild(struct manifest *m);
+
 /* Gives back the memory that work with all of it has taken. Outside of a transaction. */
 void manifest_relax(struct manifest *m);
 

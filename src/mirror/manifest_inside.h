@@ -1,6 +1,7 @@
 /* manifest_inside.h - for the files manifest*.c only.
  *
  * manifest.c        opening, questions, transactions
+ * manifest_damage.c detection and repair of a damaged file
  * manifest_rows.c   what is in the tree
  * manifest_lists.c  contents, what is held back, small things
  * manifest_wanted.c what the owner has told */
@@ -78,6 +79,10 @@ sqlite3_stmt *ask(struct manifest *m, enum question q, const char *types, ...);
 bool next(struct manifest *m, sqlite3_stmt *s);
 /* For questions without an answer. */
 void run(struct manifest *m, sqlite3_stmt *s);
+
+/* Creates the tables that do not exist. 0 or a negative errno. */
+int manifest_create(struct manifest *m);
+void manifest_note_damage(bool is_damaged);
 
 /* Bytes of a column as a text. False: longer than `size`. */
 bool column_text(sqlite3_stmt *s, int column, char *text, size_t size);

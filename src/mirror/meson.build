@@ -9,6 +9,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
                               'manifest_rows.c', 'manifest_wanted.c', 'marks.c', 'mirror.c', 'names.c', 'order.c', 'pending.c', 'say.c', 'serve.c', 'serve_file.c', 'shield.c', 'tell.c', 'tree.c', 'watch.c', 'wire.c', 'young.c',
                               'backlog.c', 'list.c', 'problems.c', 'request.c', 'request_operations.c',
                               '../monitor/kinds/lag.c',
+                              'manifest_damage.c',
                               dependencies: [base, mirror_talk, sodium, sqlite, xxhash, zstd], include_directories: inc)
   mirror = declare_dependency(link_with: mirror_lib, dependencies: [base, mirror_talk, sodium, sqlite, xxhash, zstd, dependency('threads')],
                               include_directories: inc)

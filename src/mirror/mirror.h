@@ -91,6 +91,15 @@ struct stamp account_reach(struct mirror *m);
 void account_settle(struct mirror *m, struct lines *ret_mine);
 /* The tree is not there. Its disk may come back without what nobody has synced, and that is no change of the owner's (M9). */
 void account_away(struct mirror *m);
+/* Empties a damaged manifest, so that the next scan fills it again. The position is kept if it is readable. 0 or a negative errno. */
+int account_rebuild(struct mirror *m);
+/* Whether the entries have been rebuilt, and neither published nor compared with the primary's since. */
+bool account_is_rebuilt(struct mirror *m);
+/* Inside of the transaction that ends a primary's first scan. Rebuilt entries do not show what the disk has lost, so the timeline
+ * contains no earlier one, and the replicas quarantine every file that differs. */
+void account_publish_rebuilt(struct mirror *m, struct lines *past);
+/* A replica has compared all entries with the primary's. */
+void account_compared(struct mirror *m);
 /* Opens a timeline: 0 or a negative errno. `*ret_before`: the one with which it goes on, for only this node's process has begun
  * anew under its epoch; 0: there is none. */
 int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct lines *ret_past,

@@ -276,7 +276,9 @@ static void explain_lag(const struct mirrored *m, bool known, char *why, size_t 
                                 duration_readable(loss_of(m), loss), span_format(m->r.config.loss, most));
         if (!mirror_has_primary(m))
                 n += text_format(why + n, size - n, "; start the other nodes, " OR_ACCEPT, m->r.config.name);
-        if (m->said.lacks[0])
+        if (mirror_has_primary(m) && !m->said.connected && m->said.text[0])
+                text_format(why + n, size - n, "; %s", m->said.text);
+        else if (m->said.lacks[0])
                 text_format(why + n, size - n, "; %s", m->said.lacks);
 }
 

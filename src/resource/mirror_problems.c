@@ -46,6 +46,11 @@ static const struct problem_type receiver_disconnected = {
 
 /* The problems that haven-mirror detects itself (mirror/problems.h). */
 static const struct problem_type reported[] = {
+        {.code = "mirror-manifest-damaged",
+         .severity = SEVERITY_REDUNDANCY_LOST,
+         .delay_s = 5,
+         .remedy =
+                 "check the disk that holds the manifest for errors and free space; haven rebuilds the manifest by itself"},
         {.code = "mirror-mass-deletion",
          .severity = SEVERITY_WARNING,
          .remedy =
