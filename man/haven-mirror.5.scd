@@ -77,6 +77,33 @@ User and group IDs must be the same on all nodes.
 *receivers* = _LIST_
 	The names of up to 16 servers that receive the files but are not cluster nodes. See *haven-mirror*(8). Default: none.
 
+*exclude* = _LIST_
+	Patterns of paths that are neither sent nor deleted. The setting can be repeated. Default: none.
+
+*scrub* = _TIME_
+	The interval between background verifications of the files by checksum. Range: 1s to 365d, or *off*. Default: 7d.
+
+*scrub-rate* = _NUMBER_
+	The number of bytes per second that the background verification reads, or 0 for no limit. Default: 10M.
+
+*keep-deleted* = _TIME_
+	The time for which replicas keep deleted files. Range: 1s to 365d, or *off*. Default: 1d.
+
+*keep-deleted-size* = _NUMBER_
+	The space, in bytes, that deleted files can use on each replica. Default: 1G.
+
+*on-change* = _COMMAND_
+	A command that runs on a replica after the replica has received changes. Default: none.
+
+*on-change-delay* = _TIME_
+	The time without further changes after which the *on-change* command runs. Range: 0s to 1h. Default: 2s.
+
+*owners* = _KEYWORD_
+	Whether the owner and group of a file are replicated by *number* or by *name*. Default: number.
+
+*security-attributes* = _KEYWORD_
+	Whether to *report* or to *replicate* extended attributes in the _security_ namespace. Default: report.
+
 *start-timeout* = _TIME_
 	Time allowed for a node to become the primary. A start that takes longer is treated as failed. In a switchover, haven waits for the
 	target node to catch up for this long or for one minute, whichever is shorter (see *SWITCHOVER*).
@@ -173,6 +200,10 @@ GlusterFS traffic is not encrypted. Give the nodes a private network, and block 
 *arbiter* = _YES_
 	Whether the third node is a GlusterFS arbiter, which stores file names but no contents. The setting takes effect only when the
 	volume is created. Default: no.
+
+*options* = _TEXT_
+	Additional mount options, separated by commas (see *mount.glusterfs*(8)). Use _acl_ to enable POSIX ACLs. After a change, a reload
+	unmounts and mounts the volume. Default: none.
 
 *monitor-interval* = _TIME_
 	The interval between health checks. Range: 1s to 24h. Default: 30s.

@@ -59,6 +59,13 @@ You can make two kinds of changes to the generated file:
 *-h*, *--help*
 	Prints a usage summary and exits.
 
+# CONFIGURATION
+
+*haven files --receiver* prints the configuration file. Besides _name_, _owners_ (the addresses of the nodes), _port_ and _key_, a *mirror*
+section accepts these settings of *haven-mirror*(5): *exclude*, *scrub*, *scrub-rate*, *keep-deleted*, *keep-deleted-size*, *on-change*,
+*on-change-delay* and *security-attributes*. The setting *owners* of a node is called *file-owners* on a receiver. After you change one of
+them in the cluster, generate the file again and restart the receiver.
+
 # EXIT STATUS
 
 *0*

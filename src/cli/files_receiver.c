@@ -7,6 +7,7 @@
 #include "mirror/talk.h"
 
 #include <sodium.h>
+#include <stdlib.h>
 #include <string.h>
 
 static bool has_receiver(const struct config_resource *r, const char *name)
@@ -15,6 +16,21 @@ static bool has_receiver(const struct config_resource *r, const char *name)
                 if (strcmp(*one, name) == 0)
                         return true;
         return false;
+}
+
+/* Only settings that differ from their defaults have a text. */
+static void print_options(const struct config_resource *r)
+{
+        struct target from = {.object = (void *)r};
+        const struct word *w;
+
+        for (size_t i = 0; (w = word_next("mirror", NULL, &i));) {
+                const char *name = config_mirror_receiver_name(w);
+                char *text = name ? word_text(w, &from) : NULL;
+                if (text && text[0] && strcmp(text, "{}") != 0)
+                        printf("    %s = %s\n", name, text);
+                free(text);
+        }
 }
 
 static void print_mirror(const struct config *c, const struct config_group *g,
@@ -40,7 +56,9 @@ static void print_mirror(const struct config *c, const struct config_group *g,
                 printf("%s%s", separator, ip_format(ip, address));
                 separator = ", ";
         }
-        printf("}\n    port = %d\n    key = %s\n}\n", r->port, key);
+        printf("}\n    port = %d\n    key = %s\n", r->port, key);
+        print_options(r);
+        puts("}");
         sodium_memzero(key, sizeof(key));
         sodium_memzero(own, sizeof(own));
 }

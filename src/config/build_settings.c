@@ -48,6 +48,14 @@ static void set_entry(struct tree *t, const struct word *w, const struct target 
                 set_value(t, w, to, e, &e->value[i]);
 }
 
+static void set_entries(struct tree *t, const struct word *w, const struct target *to,
+                        const struct entry *section)
+{
+        for (size_t i = 0; i < section->child_count; i++)
+                if (!section->child[i]->section && strcmp(section->child[i]->word, w->name) == 0)
+                        set_entry(t, w, to, section->child[i]);
+}
+
 static void set_default(const struct word *w, const struct target *to)
 {
         char why[WHY];
@@ -167,7 +175,9 @@ void set_words(struct tree *t, const struct entry *section, const char *name, co
                         e = NULL; /* complained of below */
                 if (!e || !w->list)
                         set_default(w, to);
-                if (e)
+                if (e && w->repeatable)
+                        set_entries(t, w, to, section);
+                else if (e)
                         set_entry(t, w, to, e);
                 else if (w->required && !t->cut_short)
                         tree_mistake(t, section->place, "%s: the required setting '%s' is missing (%s)",
@@ -179,13 +189,14 @@ void set_words(struct tree *t, const struct entry *section, const char *name, co
                         continue;
                 bool is_parameter =
                         !e->section && section_takes_parameters(name) && parameter_is_name(e->word);
-                if (!is_parameter && (e->section || !find_word(name, kind, e->word)))
+                w = find_word(name, kind, e->word);
+                if (!is_parameter && (e->section || !w))
                         complain_unknown(t, section, name, kind, e);
-                else if (entry_find(section, e->word) != e)
+                else if (entry_find(section, e->word) != e && !(w && w->repeatable))
                         tree_mistake(t, e->place,
                                      "%s is already set on line %d; remove one of the two settings", e->word,
                                      entry_find(section, e->word)->place.line);
-                else if (is_parameter && !find_word(name, kind, e->word))
+                else if (is_parameter && !w)
                         parameter_take(t, e, to->object);
         }
 }

@@ -301,6 +301,8 @@ void config_free(struct config *c)
                 for (size_t i = 0; group->resource && i < group->resource_count; i++) {
                         command_free(group->resource[i].argv);
                         command_free(group->resource[i].environment);
+                        command_free(group->resource[i].mirror.exclude);
+                        command_free(group->resource[i].mirror.on_change);
                         free(group->resource[i].parameter_place);
                         free_director(group->resource[i].director);
                 }

@@ -10,6 +10,7 @@
 #include "base/route.h"
 #include "config/check.h"
 #include "config/director.h"
+#include "config/mirror.h"
 #include "config/period.h"
 
 #include <stdbool.h>
@@ -195,13 +196,14 @@ struct config_resource {
         char mount_options[256]; /* "noatime,discard" */
 
         /* mirror: its name is the tree; it has `port`, too, and `argv` names its receivers that are no nodes */
-        span loss;    /* by how much a copy may be behind that takes over */
-        int64_t rate; /* bytes a second that go to each other server at most; 0: no limit */
+        span loss;                   /* by how much a copy may be behind that takes over */
+        int64_t rate;                /* bytes a second that go to each other server at most; 0: no limit */
+        struct config_mirror mirror; /* its lists are NULL in a resource's copy */
         enum disk_guard guard;
         char lease[256]; /* the partition of DISK_GUARD_LEASE */
 
         /* gluster: its name is the volume, `directory` where it is mounted, `disk` the directory with this node's copy
-         * (empty: found by the name) */
+         * (empty: found by the name); it has `mount_options`, too */
         bool names_only; /* the third copy has no contents */
 
         /* nfs: `argv` has the exported directories, `environment` the clients (none: all), `ip` where it listens

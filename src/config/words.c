@@ -40,6 +40,8 @@ static const char *const failed_servers[] = {"remove", "quiesce", NULL};
 static const char *const transports[] = {"tcp", "udp", "sctp", NULL};
 static const char *const ip_versions[] = {"ipv4", "ipv6", NULL};
 static const char *const replication_tls[] = {"prefer", "require", "verify", NULL};
+static const char *const mirror_owners[] = {"number", "name", NULL};
+static const char *const mirror_security[] = {"report", "replicate", NULL};
 static const char *const profiles[] = {"default", "fast", "wan", "auto", NULL};
 
 #define CONFIG(field)   offsetof(struct config, field)
@@ -404,6 +406,25 @@ static const struct word words[] = {
          .help = "limit in bytes per second to each server, such as 2M; 0 is unlimited"},
         {"mirror", "receivers", &type_names, .list = true, .offset = RESOURCE(argv), .most = 16,
          .fallback = "", .at_first = "", .help = "servers outside the cluster that also receive the files"},
+        OPTIONAL("mirror", "exclude", type_excludes, mirror.exclude, "", .list = true, .repeatable = true,
+                 .help = "patterns of paths that are not replicated, as in a .gitignore file"),
+        OPTIONAL("mirror", "scrub", type_later_interval, mirror.scrub, "7d", .least = SECOND,
+                 .most = 365 * DAY, .help = "interval between background checksum verifications, or off"),
+        OPTIONAL("mirror", "scrub-rate", type_later_bytes, mirror.scrub_rate, "10M",
+                 .help = "bytes per second that the background verification reads; 0 is unlimited"),
+        OPTIONAL("mirror", "keep-deleted", type_later_interval, mirror.keep_deleted, "1d", .least = SECOND,
+                 .most = 365 * DAY, .help = "time for which replicas keep deleted files, or off"),
+        OPTIONAL("mirror", "keep-deleted-size", type_later_bytes, mirror.keep_deleted_size, "1G",
+                 .help = "space limit for the deleted files on each replica"),
+        OPTIONAL("mirror", "on-change", type_mirror_command, mirror.on_change, "",
+                 .help = "command that runs on a replica after it has received changes"),
+        OPTIONAL("mirror", "on-change-delay", type_later_span, mirror.on_change_delay, "2s", .most = HOUR,
+                 .help = "time without further changes before on-change runs"),
+        OPTIONAL("mirror", "owners", type_later_choice, mirror.owners, "number", .choices = mirror_owners,
+                 .help = "whether the owner and group of a file are replicated by ID or by name"),
+        OPTIONAL("mirror", "security-attributes", type_later_choice, mirror.security_attributes, "report",
+                 .choices = mirror_security,
+                 .help = "whether security.* attributes are only reported or also replicated"),
         TIMED("mirror", "start-timeout", start_timeout, HOUR, "30s", "timeout for becoming writable"),
         TIMED("mirror", "stop-timeout", stop_timeout, HOUR, "30s", "timeout for the replicas to catch up"),
 
@@ -413,6 +434,8 @@ static const struct word words[] = {
          .at_first = "", .help = "local directory for each node's replica; default: /var/lib/gluster/NAME"},
         {"gluster", "arbiter", &type_bool, .offset = RESOURCE(names_only), .fallback = "no", .at_first = "",
          .help = "whether the third node stores only metadata"},
+        OPTIONAL("gluster", "options", type_text, mount_options, "", .most = 256,
+                 .help = "additional mount options, such as acl"),
         TIMED("gluster", "monitor-interval", status_interval, DAY, "30s", "interval between health checks"),
         TIMED("gluster", "monitor-timeout", status_timeout, HOUR, "2m", "timeout for one health check"),
         TIMED("gluster", "start-timeout", start_timeout, HOUR, "5m", "timeout for becoming usable"),

@@ -42,6 +42,7 @@ struct word {
         const char *name;
         const struct value_type *type;
         bool list;
+        bool repeatable; /* a list whose values may also be given on several lines */
         bool required;
         bool is_host;               /* in a watch the host stands here */
         size_t offset;              /* of the field in the section's struct */

@@ -16,9 +16,10 @@ struct work {
         const char *volume, *mount, *brick; /* `brick`: of the same name on each node */
         size_t count, self; /* nodes of the group, in its order; the first COPIES have the files */
         const char *name[NODES_MOST], *address[NODES_MOST];
-        const char *ping; /* seconds until a silent node is given up */
-        bool names_only;  /* the last of the copies has no contents */
-        instant end;      /* of the time that this call has */
+        const char *ping;    /* seconds until a silent node is given up */
+        const char *options; /* additional mount options; "": none */
+        bool names_only;     /* the last of the copies has no contents */
+        instant end;         /* of the time that this call has */
 };
 
 /* What it waits for: said when it is not done in time. */

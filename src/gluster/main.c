@@ -106,7 +106,7 @@ static void make_directory(const char *path)
 static void attach(const struct work *w)
 {
         static char text[ANSWER_TEXT];
-        char from[128], options[256] = "log-level=WARNING,backup-volfile-servers=";
+        char from[128], options[512] = "log-level=WARNING,backup-volfile-servers=";
         size_t n = strlen(options);
         bool more = false;
 
@@ -118,6 +118,8 @@ static void attach(const struct work *w)
                                          w->address[i]);
                         more = true;
                 }
+        if (w->options[0])
+                text_format(options + n, sizeof(options) - n, ",%s", w->options);
         text_format(from, sizeof(from), "%s:/%s", w->address[w->self], w->volume);
         char *argv[] = {"/bin/mount", "-t", "glusterfs", "-o", options, from, (char *)w->mount, NULL};
         for (int i = 0; run(argv, span_s(60), text) != 0; i++) { /* its servers may still be starting */
@@ -261,6 +263,7 @@ int main(int argc, char **argv)
                          .mount = parameter("OCF_RESKEY_mount"),
                          .brick = parameter("OCF_RESKEY_brick"),
                          .ping = parameter("OCF_RESKEY_ping"),
+                         .options = parameter("OCF_RESKEY_options"),
                          .names_only = parameter("OCF_RESKEY_arbiter")[0] == '1'};
         long long ms = strtoll(parameter("OCF_RESKEY_CRM_meta_timeout"), NULL, 10);
 

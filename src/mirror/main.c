@@ -556,6 +556,7 @@ static void set_up(void)
         text_copy(m->node, sizeof(m->node), self.settings.node);
         m->id = text_id(self.settings.name);
         m->port = self.settings.port;
+        m->options = self.settings.options;
         m->tree = TREE_NONE;
         m->line = -1;
         m->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

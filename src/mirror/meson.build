@@ -1,5 +1,5 @@
 # What the core and haven-mirror say to each other: both link it.
-mirror_talk_lib = static_library('mirror_talk', 'apart.c', 'foreign.c', 'request_format.c', 'secret.c', 'talk.c', dependencies: [base, jansson, sodium], include_directories: inc)
+mirror_talk_lib = static_library('mirror_talk', 'apart.c', 'foreign.c', 'options.c', 'request_format.c', 'secret.c', 'talk.c', dependencies: [base, jansson, sodium], include_directories: inc)
 mirror_talk = declare_dependency(link_with: mirror_talk_lib, dependencies: [base, jansson, sodium], include_directories: inc)
 
 # Keeps a mirrored tree. All but main() is a library, so that tests play it without a core.

@@ -40,6 +40,7 @@ struct mirror {
         uint16_t port;
         uint32_t id;
         uint8_t secret[WIRE_SECRET];
+        struct mirror_options options; /* constant */
 
         struct tree tree;
         const char *manifest_path;

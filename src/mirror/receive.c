@@ -85,7 +85,7 @@ static void give_orders(struct keeper *k)
 {
         static char text[MIRROR_TALK_MAX];
         const struct receive_tree *t = k->tree;
-        struct mirror_settings s = {.port = t->port};
+        struct mirror_settings s = {.port = t->port, .options = t->options};
         struct mirror_want w = {.goal = MIRROR_FOLLOW, .order = 1};
 
         text_copy(s.cluster, sizeof(s.cluster), "-"); /* for the mark: it is in the mirror's name */

@@ -14,6 +14,7 @@ struct receive_tree {
         char owners[MIRROR_NODES * IP_TEXT];
         char owner[IP_TEXT]; /* the first of them */
         uint16_t port;
+        struct mirror_options options;
 };
 
 struct receive_file {

@@ -10,7 +10,9 @@
 #include "mirror/receive.h"
 
 #include "base/text.h"
+#include "config/command.h"
 #include "config/read.h"
+#include "config/words.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -46,6 +48,50 @@ static void take_owners(struct tree *t, const struct entry *e, struct receive_tr
         }
 }
 
+/* The setting of a node's mirror section that has this name in a receiver's file, or NULL. */
+static const struct word *find_option(const char *name)
+{
+        const struct word *w;
+
+        for (size_t i = 0; (w = word_next("mirror", NULL, &i));)
+                if (config_mirror_receiver_name(w) && strcmp(config_mirror_receiver_name(w), name) == 0)
+                        return w;
+        return NULL;
+}
+
+static void set_option(struct tree *t, const struct entry *e, const struct word *w, const struct target *to)
+{
+        char why[256];
+
+        if (e->section || (!w->list && e->value_count != 1)) {
+                (void)only_value(t, e);
+                return;
+        }
+        if (!w->list && w->type->drop)
+                w->type->drop(w, to);
+        for (size_t i = 0; i < e->value_count; i++)
+                if (w->type->set(w, to, e->value[i].text, why, sizeof(why)) < 0)
+                        tree_mistake(t, e->place, "%s: '%.200s' %s", e->word, e->value[i].text, why);
+}
+
+static void take_options(struct tree *t, const struct entry *section, struct mirror_options *ret)
+{
+        struct config_resource r = {0};
+        struct target to = {.object = &r};
+        const struct word *w;
+        char why[256];
+
+        for (size_t i = 0; (w = word_next("mirror", NULL, &i));)
+                if (config_mirror_receiver_name(w) && w->fallback[0])
+                        (void)w->type->set(w, &to, w->fallback, why, sizeof(why));
+        for (size_t i = 0; i < section->child_count; i++)
+                if ((w = find_option(section->child[i]->word)))
+                        set_option(t, section->child[i], w, &to);
+        mirror_options_from_config(&r.mirror, ret);
+        command_free(r.mirror.exclude);
+        command_free(r.mirror.on_change);
+}
+
 static void take_setting(struct tree *t, const struct entry *e, struct receive_tree *to)
 {
         if (strcmp(e->word, "owners") == 0) {
@@ -69,10 +115,9 @@ static void take_setting(struct tree *t, const struct entry *e, struct receive_t
                         tree_mistake(t, e->place, "port: '%s' is not a valid port; use 1 to 65535", text);
                 to->port = (uint16_t)port;
         } else {
-                tree_mistake(
-                        t, e->place,
-                        "unknown setting '%s' in a mirror; valid settings are name, owners, port and key",
-                        e->word);
+                tree_mistake(t, e->place,
+                             "unknown setting '%s' in a mirror; see haven-mirror(8) for the valid settings",
+                             e->word);
         }
 }
 
@@ -96,7 +141,9 @@ static void take_tree(struct tree *t, const struct entry *e, struct receive_file
                 if (strcmp(f->tree[i].path, to->path) == 0)
                         tree_mistake(t, e->place, "mirror %s is defined twice", path);
         for (size_t i = 0; i < e->child_count; i++)
-                take_setting(t, e->child[i], to);
+                if (!find_option(e->child[i]->word))
+                        take_setting(t, e->child[i], to);
+        take_options(t, e, &to->options);
         if (!to->name[0] || !to->owners[0] || !to->secret[0])
                 tree_mistake(
                         t, e->place,

@@ -24,10 +24,11 @@ static size_t write_out(json_t *json, char *text, size_t size)
 
 size_t mirror_settings_write(const struct mirror_settings *s, char *text, size_t size)
 {
-        return write_out(json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:s}}", "settings",
+        return write_out(json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:s, s:o}}", "settings",
                                    "cluster", s->cluster, "node", s->node, "path", s->path, "name", s->name,
                                    "manifest", s->manifest, "address", s->address, "port", (int)s->port,
-                                   "secret", s->secret, "receivers", s->receivers, "owners", s->owners),
+                                   "secret", s->secret, "receivers", s->receivers, "owners", s->owners,
+                                   "options", mirror_options_to_json(&s->options)),
                          text, size);
 }
 
@@ -115,7 +116,8 @@ bool mirror_settings_read(const char *text, size_t n, struct mirror_settings *re
                     take(s, "address", ret->address, sizeof(ret->address)) &&
                     take(s, "secret", ret->secret, sizeof(ret->secret)) &&
                     take(s, "receivers", ret->receivers, sizeof(ret->receivers)) &&
-                    take(s, "owners", ret->owners, sizeof(ret->owners)) && ret->path[0] == '/';
+                    take(s, "owners", ret->owners, sizeof(ret->owners)) && ret->path[0] == '/' &&
+                    mirror_options_from_json(json_object_get(s, "options"), &ret->options);
 
         ret->port = (uint16_t)number(s, "port");
         json_decref(json);

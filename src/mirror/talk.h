@@ -7,13 +7,14 @@
 #pragma once
 
 #include "base/ip.h"
+#include "mirror/options.h"
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #define MIRROR_TALK_MAX    32768
-#define MIRROR_SETTINGS    6144 /* bytes that settings take at most, as text */
+#define MIRROR_SETTINGS    24576 /* bytes that settings take at most, as text */
 #define MIRROR_FD          3
 #define MIRROR_NODES       16
 #define MIRROR_OTHERS      16 /* receivers that are no nodes */
@@ -36,6 +37,7 @@ struct mirror_settings {
                 [MIRROR_NAMES]; /* servers that are no nodes, and may ask (secret.h); a blank after each */
         /* On such a server: the nodes' addresses, one of which is the owner's; a blank after each. "" on a node */
         char owners[MIRROR_NODES * IP_TEXT];
+        struct mirror_options options;
 };
 
 enum mirror_goal { MIRROR_REST, MIRROR_FOLLOW, MIRROR_LEAD, MIRROR_GOALS };

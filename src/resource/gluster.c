@@ -34,8 +34,8 @@ char **gluster_environment(const struct program *p, const struct agent_call *cal
         const struct config_resource *c = &p->r.config;
         int64_t dead = (p->r.world->setup.config->dead.us + 999999) / 1000000;
         char nodes[NODES_MAX * (NAME_SIZE + IP_TEXT + 2) + 8], volume[NAME_SIZE + 8], mount[320], brick[320],
-                ping[32], arbiter[16];
-        char *parameters[] = {volume, mount, brick, nodes, ping, arbiter, NULL};
+                ping[32], arbiter[16], options[sizeof(c->mount_options) + 8];
+        char *parameters[] = {volume, mount, brick, nodes, ping, arbiter, options, NULL};
         struct config_resource as_agent = *c;
         struct agent_call own_call = *call;
 
@@ -45,6 +45,7 @@ char **gluster_environment(const struct program *p, const struct agent_call *cal
         name_path("brick", c->disk, "/var/lib/gluster", c->name, brick, sizeof(brick));
         text_format(ping, sizeof(ping), "ping=%lld", (long long)(dead > PING_LEAST ? dead : PING_LEAST));
         text_format(arbiter, sizeof(arbiter), "arbiter=%d", c->names_only);
+        text_format(options, sizeof(options), "options=%s", c->mount_options);
         text_copy(as_agent.agent, sizeof(as_agent.agent), "haven:gluster");
         as_agent.environment = parameters;
         own_call.resource = &as_agent;

@@ -260,7 +260,7 @@ static void make_settings(const struct mirrored *m, struct mirror_settings *s)
         uint8_t secret[SECRET_BYTES];
         size_t n = 0;
 
-        *s = (struct mirror_settings){.port = (uint16_t)m->r.config.port};
+        *s = (struct mirror_settings){.port = (uint16_t)m->r.config.port, .options = m->options};
         text_copy(s->cluster, sizeof(s->cluster), setup->config->cluster);
         text_copy(s->node, sizeof(s->node), setup->config->node[setup->self].name);
         text_copy(s->path, sizeof(s->path), m->r.config.name);
@@ -319,7 +319,7 @@ static bool is_same(const struct mirror_settings *a, const struct mirror_setting
         return same;
 }
 
-/* The file has another port or address, or the cluster another key. */
+/* The file has another port, address or option, or the cluster another key. */
 static void renew_settings(struct mirrored *m)
 {
         struct mirror_settings now;
@@ -388,6 +388,8 @@ static int init(struct resource *r)
 {
         struct mirrored *m = of(r);
 
+        mirror_options_from_config(&r->config.mirror, &m->options);
+        r->config.mirror = (struct config_mirror){0}; /* its lists belong to the configuration */
         m->talk = CHILD_TALK_NONE;
         m->owner = m->named = m->successor = -1;
         m->level = m->received = m->attempted = INSTANT_LONG_AGO;
@@ -476,6 +478,7 @@ static int renew(struct resource *r, const struct config_resource *config)
         r->config.loss = config->loss;
         r->config.rate = config->rate; /* follow() tells it */
         r->config.port = config->port; /* follow() sees to it, */
+        mirror_options_from_config(&config->mirror, &of(r)->options);
         char **receivers = strings_copy(config->argv);
         if (!receivers)
                 return -ENOMEM;

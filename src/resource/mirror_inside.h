@@ -40,6 +40,7 @@ struct mirrored {
         int named;   /* the last `owner` that was not -1; -1: there has been none */
         struct engine_epoch owner_epoch;
         bool planned;                    /* a move away from the present primary would be a switchover */
+        struct mirror_options options;   /* of the current configuration */
         struct mirror_settings settings; /* that it was started with */
         struct mirror_want want;         /* as it was said last */
         struct mirror_said said;

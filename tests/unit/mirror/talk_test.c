@@ -19,7 +19,16 @@ static void what_is_said_is_heard(void **state)
                                     .manifest = "/var/lib/haven-data/mirror.web",
                                     .address = "10.0.0.1",
                                     .port = 6694,
-                                    .secret = "00ff"};
+                                    .secret = "00ff",
+                                    .options = {.exclude = "*.log\n/cache/\n",
+                                                .scrub_ms = 1,
+                                                .scrub_rate = 2,
+                                                .keep_deleted_ms = 3,
+                                                .keep_deleted_size = 4,
+                                                .on_change = "/bin/true\n",
+                                                .on_change_delay_ms = 5,
+                                                .owners = MIRROR_OWNERS_NAME,
+                                                .security_attributes = MIRROR_SECURITY_REPLICATE}};
         struct mirror_settings s2 = {0};
         struct mirror_want w = {.goal = MIRROR_FOLLOW,
                                 .epoch = "7.129",
