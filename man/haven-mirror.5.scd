@@ -23,7 +23,7 @@ primary fails, a replica takes over with its copy of the files. Neither a shared
 files after the failover, the changed files are set aside (quarantined) when that node returns (see *QUARANTINED FILES*).
 
 Each file is replaced atomically on a replica. Permissions, owners, timestamps, links, ACLs and user extended attributes are replicated with
-the file. Changes that span several files are not applied atomically, so a mirror cannot replicate a database. To replicate a database, see
+the file. Changes that span several files are not applied atomically, so a mirror cannot replicate a database other than SQLite. For these, see
 *haven-databases*(5).
 
 On the primary, haven learns of changed files from kernel notifications. The kernel does not report every change. For example, it does not
@@ -339,10 +339,10 @@ the mirrored directory, because that directory is read-only on the replicas.
 
 btrfs subvolumes inside the directory are replicated as ordinary directories.
 
-An SQLite file is replicated like any other file, so it may be copied in the middle of a transaction. A large SQLite file that is written
-continuously is not replicated until the writes pause, and the replication lag grows until then (see the *loss* setting). *haven check*
-lists SQLite files of one megabyte or more. Use *sqlite3 shop.db ".backup shop-copy.db"* to write a consistent backup into the mirrored
-directory. After a failover, the new primary can use that backup.
+An SQLite database is replicated as one file in a committed state, without its _-wal_, _-shm_ and _-journal_ files. A transaction over
+several attached databases is not replicated atomically. To send a database or another file that changes continuously, the primary makes a
+temporary snapshot. On a file system without reflinks, such as ext4, that takes free space of up to twice the file's size. If a file changes
+too often for a consistent snapshot, the replication lag grows (see the *loss* setting), and *haven health* names the file.
 
 # EXAMPLES
 

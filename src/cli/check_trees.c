@@ -65,8 +65,8 @@ void check_tree(const char *path)
                         say(path, e->fts_path, FOREIGN_RUN);
                 } else if (e->fts_info == FTS_F && is_sqlite(e)) {
                         say(path, e->fts_path,
-                            "is an SQLite database; continuous writes to it make the replicas lag, and the group "
-                            "cannot fail over to a lagging replica; see haven-mirror(5), LIMITS");
+                            "is an SQLite database; haven replicates it from temporary snapshots, which need free "
+                            "disk space; see haven-mirror(5), LIMITS");
                 } else if (e->fts_info == FTS_D && foreign_is_database(AT_FDCWD, e->fts_path)) {
                         say(path, e->fts_path, FOREIGN_DATABASE);
                         fts_set(tree, e, FTS_SKIP);

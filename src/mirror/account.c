@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "mirror/content.h"
 #include "mirror/names.h"
+#include "mirror/snapshot_look.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -139,7 +140,7 @@ static bool verify_row(void *user, const char *dir, const struct row *r)
         if (r->is.kind == ITEM_GONE || r->is.kind == ITEM_LEFT || r->missing)
                 return true;
         int fd = tree_directory(v->look.tree, dir);
-        if (!is_intact(&v->look, fd, r) && v->lost++ == 0)
+        if (!is_intact(&v->look, fd, r) && !snapshot_is_intact(&v->look, fd, r) && v->lost++ == 0)
                 (void)item_path(dir, r->name, v->first);
         if (fd >= 0)
                 close(fd);

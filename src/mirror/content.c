@@ -4,6 +4,7 @@
 #include "mirror/backlog.h"
 #include "mirror/foreign.h"
 #include "mirror/holes.h"
+#include "mirror/snapshot_look.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -97,6 +98,14 @@ static int hash_file(struct look *l, int fd, uint64_t size, uint8_t hash[static 
         hash_end(l->hash, hash);
         *ret_read = at;
         return 0;
+}
+
+int content_hash(struct look *l, int fd, uint64_t size, uint8_t hash[static MIRROR_HASH])
+{
+        uint64_t n = 0;
+        int error = hash_file(l, fd, size, hash, &n);
+
+        return error ? error : n == size ? 0 : -ESTALE;
 }
 
 static void take(const struct stat *st, struct item *i)
@@ -260,6 +269,24 @@ static bool is_half(struct look *l, int fd, const char *dir, const char *name, i
         return size >= WORTH && content_is_written(fd) && !busy_note(l->busy, dir, name, now, size);
 }
 
+enum content_read content_in_place(struct look *l, int file, const char *dir, const char *name, uint64_t seen,
+                                   struct item *ret_item, int64_t *ret_ctime)
+{
+        int64_t now = now_ns(CLOCK_MONOTONIC);
+        enum content_read r = is_half(l, file, dir, name, now)
+                                      ? CONTENT_PARTIAL
+                                      : read_calm(l, file, seen, ret_item, ret_ctime);
+        int64_t took = now_ns(CLOCK_MONOTONIC) - now;
+        if (r == CONTENT_READ && *ret_ctime == 0 && took > LARGE)
+                busy_took(l->busy, dir, name, now + took, took);
+        else if (r == CONTENT_READ)
+                busy_calm(l->busy, dir, name);
+        else if (r == CONTENT_LATER && busy_note(l->busy, dir, name, now, size_of_new(l, file, dir, name)) &&
+                 !(l->stop && atomic_load(l->stop)))
+                r = read_busy(l, file, dir, name, ret_item, ret_ctime);
+        return r;
+}
+
 enum content_read content_of(struct look *l, int fd, const char *dir, const char *name, uint64_t seen,
                              struct item *ret_item, int64_t *ret_ctime)
 {
@@ -275,17 +302,8 @@ enum content_read content_of(struct look *l, int fd, const char *dir, const char
                 close(file);
                 return CONTENT_FOREIGN;
         }
-        enum content_read r = is_half(l, file, dir, name, now)
-                                      ? CONTENT_PARTIAL
-                                      : read_calm(l, file, seen, ret_item, ret_ctime);
-        int64_t took = now_ns(CLOCK_MONOTONIC) - now;
-        if (r == CONTENT_READ && *ret_ctime == 0 && took > LARGE)
-                busy_took(l->busy, dir, name, now + took, took);
-        else if (r == CONTENT_READ)
-                busy_calm(l->busy, dir, name);
-        else if (r == CONTENT_LATER && busy_note(l->busy, dir, name, now, size_of_new(l, file, dir, name)) &&
-                 !(l->stop && atomic_load(l->stop)))
-                r = read_busy(l, file, dir, name, ret_item, ret_ctime);
+        struct snapshot_target target = {.dir_fd = fd, .fd = file, .dir = dir, .name = name, .seen = seen};
+        enum content_read r = snapshot_read(l, &target, ret_item, ret_ctime);
         if (r == CONTENT_READ && tree_extra(file, &ret_item->extra, &ret_item->extra_size) < 0)
                 r = CONTENT_ERROR;
         if (r == CONTENT_ERROR)

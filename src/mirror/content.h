@@ -28,6 +28,12 @@ void content_fetch(int fd, const char *name);
 /* Whether the file `name` in `fd` begins with that content, whole. */
 bool content_begins(struct look *l, int fd, const char *name, const struct item *with);
 
+/* The hash of the first `size` bytes of an open file. 0 or a negative errno. */
+int content_hash(struct look *l, int fd, uint64_t size, uint8_t hash[static MIRROR_HASH]);
+/* As content_of(), from the open file itself and without its extended attributes. */
+enum content_read content_in_place(struct look *l, int file, const char *dir, const char *name, uint64_t seen,
+                                   struct item *ret_item, int64_t *ret_ctime);
+
 /* Of the file `name` in `fd`, which is `dir`; `seen` is its inode, and LATER whatever another file has there by now.
  * `*ret_ctime` is when it was so; 0: it goes on changing. The item's extra is the caller's. */
 enum content_read content_of(struct look *l, int fd, const char *dir, const char *name, uint64_t seen,

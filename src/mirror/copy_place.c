@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "mirror/content.h"
 #include "mirror/foreign.h"
+#include "mirror/sqlitedb.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -305,6 +306,22 @@ static int exchange(struct copy *c, int fd, const struct wanted *w, uint64_t num
         return 0;
 }
 
+/* An old SQLite journal or WAL would corrupt the new database, so it does not wait for the other deletions (M15). */
+static int remove_sidecars(struct copy *c, const struct wanted *w, uint64_t told)
+{
+        struct wanted sidecar = {.is.kind = ITEM_GONE};
+        int error = 0;
+
+        if (w->is.kind != ITEM_FILE || w->is.size % 512 != 0)
+                return 0;
+        text_copy(sidecar.dir, sizeof(sidecar.dir), w->dir);
+        for (size_t i = 0; !error && i < SQLITEDB_SIDECARS; i++)
+                if (sqlitedb_sidecar_name(w->name, i, sidecar.name) &&
+                    wanted_is_removed(c->manifest, w->dir, sidecar.name))
+                        error = copy_remove(c, &sidecar, told);
+        return error;
+}
+
 int copy_place(struct copy *c, const struct wanted *w, uint64_t number, int file, uint64_t told,
                struct placed *ret_placed)
 {
@@ -315,7 +332,9 @@ int copy_place(struct copy *c, const struct wanted *w, uint64_t number, int file
         if (fd < 0)
                 return fd;
         marks_add(&c->touched, w->dir);
-        int error = name_new(c, number, file, fd, w->name);
+        int error = remove_sidecars(c, w, told);
+        if (!error)
+                error = name_new(c, number, file, fd, w->name);
         if (error == -EEXIST) {
                 bool known = manifest_get(c->manifest, w->dir, w->name, &old);
                 error = exchange(c, fd, w, number, file, known ? &old : NULL, told);

@@ -2,7 +2,10 @@
 #include "mirror/lead.h"
 
 #include "base/text.h"
+#include "mirror/busy_problem.h"
 #include "mirror/copy.h"
+#include "mirror/snapshot.h"
+#include "mirror/snapshot_look.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -23,6 +26,8 @@
 #define LONGEST    1800000 /* but not longer than that: haven-mirror(5) */
 #define YOUNG      60000   /* ms that making a database may take; */
 #define KEEP       100000  /* names of deleted files: who was away longer is told everything */
+
+#define UPKEEP 200 /* ms between two checks of the files that change continuously */
 
 #define UNKNOWN_AGE UINT32_MAX /* ms, of a change that the first scan finds */
 
@@ -272,6 +277,15 @@ bool lead_look_whole(struct lead *l)
         return whole;
 }
 
+static void tend_busy_files(struct lead *l)
+{
+        if (mirror_now_ms() < l->upkeep_at)
+                return;
+        l->upkeep_at = mirror_now_ms() + UPKEEP;
+        busy_problem_update(&l->look, atomic_load(&l->m->loss_ms), &l->busy_until);
+        snapshot_sweep(&l->look);
+}
+
 /* M8: nobody is answered before everything was seen, without an error and with nothing put off. */
 static bool look_first(struct lead *l)
 {
@@ -286,6 +300,7 @@ static bool look_first(struct lead *l)
                      i++) {
                         mirror_wait(m, SOON);
                         look_once(l);
+                        tend_busy_files(l);
                         whole = l->look.errors == 0 && l->whole_at != 0;
                 }
                 if (whole && !marks_any(&l->look.again) && !l->look.put_off)
@@ -370,6 +385,7 @@ void lead_prepare(struct lead *l, struct mirror *m)
                                     .hash = m->hash,
                                     .stop = &m->stop,
                                     .busy = m->busy,
+                                    .snapshots = serve_snapshots(m->serve),
                                     .young = YOUNG * 1000000LL}};
 }
 
@@ -381,6 +397,8 @@ void lead_end(struct lead *l)
         marks_move(&l->look.again, &m->marks); /* for whoever looks next */
         marks_move(&l->look.resting, &m->marks);
         pending_clear(&l->look.pending);
+        snapshots_clear(l->look.snapshots);
+        busy_problem_clear(&l->busy_until);
         m->looked = l->begun && m->watch && l->whole_at != 0;
 }
 
@@ -468,6 +486,7 @@ static bool go_on(struct lead *l)
         lack_no_more(l);
         show(l);
         lead_sync_when_due(l);
+        tend_busy_files(l);
         wait_for_events(l);
         return true;
 }

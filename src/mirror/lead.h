@@ -25,6 +25,7 @@ struct lead {
         uint64_t kept_aside;
         char unread[TREE_WHY];              /* what could not be read, since the last whole look */
         int64_t whole_at, sync_at, rest_at; /* by mirror_now_ms() */
+        int64_t upkeep_at, busy_until;      /* likewise: of snapshot_sweep(); see busy_problem.h */
         int64_t again_at;                   /* likewise: when look.again is due */
         instant looked,
                 busy; /* the end of the last look that had something to look at; since when they follow each other */

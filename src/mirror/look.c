@@ -6,6 +6,7 @@
 #include "mirror/foreign.h"
 #include "mirror/listing.h"
 #include "mirror/names.h"
+#include "mirror/snapshot_look.h"
 #include "mirror/young.h"
 
 #include <errno.h>
@@ -377,14 +378,23 @@ static bool has_changed(const struct row *r, const struct stat *st)
         return r->ctime != 0 || r->is.size != (uint64_t)st->st_size || r->is.mtime != item_time(&st->st_mtim);
 }
 
+static bool compare_name(struct look *l, int fd, const char *dir, const char *name);
+
 /* `old` is what the manifest has of the name; NULL: nothing. True: it is a directory that is new here. */
 static bool compare(struct look *l, int fd, const char *dir, const char *name, struct row *old)
 {
+        char database[ITEM_NAME];
         struct timespec now;
         struct stat st;
         struct item is;
         int64_t ctime;
 
+        if (snapshot_absorbs(l, fd, dir, name, database)) {
+                if (old)
+                        vanish(l, dir, old);
+                (void)compare_name(l, fd, dir, database);
+                return false;
+        }
         l->files++;
         if (tree_stat(l->tree, fd, name, &st) == -1) {
                 if (errno != ENOENT)
@@ -410,7 +420,7 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
             busy_rests(l->busy, dir, name, item_time(&now))) {
                 if (runs)
                         say_left(l, dir, name, FOREIGN_RUN);
-                else if (has_changed(old, &st))
+                else if (snapshot_has_changed(l, fd, dir, name, has_changed(old, &st)))
                         defer(l, dir, name, PENDING_RESTING);
                 marks_add_name(&l->resting, dir, name);
                 return false;
@@ -429,6 +439,7 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
         case CONTENT_GONE: marks_add_name(&l->again, dir, name); return false;
         }
         pending_remove(&l->pending, dir, name);
+        snapshot_confirm(l, dir, name, &is);
         if (is.kind != ITEM_LEFT)
                 forget_left(l, dir, name);
         if (is.kind == ITEM_FILE && ctime == 0 && foreign_is_image(fd, name))
@@ -448,6 +459,17 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
         }
         change(l, dir, name, old, &is, &st, ctime);
         return goes_on;
+}
+
+static bool compare_name(struct look *l, int fd, const char *dir, const char *name)
+{
+        struct row old;
+        bool known = manifest_get(l->manifest, dir, name, &old);
+        bool is_new = compare(l, fd, dir, name, known && old.is.kind != ITEM_GONE ? &old : NULL);
+
+        if (known)
+                row_done(&old);
+        return is_new;
 }
 
 /* --- one directory --- */
@@ -540,15 +562,9 @@ static void visit_names(struct look *l, char *const *mark, size_t count, struct 
         }
         for (size_t i = 0; i < count; i++) {
                 const char *name = marks_name(mark[i]);
-                struct row old;
-                if (tree_passes_over(dir, name))
-                        continue;
-                bool known = manifest_get(l->manifest, dir, name, &old);
-                if (compare(l, fd, dir, name, known && old.is.kind != ITEM_GONE ? &old : NULL) &&
+                if (!tree_passes_over(dir, name) && compare_name(l, fd, dir, name) &&
                     item_path(dir, name, path))
                         marks_add(below, path);
-                if (known)
-                        row_done(&old);
         }
         close(fd);
 }

@@ -24,6 +24,7 @@ struct look {
         struct marks again;      /* what the next look has to begin with */
         struct marks resting;    /* has busy files, to be looked at in a second */
         struct busy *busy;
+        struct snapshots *snapshots; /* NULL on a replica */
         struct pending
                 pending; /* on the primary: the files in `again` and `resting` that have unpublished changes */
         int64_t after_ms; /* the changes that this scan finds were made after this time */

@@ -12,6 +12,7 @@
 #include "mirror/request.h"
 #include "mirror/secret.h"
 #include "mirror/shield.h"
+#include "mirror/snapshot.h"
 #include "mirror/talk.h"
 #include "mirror/tell.h"
 #include "monitor/kinds/lag.h"
@@ -462,6 +463,7 @@ static bool take_orders(void)
                 }
                 self.want = want;
                 atomic_store(&self.m.settle_ms, want.settle_ms);
+                atomic_store(&self.m.loss_ms, want.loss_ms);
                 serve_pace(self.m.serve, want.rate);
                 serve_name_nodes(self.m.serve, want.others);
                 serve_name_heir(self.m.serve, want.heir);
@@ -593,6 +595,7 @@ int main(int argc, char **argv)
         signal(SIGPIPE, SIG_IGN);
         signal(SIGIO, SIG_IGN); /* of leases that somebody waits for (content.c) */
         umask(077);
+        snapshots_raise_limit();
         if (sodium_init() < 0)
                 give_up("cannot initialize libsodium");
         set_up();

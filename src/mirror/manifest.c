@@ -107,6 +107,7 @@ static const char *const text[QUESTIONS] = {
                 "wanted.dir = entry.dir AND wanted.name = entry.name)",
         [WANTED_COUNT] = "SELECT count(*) FROM wanted",
         [WANTED_IS_GONE] = "SELECT 1 FROM wanted WHERE dir = ? AND name = ? AND kind = 0 AND born <> 0",
+        [WANTED_IS_REMOVED] = "SELECT 1 FROM wanted WHERE dir = ? AND name = ? AND kind = 0",
         [WANTED_BEGIN] = "UPDATE wanted SET state = 0 WHERE state <> 0",
         [WANTED_SET] = "UPDATE wanted SET state = ? WHERE dir = ? AND name = ?",
         [WANTED_EACH] =

@@ -183,6 +183,8 @@ void wanted_complete(struct manifest *m, struct stamp s);
 uint64_t wanted_count(struct manifest *m);
 /* Whether the owner has told that it has deleted it. What wanted_complete() adds does not count. */
 bool wanted_is_gone(struct manifest *m, const char *dir, const char *name);
+/* Whether the name is to be removed, for either reason. */
+bool wanted_is_removed(struct manifest *m, const char *dir, const char *name);
 /* M16: each is tried once; the next batch begins with all of them WAITING. */
 enum wanted_state { WANTED_WAITS, WANTED_TRIED };
 void wanted_begin(struct manifest *m);

@@ -57,6 +57,7 @@ enum question {
         WANTED_COMPLETE,
         WANTED_COUNT,
         WANTED_IS_GONE,
+        WANTED_IS_REMOVED,
         WANTED_BEGIN,
         WANTED_SET,
         WANTED_EACH,

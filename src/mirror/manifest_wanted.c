@@ -49,14 +49,23 @@ uint64_t wanted_count(struct manifest *m)
         return n;
 }
 
-bool wanted_is_gone(struct manifest *m, const char *dir, const char *name)
+static bool has_row(struct manifest *m, sqlite3_stmt *s)
 {
-        sqlite3_stmt *s = ask(m, WANTED_IS_GONE, "tt", dir, name);
-        bool gone = next(m, s);
+        bool has = next(m, s);
 
         if (s)
                 sqlite3_reset(s);
-        return gone;
+        return has;
+}
+
+bool wanted_is_gone(struct manifest *m, const char *dir, const char *name)
+{
+        return has_row(m, ask(m, WANTED_IS_GONE, "tt", dir, name));
+}
+
+bool wanted_is_removed(struct manifest *m, const char *dir, const char *name)
+{
+        return has_row(m, ask(m, WANTED_IS_REMOVED, "tt", dir, name));
 }
 
 void wanted_begin(struct manifest *m)

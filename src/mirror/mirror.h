@@ -58,6 +58,7 @@ struct mirror {
         atomic_bool stop;                /* the role ends as soon as it can, */
         atomic_bool finish;              /* the owner's in good order: everybody has everything, */
         _Atomic uint32_t settle_ms;      /* or has had so much time for it */
+        _Atomic int64_t loss_ms;         /* the setting */
         _Atomic int64_t scanned_ms;      /* when the primary's scans last made progress */
         atomic_bool connected;           /* the primary has accepted this replica */
         struct mirror_handover handover; /* written by the primary's thread; valid once that has ended */

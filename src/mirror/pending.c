@@ -58,6 +58,13 @@ void pending_remove(struct pending *p, const char *dir, const char *name)
                 unlink_file(p, at);
 }
 
+int64_t pending_since(struct pending *p, const char *path, int64_t otherwise)
+{
+        const struct pending_file *f = *find(p, path);
+
+        return f ? f->since_ms : otherwise;
+}
+
 void pending_scan_begin(struct pending *p, unsigned kinds)
 {
         for (size_t i = 0; p->count > 0 && i < PENDING_BUCKETS; i++)

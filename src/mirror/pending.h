@@ -27,6 +27,8 @@ struct pending {
 bool pending_add(struct pending *p, const char *dir, const char *name, enum pending_kind kind,
                  int64_t since_ms);
 void pending_remove(struct pending *p, const char *dir, const char *name);
+/* The time of a listed file, or `otherwise`. */
+int64_t pending_since(struct pending *p, const char *path, int64_t otherwise);
 /* Enclose a scan of all files of these `kinds`. A file that the scan does not add again has disappeared, and is removed. */
 void pending_scan_begin(struct pending *p, unsigned kinds);
 void pending_scan_end(struct pending *p);

@@ -47,6 +47,7 @@ struct serve {
         struct receiver receiver[RECEIVERS_MAX];
         struct wire *wire[RECEIVERS_MAX];
         _Atomic uint64_t rate;
+        struct snapshots *snapshots;
 };
 
 static int64_t now_ms(void)
@@ -64,6 +65,11 @@ struct serve *serve_new(const struct serve_setup *setup)
 
         if (!s)
                 return NULL;
+        s->snapshots = snapshots_new();
+        if (!s->snapshots) {
+                free(s);
+                return NULL;
+        }
         s->setup = *setup;
         text_copy(s->manifest, sizeof(s->manifest), setup->manifest);
         text_copy(s->why, sizeof(s->why), "is not ready to send files yet");
@@ -80,10 +86,16 @@ void serve_free(struct serve *s)
         if (!s)
                 return;
         serve_end(s, "ends");
+        snapshots_free(s->snapshots);
         pthread_cond_destroy(&s->news);
         pthread_mutex_destroy(&s->lock);
         explicit_bzero(s, sizeof(*s));
         free(s);
+}
+
+struct snapshots *serve_snapshots(struct serve *s)
+{
+        return s->snapshots;
 }
 
 void serve_pace(struct serve *s, uint64_t rate)
@@ -329,6 +341,7 @@ struct connection {
         bool informed;    /* the last answer was given after the primary's last scan */
         uint32_t along;   /* so many bytes may still go with this answer */
         struct item root; /* as it was told last; kind GONE: not yet */
+        struct snapshot_reader snapshots;
 };
 
 static int place_for(struct serve *s, struct wire *w)
@@ -469,7 +482,7 @@ static void send_along(struct connection *c, const char *dir, const struct row *
                 return;
         text_copy(g.dir, sizeof(g.dir), dir);
         text_copy(g.name, sizeof(g.name), r->name);
-        int fd = serve_open_file(c->tree, &g);
+        int fd = serve_open_file(c->tree, &c->snapshots, &g);
         if (fd == -1)
                 return;
         if (pread(fd, bytes, g.size, 0) == (ssize_t)g.size) {
@@ -483,6 +496,7 @@ static bool say_row(void *user, const char *dir, const struct row *r)
 {
         struct connection *c = user;
 
+        snapshot_reader_announce(&c->snapshots, dir, r->name, r->is.hash);
         say_entry(c->wire, dir, r);
         c->receiver->active_ms = now_ms();
         send_along(c, dir, r);
@@ -514,6 +528,7 @@ static int answer(struct connection *c, const struct say_ask *a)
         struct serve *s = c->serve;
         struct say_told told = {.all = a->all};
 
+        snapshot_reader_turn(&c->snapshots, a->unfinished == 0);
         pthread_mutex_lock(&s->lock);
         note(c, a);
         uint32_t most = s->settles ? HURRY : PATIENCE;
@@ -557,8 +572,11 @@ static int answer(struct connection *c, const struct say_ask *a)
 static int talk(struct connection *c)
 {
         int error = welcome(c);
-        struct serve_sender sender = {
-                .wire = c->wire, .tree = c->tree, .seed = c->seed, .active_ms = &c->receiver->active_ms};
+        struct serve_sender sender = {.wire = c->wire,
+                                      .tree = c->tree,
+                                      .snapshots = &c->snapshots,
+                                      .seed = c->seed,
+                                      .active_ms = &c->receiver->active_ms};
 
         while (!error) {
                 struct say_ask a;
@@ -584,7 +602,7 @@ static int talk(struct connection *c)
 
 void serve_connection(struct serve *s, int fd)
 {
-        struct connection c = {.serve = s};
+        struct connection c = {.serve = s, .snapshots.snapshots = s->snapshots};
         size_t who = 0;
 
         c.wire = wire_answer(fd, s->setup.secret, 1 + s->setup.guest_count, &who);
@@ -594,6 +612,7 @@ void serve_connection(struct serve *s, int fd)
                 c.receiver = &s->receiver[place];
                 wire_pace(c.wire, &s->rate);
                 (void)talk(&c);
+                snapshot_reader_turn(&c.snapshots, false);
                 manifest_close(c.manifest);
                 item_done(&c.root);
                 give_back(s, place);

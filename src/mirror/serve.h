@@ -60,6 +60,9 @@ struct serve *serve_new(const struct serve_setup *setup);
 /* Ends all connections first. */
 void serve_free(struct serve *s);
 
+/* The table of the snapshots that are sent instead of their files (snapshot.h). */
+struct snapshots *serve_snapshots(struct serve *s);
+
 /* So many bytes a second go to each receiver at most; 0: no limit. */
 void serve_pace(struct serve *s, uint64_t rate);
 /* The nodes that are to have the tree, a blank after each; "": not known. */

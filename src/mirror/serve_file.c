@@ -7,15 +7,24 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-int serve_open_file(const struct tree *t, const struct say_get *g)
+static int open_in_tree(const struct tree *t, const struct say_get *g)
 {
         int dir = tree_directory(t, g->dir);
         int fd = dir < 0 ? -1
                          : openat(dir, g->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
-        struct stat st;
 
         if (dir >= 0)
                 close(dir);
+        return fd;
+}
+
+int serve_open_file(const struct tree *t, struct snapshot_reader *snapshots, const struct say_get *g)
+{
+        int fd = snapshot_reader_open(snapshots, g->dir, g->name);
+        struct stat st;
+
+        if (fd < 0)
+                fd = fd == -ENOENT ? open_in_tree(t, g) : -1;
         if (fd != -1 && (fstat(fd, &st) == -1 || !S_ISREG(st.st_mode) || (uint64_t)st.st_size < g->size)) {
                 close(fd);
                 return -1;
@@ -113,7 +122,7 @@ static bool send_chunks(const struct serve_sender *c, int fd, uint64_t size)
 
 void serve_file(const struct serve_sender *c, uint8_t tag, const struct say_get *g)
 {
-        int fd = serve_open_file(c->tree, g);
+        int fd = serve_open_file(c->tree, c->snapshots, g);
         bool whole = fd != -1 && (tag == SAY_SUMS     ? send_sums(c, fd, g->size)
                                   : tag == SAY_CHUNKS ? send_chunks(c, fd, g->size)
                                                       : send_file(c, fd, g->offset, g->size));

@@ -34,10 +34,11 @@ size_t mirror_settings_write(const struct mirror_settings *s, char *text, size_t
 
 size_t mirror_want_write(const struct mirror_want *w, char *text, size_t size)
 {
-        return write_out(json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I}", "want", goals[w->goal],
-                                   "heir", w->heir, "others", w->others, "epoch", w->epoch, "owner", w->owner,
-                                   "begin", (int)w->begin, "settle_ms", (json_int_t)w->settle_ms, "rate",
-                                   (json_int_t)w->rate, "order", (json_int_t)w->order),
+        return write_out(json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I, s:I}", "want",
+                                   goals[w->goal], "heir", w->heir, "others", w->others, "epoch", w->epoch,
+                                   "owner", w->owner, "begin", (int)w->begin, "settle_ms",
+                                   (json_int_t)w->settle_ms, "rate", (json_int_t)w->rate, "loss_ms",
+                                   (json_int_t)w->loss_ms, "order", (json_int_t)w->order),
                          text, size);
 }
 
@@ -140,6 +141,7 @@ bool mirror_want_read(const char *text, size_t n, struct mirror_want *ret)
         ret->begin = json_is_true(json_object_get(json, "begin"));
         ret->settle_ms = (uint32_t)number(json, "settle_ms");
         ret->rate = number(json, "rate");
+        ret->loss_ms = (int64_t)number(json, "loss_ms");
         ret->order = number(json, "order");
         json_decref(json);
         return good;

@@ -49,6 +49,7 @@ struct mirror_want {
         bool begin;          /* LEAD: no node has a copy yet, so what is here is what is told */
         uint32_t settle_ms;  /* from LEAD: so long the others may take to come level */
         char heir[64];       /* from LEAD: the next primary, or MIRROR_ANY_HEIR; "": no switchover */
+        int64_t loss_ms;     /* the setting */
         uint64_t rate;       /* bytes a second to each other server at most; 0: no limit */
         char others
                 [MIRROR_COPIES]; /* the other nodes that are to have the tree; a blank after each. "": not known */

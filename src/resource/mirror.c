@@ -55,6 +55,7 @@ static struct mirror_want wanted(const struct mirrored *m)
         /* the rest of the time is for the last look, and for a machine that is slow */
         struct mirror_want w = {.goal = MIRROR_FOLLOW,
                                 .settle_ms = (uint32_t)(m->r.config.stop_timeout.us / 3000),
+                                .loss_ms = m->r.config.loss.us / 1000,
                                 .rate = (uint64_t)m->r.config.rate};
         char why[RESOURCE_TEXT];
 
@@ -92,7 +93,7 @@ static void pass_on(struct mirrored *m)
 
         if (m->talk.socket == -1 ||
             (m->want.order && w.goal == m->want.goal && w.begin == m->want.begin &&
-             w.settle_ms == m->want.settle_ms && w.rate == m->want.rate &&
+             w.settle_ms == m->want.settle_ms && w.rate == m->want.rate && w.loss_ms == m->want.loss_ms &&
              strcmp(w.epoch, m->want.epoch) == 0 && strcmp(w.owner, m->want.owner) == 0 &&
              strcmp(w.others, m->want.others) == 0 && strcmp(w.heir, m->want.heir) == 0))
                 return;

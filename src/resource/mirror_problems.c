@@ -51,6 +51,12 @@ static const struct problem_type reported[] = {
          .delay_s = 5,
          .remedy =
                  "check the disk that holds the manifest for errors and free space; haven rebuilds the manifest by itself"},
+        {.code = "mirror-file-busy",
+         .severity = SEVERITY_REDUNDANCY_LOST,
+         .delay_s = 15,
+         .remedy =
+                 "exclude the file from the mirror, make it smaller, or increase the loss setting; on XFS and btrfs, haven can copy a "
+                 "file at any rate of change and needs little free space for it"},
         {.code = "mirror-mass-deletion",
          .severity = SEVERITY_WARNING,
          .remedy =

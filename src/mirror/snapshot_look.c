@@ -1,0 +1,439 @@
+#include "mirror/snapshot_look.h"
+
+#include "base/text.h"
+#include "mirror/mirror.h"
+#include "mirror/snapshot.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#define QUIET_MS   10000  /* without a change, after which a file is sent directly again */
+#define SETTLED_MS 2000   /* after which a write has ended */
+#define MISSED_MS  600000 /* for which a failed transfer is a reason for snapshots */
+
+struct reading {
+        struct look *look;
+        const struct snapshot_target *target;
+        char path[ITEM_PATH];
+        bool is_sqlite;
+        struct sqlitedb state; /* when the reading began; closed */
+        int error;             /* of the attempt to take a snapshot; 0: none was made */
+        struct item *item;
+        int64_t *ctime;
+};
+
+static int64_t now_ns(clockid_t clock)
+{
+        struct timespec t;
+
+        clock_gettime(clock, &t);
+        return item_time(&t);
+}
+
+static struct snapshot_source source_of(const struct sqlitedb *state)
+{
+        return (struct snapshot_source){.inode = state->file.st_ino,
+                                        .size = (uint64_t)state->file.st_size,
+                                        .ctime = item_time(&state->file.st_ctim),
+                                        .log_inode = state->log_file.st_ino,
+                                        .log_size = (uint64_t)state->log_file.st_size,
+                                        .log_ctime = item_time(&state->log_file.st_ctim)};
+}
+
+static bool is_source(const struct snapshot_file *f, const struct sqlitedb *state)
+{
+        struct snapshot_source now = source_of(state);
+
+        return memcmp(&now, &f->source, sizeof(now)) == 0;
+}
+
+static int64_t unchanged_ms(const struct sqlitedb *state)
+{
+        struct snapshot_source s = source_of(state);
+
+        return (now_ns(CLOCK_REALTIME) - (s.ctime > s.log_ctime ? s.ctime : s.log_ctime)) / 1000000;
+}
+
+/* The state of any file, with the log if it is a database. The state is closed. 0 or a negative errno. */
+static int examine(int dir_fd, const char *name, int fd, bool is_sqlite, struct sqlitedb *ret_state)
+{
+        *ret_state = (struct sqlitedb){.log = -1};
+        if (!is_sqlite)
+                return fstat(fd, &ret_state->file) == -1 ? -errno : 0;
+        int error = sqlitedb_examine(dir_fd, name, fd, ret_state);
+        sqlitedb_done(ret_state);
+        return error;
+}
+
+static int open_file(int dir_fd, const char *name)
+{
+        return openat(dir_fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+}
+
+static int examine_name(int dir_fd, const char *name, struct sqlitedb *ret_state)
+{
+        int fd = open_file(dir_fd, name);
+
+        if (fd == -1)
+                return errno ? -errno : -EIO;
+        int error = examine(dir_fd, name, fd, sqlitedb_is_database(dir_fd, name, fd), ret_state);
+        close(fd);
+        return error;
+}
+
+/* --- taking a snapshot --- */
+
+static enum content_read describe(struct reading *r, const struct snapshot *s, const struct sqlitedb *state)
+{
+        struct item *i = r->item;
+
+        i->kind = ITEM_FILE;
+        i->mode = state->file.st_mode & 07777;
+        i->uid = state->file.st_uid;
+        i->gid = state->file.st_gid;
+        i->mtime = sqlitedb_mtime(state);
+        i->size = s->size;
+        memcpy(i->hash, s->hash, MIRROR_HASH);
+        *r->ctime = 0;
+        return CONTENT_READ;
+}
+
+static struct snapshot_file *add_entry(struct reading *r)
+{
+        struct snapshots *all = r->look->snapshots;
+        struct snapshot_file *f = snapshots_find(all, r->path);
+
+        if (!f && !snapshots_are_full(all))
+                f = snapshots_add(all, r->path);
+        if (f) {
+                f->is_sqlite = r->is_sqlite;
+                f->error = r->error;
+                f->used_ms = mirror_now_ms();
+        }
+        return f;
+}
+
+static void publish(struct reading *r, struct snapshot_file *f, struct snapshot *s,
+                    const struct sqlitedb *state)
+{
+        struct look *l = r->look;
+
+        s->since_ms = l->awaited ? mirror_now_ms() : pending_since(&l->pending, r->path, l->after_ms);
+        f->source = source_of(state);
+        f->settled = unchanged_ms(state) > SETTLED_MS;
+        snapshots_set(l->snapshots, f, s);
+}
+
+static int copy_and_hash(struct look *l, const struct snapshot_job *job, struct snapshot **copy,
+                         struct sqlitedb *ret_state)
+{
+        int error = snapshot_copy(job, copy, ret_state);
+
+        return error ? error : content_hash(l, (*copy)->fd, (*copy)->size, (*copy)->hash);
+}
+
+/* The file is left alone afterwards for some multiple of the time that this has taken. */
+static bool take_snapshot(struct reading *r)
+{
+        struct look *l = r->look;
+        const struct snapshot_target *t = r->target;
+        struct snapshot_job job = {.tree = l->tree,
+                                   .dir = t->dir_fd,
+                                   .fd = t->fd,
+                                   .name = t->name,
+                                   .is_sqlite = r->is_sqlite,
+                                   .stop = l->stop};
+        struct snapshot_file *f = add_entry(r);
+        int64_t began = now_ns(CLOCK_MONOTONIC);
+        struct sqlitedb state;
+
+        if (!f) {
+                r->error = -EMFILE;
+                return false;
+        }
+        struct snapshot *s = snapshots_take_spare(f);
+        f->error = r->error = copy_and_hash(l, &job, &s, &state);
+        int64_t now = now_ns(CLOCK_MONOTONIC);
+        busy_took(l->busy, t->dir, t->name, now, (now - began) / 2);
+        if (r->error == -EAGAIN) {
+                f->spare = s;
+        } else if (r->error) {
+                snapshot_release(s);
+        } else {
+                publish(r, f, s, &state);
+                describe(r, s, &state);
+        }
+        return r->error == 0;
+}
+
+static enum content_read give_up(struct reading *r)
+{
+        struct look *l = r->look;
+        const struct snapshot_target *t = r->target;
+        struct snapshot_file *f = add_entry(r);
+        int64_t now = now_ns(CLOCK_MONOTONIC);
+
+        if (f)
+                snapshots_set(l->snapshots, f, NULL);
+        if (!busy_rests(l->busy, t->dir, t->name, now))
+                busy_took(l->busy, t->dir, t->name, now, 0);
+        return CONTENT_LATER;
+}
+
+/* The file itself was read. A file that is replaced by renames keeps its content while it is open, and needs no copy. */
+static void note_direct(struct reading *r, bool borrow)
+{
+        struct snapshots *all = r->look->snapshots;
+        struct snapshot_file *f = snapshots_find(all, r->path);
+
+        if (!borrow) {
+                if (f)
+                        snapshots_remove(all, f);
+                if (r->error && r->error != -EAGAIN)
+                        (void)add_entry(r); /* remembers the error for the operator */
+                return;
+        }
+        f = add_entry(r);
+        int fd = f ? fcntl(r->target->fd, F_DUPFD_CLOEXEC, 0) : -1;
+        struct snapshot *s = fd == -1 ? NULL : snapshot_new(fd);
+        if (!s) {
+                if (f)
+                        snapshots_remove(all, f);
+                return;
+        }
+        s->size = r->item->size;
+        memcpy(s->hash, r->item->hash, MIRROR_HASH);
+        publish(r, f, s, &r->state);
+}
+
+/* --- which files need one --- */
+
+enum change { CHANGE_SLOW, CHANGE_IN_PLACE, CHANGE_REPLACED };
+
+/* How the file changes if it does so too often for a transfer. A file that only grows can always be sent up to its published size. */
+static enum change classify(struct reading *r)
+{
+        struct look *l = r->look;
+        const struct snapshot_target *t = r->target;
+        enum change change = CHANGE_IN_PLACE;
+        struct row old;
+
+        if ((!snapshots_find(l->snapshots, r->path) &&
+             snapshots_missed_ago(l->snapshots, r->path) > MISSED_MS) ||
+            unchanged_ms(&r->state) > QUIET_MS)
+                return CHANGE_SLOW;
+        if (!manifest_get(l->manifest, t->dir, t->name, &old))
+                return change;
+        if (old.is.kind != ITEM_FILE || old.inode != t->seen) {
+                change = CHANGE_REPLACED;
+        } else if (!r->is_sqlite && old.is.size > 0 && old.is.size < (uint64_t)r->state.file.st_size &&
+                   content_begins(l, t->dir_fd, t->name, &old.is)) {
+                snapshots_forget_miss(l->snapshots, r->path);
+                change = CHANGE_SLOW;
+        }
+        row_done(&old);
+        return change;
+}
+
+static bool is_unchanged(const struct reading *r)
+{
+        struct stat now;
+
+        return fstat(r->target->fd, &now) == 0 &&
+               item_time(&now.st_ctim) == item_time(&r->state.file.st_ctim);
+}
+
+/* Any file, or a database that was consistent in itself when the reading began. */
+static enum content_read read_file(struct reading *r)
+{
+        const struct snapshot_target *t = r->target;
+        enum change change = classify(r);
+
+        if (change == CHANGE_IN_PLACE && take_snapshot(r))
+                return CONTENT_READ;
+        enum content_read result =
+                content_in_place(r->look, t->fd, t->dir, t->name, t->seen, r->item, r->ctime);
+        bool torn = result == CONTENT_READ && r->is_sqlite && !is_unchanged(r);
+        if (result == CONTENT_READ && !torn) {
+                note_direct(r, change == CHANGE_REPLACED);
+                return result;
+        }
+        if (!torn &&
+            (result != CONTENT_LATER || !busy_rests(r->look->busy, t->dir, t->name, now_ns(CLOCK_MONOTONIC))))
+                return result;
+        return !r->error && take_snapshot(r) ? CONTENT_READ : give_up(r);
+}
+
+static enum content_read read_database(struct reading *r, const struct snapshot_file *f)
+{
+        const struct snapshot_target *t = r->target;
+        const struct sqlitedb *db = &r->state;
+        struct busy *busy = r->look->busy;
+        int64_t now = now_ns(CLOCK_MONOTONIC);
+
+        if (db->kind == SQLITEDB_NO_LOG && !db->committing) {
+                if (!sqlitedb_is_truncated(t->fd) || !content_is_written(t->fd))
+                        return read_file(r);
+                if (!is_unchanged(r))
+                        return CONTENT_LATER; /* a commit has begun meanwhile */
+                r->error = -ENODATA;
+                return busy_note(busy, t->dir, t->name, now, (uint64_t)db->file.st_size) ? give_up(r)
+                                                                                         : CONTENT_PARTIAL;
+        }
+        if (f && f->current && f->settled && !f->stuck && is_source(f, db))
+                return describe(r, f->current, db);
+        if (!f && db->kind != SQLITEDB_WAL && !busy_note(busy, t->dir, t->name, now, 0))
+                return CONTENT_LATER; /* most commits end soon, and the file can then be sent directly */
+        return take_snapshot(r) ? CONTENT_READ : give_up(r);
+}
+
+/* --- sidecar files --- */
+
+/* A former primary may have a database with a log. Recovery turns these into the one file that was published, or into one file for the
+ * quarantine. Sidecar files that a primary of an earlier release has sent are ordinary files. */
+static bool recover(struct look *l, int dir_fd, const char *dir, const char *database)
+{
+        char name[ITEM_NAME];
+        bool found = false;
+        struct row r;
+
+        for (size_t i = 0; i < SQLITEDB_SIDECARS && sqlitedb_sidecar_name(database, i, name); i++) {
+                found |= faccessat(dir_fd, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+                if (!manifest_get(l->manifest, dir, name, &r))
+                        continue;
+                bool received = r.is.kind != ITEM_GONE && r.stamp.line != 0;
+                row_done(&r);
+                if (received)
+                        return false;
+        }
+        return found && sqlitedb_recover(dir_fd, database);
+}
+
+bool snapshot_absorbs(struct look *l, int dir_fd, const char *dir, const char *name,
+                      char ret_database[static ITEM_NAME])
+{
+        struct sqlitedb state;
+        struct row r;
+
+        if (!sqlitedb_is_sidecar(dir_fd, name, ret_database))
+                return false;
+        if (!l->line)
+                return recover(l, dir_fd, dir, ret_database);
+        if (!manifest_get(l->manifest, dir, ret_database, &r))
+                return true;
+        /* a commit to the WAL does not change the database file */
+        if (r.is.kind == ITEM_FILE && r.ctime != 0 &&
+            (examine_name(dir_fd, ret_database, &state) < 0 || state.kind == SQLITEDB_WAL))
+                manifest_found(l->manifest, dir, ret_database, r.inode, 0);
+        row_done(&r);
+        return true;
+}
+
+/* --- for the scan --- */
+
+enum content_read snapshot_read(struct look *l, const struct snapshot_target *t, struct item *ret_item,
+                                int64_t *ret_ctime)
+{
+        struct reading r = {.look = l,
+                            .target = t,
+                            .is_sqlite = sqlitedb_is_database(t->dir_fd, t->name, t->fd),
+                            .item = ret_item,
+                            .ctime = ret_ctime};
+        struct stat st;
+
+        if (!l->line && r.is_sqlite)
+                (void)recover(l, t->dir_fd, t->dir, t->name);
+        if (!l->snapshots || !item_path(t->dir, t->name, r.path))
+                return content_in_place(l, t->fd, t->dir, t->name, t->seen, ret_item, ret_ctime);
+        const struct snapshot_file *f = snapshots_find(l->snapshots, r.path);
+        if (f && f->stuck && busy_rests(l->busy, t->dir, t->name, now_ns(CLOCK_MONOTONIC)))
+                return CONTENT_LATER;
+        if (tree_stat(l->tree, t->fd, "", &st) == -1)
+                return CONTENT_ERROR;
+        if (st.st_ino != t->seen)
+                return CONTENT_LATER; /* M5 */
+        int error = examine(t->dir_fd, t->name, t->fd, r.is_sqlite, &r.state);
+        if (error) {
+                errno = -error;
+                return CONTENT_ERROR;
+        }
+        return r.is_sqlite ? read_database(&r, f) : read_file(&r);
+}
+
+void snapshot_confirm(struct look *l, const char *dir, const char *name, const struct item *is)
+{
+        char path[ITEM_PATH];
+        struct snapshot_file *f =
+                l->snapshots && item_path(dir, name, path) ? snapshots_find(l->snapshots, path) : NULL;
+
+        if (f && (f->stuck || (f->current && memcmp(f->current->hash, is->hash, MIRROR_HASH) != 0)))
+                snapshots_remove(l->snapshots, f);
+}
+
+bool snapshot_has_changed(struct look *l, int dir_fd, const char *dir, const char *name, bool by_stat)
+{
+        char path[ITEM_PATH];
+        struct sqlitedb state;
+
+        if (!l->snapshots || !item_path(dir, name, path))
+                return by_stat;
+        const struct snapshot_file *f = snapshots_find(l->snapshots, path);
+        bool has_snapshot = f && f->current;
+        if ((f && f->stuck) || (!has_snapshot && by_stat) || examine_name(dir_fd, name, &state) < 0)
+                return true;
+        return has_snapshot ? !is_source(f, &state) : state.kind == SQLITEDB_WAL;
+}
+
+bool snapshot_is_intact(struct look *l, int dir_fd, const struct row *r)
+{
+        int fd = dir_fd >= 0 && r->is.kind == ITEM_FILE ? open_file(dir_fd, r->name) : -1;
+        struct snapshot_job job = {
+                .tree = l->tree, .dir = dir_fd, .fd = fd, .name = r->name, .is_sqlite = true};
+        struct snapshot *s = NULL;
+        struct sqlitedb state;
+
+        if (fd == -1)
+                return false;
+        bool intact =
+                sqlitedb_is_database(dir_fd, r->name, fd) &&
+                examine(dir_fd, r->name, fd, true, &state) == 0 && state.kind != SQLITEDB_NO_LOG &&
+                (sqlitedb_mtime(&state) > r->is.mtime ||
+                 (copy_and_hash(l, &job, &s, &state) == 0 && memcmp(s->hash, r->is.hash, MIRROR_HASH) == 0));
+        snapshot_release(s);
+        close(fd);
+        return intact;
+}
+
+static void sweep_file(void *user, struct snapshot_file *f)
+{
+        struct look *l = user;
+        char dir[ITEM_PATH];
+        struct sqlitedb state;
+
+        if (mirror_now_ms() - f->used_ms < QUIET_MS)
+                return;
+        f->used_ms = mirror_now_ms();
+        const char *name = item_split(f->path, dir);
+        int dir_fd = tree_directory(l->tree, dir);
+        int error = dir_fd < 0 ? dir_fd : examine_name(dir_fd, name, &state);
+        if (dir_fd >= 0)
+                close(dir_fd);
+        bool gone = error == -ENOENT || error == -ENOTDIR || error == -ELOOP ||
+                    (!error && !S_ISREG(state.file.st_mode));
+        bool same = !error && f->current && !f->stuck && is_source(f, &state);
+        if (same)
+                snapshot_release(snapshots_take_spare(f));
+        if (same && state.kind != SQLITEDB_NO_LOG)
+                return; /* only the snapshot has the published content */
+        marks_add_name(&l->again, dir, name);
+        if (gone || same || (!f->current && !f->stuck))
+                snapshots_remove(l->snapshots, f);
+}
+
+void snapshot_sweep(struct look *l)
+{
+        snapshots_each(l->snapshots, sweep_file, l);
+}
