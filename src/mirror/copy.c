@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "mirror/backlog.h"
+#include "mirror/copy_move.h"
 #include "mirror/copy_round.h"
 #include "mirror/foreign.h"
 
@@ -39,6 +40,7 @@ static void each_file(struct copy *c, enum tree_part part, void (*deal)(struct c
 
 static void drop_new(struct copy *c, const char *name)
 {
+        update_recover(c, name);
         if (unlinkat(c->tree->part[TREE_NEW], name, 0) == -1)
                 unlinkat(c->tree->part[TREE_NEW], name, AT_REMOVEDIR);
 }
@@ -66,6 +68,7 @@ void copy_hold_no_more(struct copy *c)
         struct held h;
 
         manifest_begin(c->manifest);
+        move_settle(c, true);
         while (manifest_held(c->manifest, INT64_MAX, &h)) {
                 copy_keep_aside(c, TREE_HELD, copy_file(h.number, file), h.path);
                 manifest_release(c->manifest, h.number);
@@ -130,7 +133,7 @@ static void empty(struct round *r)
 {
         for (size_t i = 0; i < r->count; i++)
                 item_done(&r->piece[i].w.is);
-        r->count = r->asked = r->answered = 0;
+        r->count = r->answered = r->open = r->open_bytes = 0;
         r->bytes = 0;
 }
 
@@ -372,20 +375,11 @@ static bool lower_by_wanted(void *user, const struct wanted *w)
         return true;
 }
 
-static bool see_row(void *user, const char *dir, const struct row *r)
-{
-        *(bool *)user = true;
-        return false;
-}
-
 static bool lower_by_content(void *user, const struct content *k)
 {
         struct reaching *r = user;
-        struct held h;
-        bool here = false;
 
-        manifest_with_hash(r->copy->manifest, k->hash, see_row, &here);
-        if (!here && !manifest_held_hash(r->copy->manifest, k->hash, &h))
+        if (!update_has_extended(r->copy, k->hash) && !copy_has_content(r->copy, k->hash))
                 reach_out_of_sight(&r->reach, k->born);
         return true;
 }
@@ -423,6 +417,9 @@ int copy_batch(struct copy *c, uint64_t told, uint64_t sight)
         error = error ? error : do_directories(&r, told);
         error = error ? error : round_files(&r, told);
         error = error ? error : do_deletions(&r, told);
+        if (!error && !copy_stopped(c))
+                move_settle(c, false);
+        move_end(c);
         restore_times(c);
         if (!error && copy_stopped(c))
                 error = -ECANCELED;

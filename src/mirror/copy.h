@@ -14,12 +14,13 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdio.h>
 
 struct copy_owner {
-        /* Asks for the content of a file; the answers come in the order of the questions. 0, or a negative
+        /* Asks for the content of a file from `offset` on; the answers come in the order of the questions. 0, or a negative
          * errno: nothing more can be had. */
-        int (*ask)(void *user, const struct wanted *w);
-        /* Writes the next answer into `fd`, from its beginning. 0; -ESTALE: the owner has it no more so;
+        int (*ask)(void *user, const struct wanted *w, uint64_t offset);
+        /* Writes the next answer into `fd`, at its offset. 0; -ESTALE: the owner has it no more so;
          * -ENOSPC and the like: it cannot be written here, and the answer is passed over; -ENOTCONN: nothing
          * more can be had. */
         int (*receive)(void *user, const struct wanted *w, int fd);
@@ -50,6 +51,18 @@ struct small_files {
                 int fd; /* or a negative errno */
                 bool begun, made;
         } file[SMALL_MOST];
+};
+
+/* copy_move.c */
+struct moves {
+        FILE *journal; /* NULL: not open */
+        bool unsynced;
+        bool listed; /* reusable_list() was called in this batch */
+        size_t held_count;
+        struct moved_file { /* the large files that were held back last */
+                uint64_t number, size;
+                uint8_t hash[MIRROR_HASH];
+        } held[256];
 };
 
 struct copy {
@@ -85,6 +98,12 @@ struct copy {
         atomic_bool apart_done;
         int apart_error;
         span apart_took;
+
+        struct moves moves;
+        unsigned spools;                     /* copy_update.c: appends that wait in memory, */
+        uint8_t extended[1024][MIRROR_HASH]; /* and contents that were recently appended to */
+        bool streams;                        /* copy_make.c: a whole file is being received, */
+        uint64_t streamed;                   /* and so many bytes of it are hashed */
 
         struct small_files small; /* of this batch */
         bool ahead;               /* the tree has what the manifest could not take: it has to be looked at */
@@ -124,6 +143,8 @@ struct placed {
  * copy.c        batches: what comes first, how far it has come
  * copy_files.c  the files of a batch, round by round
  * copy_make.c   new files
+ * copy_move.c   files that get another name
+ * copy_update.c files that change in place
  * copy_place.c  in and out of the tree; what becomes of the old
  * copy_small.c  small new files, made while others are put into the tree
  * copy_sync.c   what is on the disk for certain */
@@ -132,8 +153,12 @@ struct placed {
 bool copy_stopped(const struct copy *c);
 /* Makes the item as part[TREE_NEW]/`number` from what is here. 0; -ENOENT: only the owner has the content. */
 int copy_make(struct copy *c, const struct wanted *w, uint64_t number);
+/* The same as a hard link to another name of the file. */
+int copy_link(struct copy *c, const struct wanted *w, uint64_t number);
 /* The same from the owner's next answer. */
 int copy_receive(struct copy *c, const struct wanted *w, uint64_t number);
+/* To be called for the data of each answer, which is hashed on its way to the disk. */
+void copy_stream(struct copy *c, const void *bytes, size_t n, uint64_t offset);
 /* The content that came with the news; NULL: none did, or it is not what was told. */
 const void *copy_came(const struct copy *c, const struct wanted *w);
 /* Makes the item as above from that. -ENOENT: there is none. */
@@ -141,6 +166,10 @@ int copy_take(struct copy *c, const struct wanted *w, uint64_t number);
 /* The same from what is at that name, changed by the owner's word. -ENOENT: there is nothing like it. */
 int copy_change(struct copy *c, const struct wanted *w, uint64_t number);
 #define COPY_LARGE (1 << 20) /* bytes from which on that is tried */
+/* Creates part[TREE_NEW]/`number`. A descriptor, or a negative errno. */
+int copy_open_new(const struct copy *c, uint64_t number);
+/* Closes the new file, which stays if there is no `error` and it has the wanted content. */
+int copy_finish_file(struct copy *c, int fd, const struct wanted *w, uint64_t number, int error);
 /* Takes a new file away again. */
 void copy_drop(const struct copy *c, uint64_t number);
 /* Waits until a power cut cannot leave a half of the new files of these numbers, wherever they are put. */
@@ -152,6 +181,20 @@ int copy_wait_for(const struct copy *c, int fd);
 void copy_owe(struct copy *c, const struct reach *r);
 /* Whether a file is still as the manifest has it. */
 bool copy_is_known(const struct row *r, const struct stat *st);
+/* The ctime of a row whose file this replica has linked or unlinked. The other attributes tell whether the file is as recorded. */
+#define COPY_TOUCHED (-1)
+/* Opens the file for reading if it is still as the manifest has it. A descriptor, or a negative errno. */
+int copy_open_known(const struct copy *c, const char *dir, const struct row *r);
+/* Whether a file in the tree, or one that is held back, has that content. */
+bool copy_has_content(struct copy *c, const uint8_t hash[static MIRROR_HASH]);
+/* Whether an unchanged file at `path` would not be quarantined when it is replaced (M13). */
+bool copy_may_discard(struct copy *c, const char *path, const struct row *r);
+/* Adds that range of the file to `c->hash`. 0 or a negative errno. */
+int copy_hash(struct copy *c, int fd, uint64_t from, uint64_t to);
+/* Fills the empty file `to` with a reflink or a copy of `from`. */
+int copy_bytes(struct copy *c, int from, int to, uint64_t size);
+/* Gives an open file another name. 0 or a negative errno. */
+int copy_name_file(int fd, int at, const char *name);
 /* Gives it all that is no content. */
 int copy_dress(int fd, const struct item *is);
 int copy_date(int fd, int64_t mtime);

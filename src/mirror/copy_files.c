@@ -1,6 +1,8 @@
 /* The files and symbolic links of a batch: each round of them is prepared in the work area and then put into the tree. */
 #include "mirror/copy_round.h"
 
+#include "mirror/copy_move.h"
+
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
@@ -26,74 +28,107 @@ static void take_answer(struct round *r)
 {
         struct copy *c = r->copy;
 
-        while (r->answered < r->count && r->piece[r->answered].made != MADE_ASKED)
+        while (r->piece[r->answered].made != MADE_ASKED && r->piece[r->answered].made != MADE_TAIL)
                 r->answered++;
-        if (r->answered == r->count)
-                return;
         struct piece *p = &r->piece[r->answered++];
-        int error = copy_receive(c, &p->w, p->number);
-        p->made = error ? MADE_NOT : MADE_NEW;
-        if (error == -ENOTCONN)
-                r->error = error;
-        else if (error)
-                round_finish(c, &p->w, error);
+        bool tail = p->made == MADE_TAIL;
+        int result =
+                tail ? update_receive(c, &p->w, p->number, &p->update) : copy_receive(c, &p->w, p->number);
+        p->made = result == 0 ? MADE_NEW : result == UPDATE_IN_PLACE ? MADE_UPDATE : MADE_NOT;
+        if (tail && result == -ENOENT)
+                p->made = MADE_CHANGED;
+        else if (result == -ENOTCONN)
+                r->error = result;
+        else if (result < 0)
+                round_finish(c, &p->w, result);
 }
 
-/* What came with the news need not be looked for; but names of one file are to be so here, too. */
-static int make(struct copy *c, const struct wanted *w, uint64_t number)
+static void take_answers(struct round *r)
 {
-        bool may_come = w->is.kind == ITEM_FILE;
-        int error = may_come && !w->is.shared ? copy_take(c, w, number) : -ENOENT;
+        for (r->open_bytes = 0; r->open > 0 && !r->error; r->open--)
+                take_answer(r);
+}
 
+static void request(struct round *r, struct piece *p, enum made made)
+{
+        struct copy *c = r->copy;
+
+        r->error = c->owner.ask(c->owner.user, &p->w, made == MADE_TAIL ? p->update.from : 0);
+        p->made = made;
+        r->open_bytes += strlen(p->w.dir) + strlen(p->w.name) + 32;
+        if (++r->open == WINDOW || r->open_bytes > WINDOW_BYTES)
+                take_answers(r);
+}
+
+/* Makes a new file from what is here, from the differences to an older file, or from the primary's whole file. */
+static void make_new(struct round *r, struct piece *p)
+{
+        struct copy *c = r->copy;
+        bool file = p->w.is.kind == ITEM_FILE;
+        int error = file ? copy_take(c, &p->w, p->number) : -ENOENT;
+
+        p->made = MADE_NOT;
         if (error == -ENOENT)
-                error = copy_make(c, w, number);
-        return error == -ENOENT && may_come && w->is.shared ? copy_take(c, w, number) : error;
+                error = copy_make(c, &p->w, p->number);
+        if (error == -ENOENT && file && p->w.is.size >= COPY_LARGE) {
+                take_answers(r);
+                error = r->error ? r->error : copy_change(c, &p->w, p->number);
+                if (error == -ENOTCONN)
+                        r->error = error;
+        }
+        if (r->error)
+                return;
+        if (error == -ENOENT && file)
+                request(r, p, MADE_ASKED);
+        else if (error)
+                round_finish(c, &p->w, error);
+        else
+                p->made = MADE_NEW;
+}
+
+static void make_piece(struct round *r, struct piece *p)
+{
+        struct copy *c = r->copy;
+
+        p->small = small_find(&c->small, &p->w);
+        if (p->small) {
+                p->made = MADE_SMALL;
+                return;
+        }
+        if (copy_link(c, &p->w, p->number) == 0) {
+                p->made = MADE_NEW;
+                return;
+        }
+        switch (p->w.is.kind == ITEM_FILE ? update_plan(c, &p->w, p->number, &p->update) : UPDATE_NONE) {
+        case UPDATE_NONE: make_new(r, p); break;
+        case UPDATE_MOVED: p->made = MADE_NEW; break;
+        case UPDATE_ATTRIBUTES: p->made = MADE_UPDATE; break;
+        case UPDATE_TAIL: request(r, p, MADE_TAIL); break;
+        }
 }
 
 static void make_files(struct round *r)
 {
         struct copy *c = r->copy;
-        size_t open = 0, bytes = 0;
 
         for (size_t i = 0; i < r->count && !r->error && !copy_stopped(c); i++) {
                 struct piece *p = &r->piece[i];
                 p->number = c->number++;
-                if (round_is_done(c, &p->w)) {
+                if (round_is_done(c, &p->w))
                         round_finish(c, &p->w, 0);
-                        continue;
-                }
-                if (find_alike(r, i))
-                        continue;
-                p->small = small_find(&c->small, &p->w);
-                if (p->small) {
-                        p->made = MADE_SMALL;
-                        continue;
-                }
-                int error = make(c, &p->w, p->number);
-                if (error == -ENOENT && p->w.is.kind == ITEM_FILE && p->w.is.size >= COPY_LARGE) {
-                        for (; open > 0 && !r->error; open--)
-                                take_answer(r);
-                        error = r->error ? r->error : copy_change(c, &p->w, p->number);
-                        if (error == -ENOTCONN)
-                                r->error = error;
-                }
-                if (r->error)
-                        break;
-                if (error == -ENOENT && p->w.is.kind == ITEM_FILE) {
-                        r->error = c->owner.ask(c->owner.user, &p->w);
-                        p->made = MADE_ASKED;
-                        bytes += strlen(p->w.dir) + strlen(p->w.name) + 32;
-                        if (++open == WINDOW || bytes > WINDOW_BYTES)
-                                for (bytes = 0; open > 0 && !r->error; open--)
-                                        take_answer(r);
-                } else if (error) {
-                        round_finish(c, &p->w, error);
-                } else {
-                        p->made = MADE_NEW;
-                }
+                else if (!find_alike(r, i))
+                        make_piece(r, p);
         }
-        while (open-- > 0 && !r->error)
-                take_answer(r);
+        take_answers(r);
+        r->answered = 0;
+        for (size_t i = 0; i < r->count && !r->error && !copy_stopped(c); i++)
+                if (r->piece[i].made == MADE_CHANGED)
+                        make_new(r, &r->piece[i]);
+        take_answers(r);
+        for (size_t i = 0; i < r->count; i++)
+                if (r->piece[i].made ==
+                    MADE_TAIL) /* without an answer; it may be a link to a file in the tree */
+                        copy_drop(c, r->piece[i].number);
 }
 
 /* Other names of a file that was made in this round. */
@@ -106,6 +141,10 @@ static void make_alike(struct round *r)
                 struct piece *p = &r->piece[i];
                 if (p->made != MADE_ALIKE)
                         continue;
+                if (r->piece[p->alike].made == MADE_UPDATE) {
+                        p->made = MADE_NOT; /* the next round finds the updated file */
+                        continue;
+                }
                 bool made = r->piece[p->alike].made == MADE_NEW &&
                             linkat(at, copy_file(r->piece[p->alike].number, from), at,
                                    copy_file(p->number, to), 0) == 0;
@@ -125,10 +164,11 @@ static int prepare_made(struct round *r)
                 if (r->piece[i].made == MADE_NEW)
                         number[count++] = r->piece[i].number;
                 else
-                        small += r->piece[i].made == MADE_SMALL;
+                        small += r->piece[i].made == MADE_SMALL || r->piece[i].made == MADE_UPDATE;
         if (count + small > 0 && !manifest_has_room(r->copy->manifest))
                 return -ENOSPC;
-        return copy_sync_new(r->copy, number, count);
+        int error = move_sync(r->copy);
+        return error ? error : copy_sync_new(r->copy, number, count);
 }
 
 static int place(struct round *r, struct piece *p, int not_ready, uint64_t told)
@@ -150,6 +190,9 @@ static void place_made(struct round *r, int not_ready, uint64_t told)
 {
         for (size_t i = 0; i < r->count; i++) {
                 struct piece *p = &r->piece[i];
+                if (p->made == MADE_UPDATE)
+                        p->error =
+                                not_ready ? not_ready : update_apply(r->copy, &p->w, p->number, &p->update);
                 if (p->made != MADE_NEW && p->made != MADE_SMALL)
                         continue;
                 int error = place(r, p, not_ready, told);
@@ -157,10 +200,13 @@ static void place_made(struct round *r, int not_ready, uint64_t told)
                 if (error)
                         round_finish(r->copy, &p->w, error);
         }
-        for (size_t i = 0; i < r->count; i++)
-                if (r->piece[i].made == MADE_PLACED) {
-                        copy_note(r->copy, &r->piece[i].w, &r->piece[i].placed);
-                        round_finish(r->copy, &r->piece[i].w, 0);
+        for (struct piece *p = r->piece; p < r->piece + r->count; p++)
+                if (p->made == MADE_PLACED) {
+                        copy_note(r->copy, &p->w, &p->placed);
+                        round_finish(r->copy, &p->w, 0);
+                } else if (p->made == MADE_UPDATE) {
+                        round_finish(r->copy, &p->w,
+                                     update_finish(r->copy, &p->w, p->number, &p->update, p->error));
                 }
 }
 

@@ -19,7 +19,7 @@ const char *copy_file(uint64_t number, char text[static COPY_FILE])
         return text;
 }
 
-static int open_new(const struct copy *c, uint64_t number)
+int copy_open_new(const struct copy *c, uint64_t number)
 {
         char name[COPY_FILE];
         int fd = openat(c->tree->part[TREE_NEW], copy_file(number, name),
@@ -72,31 +72,30 @@ bool copy_is_known(const struct row *r, const struct stat *st)
         if (r->is.kind != ITEM_FILE || !S_ISREG(st->st_mode) || r->ctime == 0 || r->inode != st->st_ino)
                 return false;
         return r->ctime == item_time(&st->st_ctim) ||
-               (r->is.shared && r->is.size == (uint64_t)st->st_size && r->is.mode == (st->st_mode & 07777) &&
-                r->is.uid == st->st_uid && r->is.gid == st->st_gid && r->is.mtime == item_time(&st->st_mtim));
+               ((r->is.shared || r->ctime == COPY_TOUCHED) && r->is.size == (uint64_t)st->st_size &&
+                r->is.mode == (st->st_mode & 07777) && r->is.uid == st->st_uid && r->is.gid == st->st_gid &&
+                r->is.mtime == item_time(&st->st_mtim));
 }
 
-static int hash_of(struct copy *c, int fd, uint64_t size, uint8_t hash[static MIRROR_HASH])
+int copy_hash(struct copy *c, int fd, uint64_t from, uint64_t to)
 {
         static _Thread_local uint8_t buffer[1 << 17];
-        uint64_t at = 0;
+        uint64_t at = from;
 
-        hash_begin(c->hash);
-        for (ssize_t n; at < size && !copy_stopped(c); at += (uint64_t)n) {
+        for (ssize_t n; at < to && !copy_stopped(c); at += (uint64_t)n) {
                 n = pread(fd, buffer, sizeof(buffer), (off_t)at);
                 if (n <= 0)
                         return n == 0 ? -ESTALE : -errno;
                 hash_add(c->hash, buffer, (size_t)n);
                 uint64_t next = at + (uint64_t)n;
-                if (next < size && is_zero(buffer, (size_t)n)) {
-                        uint64_t hole = hole_end(fd, next, size) - next;
+                if (next < to && is_zero(buffer, (size_t)n)) {
+                        uint64_t hole = hole_end(fd, next, to) - next;
                         hole = hole < HOLE ? hole : HOLE;
                         hash_add_zeros(c->hash, hole);
                         at += hole;
                 }
         }
-        hash_end(c->hash, hash);
-        return at == size ? 0 : -ESTALE;
+        return at == to ? 0 : -ESTALE;
 }
 
 void copy_write_out(int fd, uint64_t size, uint64_t *out)
@@ -107,7 +106,7 @@ void copy_write_out(int fd, uint64_t size, uint64_t *out)
         *out = size;
 }
 
-static int copy_bytes(struct copy *c, int from, int to, uint64_t size)
+int copy_bytes(struct copy *c, int from, int to, uint64_t size)
 {
         uint64_t out = 0;
 
@@ -128,15 +127,19 @@ static int copy_bytes(struct copy *c, int from, int to, uint64_t size)
         return copy_stopped(c) ? -ECANCELED : 0;
 }
 
-/* Closes the new file, which stays if nothing failed and it is what was told. */
-static int finish_file(struct copy *c, int fd, const struct wanted *w, uint64_t number, int error)
+/* `c->hash` has the first `hashed` bytes. */
+static int finish_from(struct copy *c, int fd, const struct wanted *w, uint64_t number, uint64_t hashed,
+                       int error)
 {
         uint8_t hash[MIRROR_HASH];
 
         if (!error)
-                error = hash_of(c, fd, w->is.size, hash);
+                error = copy_hash(c, fd, hashed, w->is.size);
+        hash_end(c->hash, hash);
         if (!error && memcmp(hash, w->is.hash, MIRROR_HASH) != 0)
                 error = -ESTALE; /* M12 */
+        if (!error && w->is.size >= COPY_LARGE)
+                hash_keep(c->hash, NULL);
         if (!error)
                 error = copy_dress(fd, &w->is);
         close(fd);
@@ -145,15 +148,21 @@ static int finish_file(struct copy *c, int fd, const struct wanted *w, uint64_t 
         return error;
 }
 
+int copy_finish_file(struct copy *c, int fd, const struct wanted *w, uint64_t number, int error)
+{
+        hash_begin(c->hash);
+        return finish_from(c, fd, w, number, 0, error);
+}
+
 /* Takes over `from`. */
 static int make_from(struct copy *c, int from, const struct wanted *w, uint64_t number)
 {
-        int fd = open_new(c, number), error = fd < 0 ? fd : copy_bytes(c, from, fd, w->is.size);
+        int fd = copy_open_new(c, number), error = fd < 0 ? fd : copy_bytes(c, from, fd, w->is.size);
 
         close(from);
         if (fd < 0)
                 return error;
-        return finish_file(c, fd, w, number, error);
+        return copy_finish_file(c, fd, w, number, error);
 }
 
 struct source {
@@ -163,7 +172,7 @@ struct source {
         int error;
 };
 
-static int open_known(const struct copy *c, const char *dir, const struct row *r)
+int copy_open_known(const struct copy *c, const char *dir, const struct row *r)
 {
         int at = tree_directory(c->tree, dir);
         struct stat st;
@@ -185,11 +194,10 @@ static bool link_to(void *user, const char *dir, const struct row *r)
         struct source *s = user;
         char name[COPY_FILE];
 
-        if (r->is.shared != s->w->is.shared || r->stamp.line != s->w->stamp.line ||
-            !item_equal(&r->is, &s->w->is) ||
+        if (!item_equal(&r->is, &s->w->is) ||
             (strcmp(dir, s->w->dir) == 0 && strcmp(r->name, s->w->name) == 0))
                 return true;
-        int known = open_known(s->copy, dir, r), at = tree_directory(s->copy->tree, dir);
+        int known = copy_open_known(s->copy, dir, r), at = tree_directory(s->copy->tree, dir);
         if (known >= 0)
                 close(known);
         if (at < 0)
@@ -201,10 +209,34 @@ static bool link_to(void *user, const char *dir, const struct row *r)
         return s->error != 0;
 }
 
+int copy_link(struct copy *c, const struct wanted *w, uint64_t number)
+{
+        struct source s = {.copy = c, .w = w, .number = number, .error = -ENOENT};
+
+        if (w->is.kind == ITEM_FILE && w->is.shared)
+                manifest_with_links(c->manifest, &w->is, link_to, &s);
+        return s.error;
+}
+
+static bool note_row(void *user, const char *dir, const struct row *r)
+{
+        *(bool *)user = true;
+        return false;
+}
+
+bool copy_has_content(struct copy *c, const uint8_t hash[static MIRROR_HASH])
+{
+        struct held h;
+        bool here = false;
+
+        manifest_with_hash(c->manifest, hash, note_row, &here);
+        return here || manifest_held_hash(c->manifest, hash, &h);
+}
+
 static bool take_from(void *user, const char *dir, const struct row *r)
 {
         struct source *s = user;
-        int fd = open_known(s->copy, dir, r);
+        int fd = copy_open_known(s->copy, dir, r);
 
         if (fd >= 0)
                 s->error = make_from(s->copy, fd, s->w, s->number);
@@ -218,15 +250,12 @@ static int make_file(struct copy *c, const struct wanted *w, uint64_t number)
         struct held h;
 
         if (w->is.size == 0) {
-                int fd = open_new(c, number), error = fd < 0 ? fd : copy_dress(fd, &w->is);
+                int fd = copy_open_new(c, number), error = fd < 0 ? fd : copy_dress(fd, &w->is);
                 if (fd >= 0)
                         close(fd);
                 return error;
         }
-        if (w->is.shared)
-                manifest_with_hash(c->manifest, w->is.hash, link_to, &s);
-        if (s.error)
-                manifest_with_hash(c->manifest, w->is.hash, take_from, &s);
+        manifest_with_hash(c->manifest, w->is.hash, take_from, &s);
         if ((s.error == -ENOENT || s.error == -ESTALE) && manifest_held_hash(c->manifest, w->is.hash, &h)) {
                 int fd = openat(c->tree->part[TREE_HELD], copy_file(h.number, name), O_RDONLY | O_CLOEXEC);
                 s.error = fd == -1 ? -ENOENT : make_from(c, fd, w, number);
@@ -313,7 +342,7 @@ int copy_take(struct copy *c, const struct wanted *w, uint64_t number)
 
         if (!bytes)
                 return -ENOENT;
-        int fd = open_new(c, number);
+        int fd = copy_open_new(c, number);
         if (fd < 0)
                 return fd;
         int error = copy_write(fd, bytes, w->is.size, 0);
@@ -325,15 +354,27 @@ int copy_take(struct copy *c, const struct wanted *w, uint64_t number)
         return error;
 }
 
+void copy_stream(struct copy *c, const void *bytes, size_t n, uint64_t offset)
+{
+        if (!c->streams || offset != c->streamed) /* after a hole, the rest is read from the file */
+                return;
+        hash_add(c->hash, bytes, n);
+        c->streamed += n;
+}
+
 int copy_receive(struct copy *c, const struct wanted *w, uint64_t number)
 {
-        int fd = open_new(c, number), error;
+        int fd = copy_open_new(c, number), error;
 
+        hash_begin(c->hash);
+        c->streams = true;
+        c->streamed = 0;
         /* what cannot be written here has to be taken off the connection all the same */
         error = c->owner.receive(c->owner.user, w, fd);
+        c->streams = false;
         if (fd < 0)
                 return error == -ENOTCONN ? error : fd;
-        return finish_file(c, fd, w, number, error);
+        return finish_from(c, fd, w, number, c->streamed, error);
 }
 
 /* How much of an older file helps: one that is much shorter is not worth the questions. */
@@ -343,7 +384,8 @@ static int open_older(struct copy *c, const struct wanted *w, uint64_t *ret_size
 
         if (!manifest_get(c->manifest, w->dir, w->name, &r))
                 return -ENOENT;
-        int fd = r.is.kind == ITEM_FILE && r.is.size >= w->is.size / 4 ? open_known(c, w->dir, &r) : -ENOENT;
+        int fd = r.is.kind == ITEM_FILE && r.is.size >= w->is.size / 4 ? copy_open_known(c, w->dir, &r)
+                                                                       : -ENOENT;
         *ret_size = r.is.size;
         row_done(&r);
         return fd < 0 ? -ENOENT : fd;
@@ -356,11 +398,11 @@ int copy_change(struct copy *c, const struct wanted *w, uint64_t number)
 
         if (from < 0)
                 return from;
-        int fd = open_new(c, number);
+        int fd = copy_open_new(c, number);
         bool cloned = fd >= 0 && ioctl(fd, FICLONE, from) == 0;
         int error = fd < 0 ? fd : ftruncate(fd, (off_t)w->is.size) == -1 ? -errno : 0;
         if (!error)
                 error = c->owner.change(c->owner.user, w, from, size, fd, cloned);
         close(from);
-        return fd < 0 ? fd : finish_file(c, fd, w, number, error);
+        return fd < 0 ? fd : copy_finish_file(c, fd, w, number, error);
 }

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "mirror/content.h"
+#include "mirror/copy_move.h"
 #include "mirror/foreign.h"
 #include "mirror/sqlitedb.h"
 
@@ -128,6 +129,14 @@ static bool is_lacked(struct copy *c, const char *path, const struct row *old)
                stamp_compare(old->stamp, (struct stamp){.line = k.born, .version = k.version}) < 0;
 }
 
+bool copy_may_discard(struct copy *c, const char *path, const struct row *r)
+{
+        struct replaced is = {
+                .known = true, .content = true, .lacked = is_lacked(c, path, r), .stamp = r->stamp};
+
+        return judge_replaced(&c->past, c->line, &is) != FATE_ASIDE;
+}
+
 bool copy_leave(struct copy *c, const struct wanted *w, const char *path)
 {
         struct row r;
@@ -203,6 +212,7 @@ static void put_away(struct copy *c, const char *file, uint64_t number, const ch
         struct held h = {.number = number, .until = told};
         text_copy(h.path, sizeof(h.path), path);
         memcpy(h.hash, old->is.hash, MIRROR_HASH);
+        move_note_held(c, number, &old->is);
         if (renameat2(at, file, c->tree->part[TREE_HELD], file, RENAME_NOREPLACE) == 0)
                 manifest_hold(c->manifest, &h);
         else
@@ -260,6 +270,18 @@ static bool has_own(struct copy *c, const char *path)
         return own;
 }
 
+int copy_name_file(int fd, int at, const char *name)
+{
+        char own[32];
+
+        if (linkat(fd, "", at, name, AT_EMPTY_PATH) == 0)
+                return 0;
+        if (errno != ENOENT) /* so it is where a container may not open files by their handles */
+                return -errno;
+        text_format(own, sizeof(own), "/proc/self/fd/%d", fd);
+        return linkat(AT_FDCWD, own, at, name, AT_SYMLINK_FOLLOW) == -1 ? -errno : 0;
+}
+
 /* Gives the new file a name that is free: 0 or a negative errno. */
 static int name_new(const struct copy *c, uint64_t number, int file, int at, const char *name)
 {
@@ -270,12 +292,7 @@ static int name_new(const struct copy *c, uint64_t number, int file, int at, con
                                  RENAME_NOREPLACE) == -1
                                ? -errno
                                : 0;
-        if (linkat(file, "", at, name, AT_EMPTY_PATH) == 0)
-                return 0;
-        if (errno != ENOENT) /* so it is where a container may not open files by their handles */
-                return -errno;
-        text_format(own, sizeof(own), "/proc/self/fd/%d", file);
-        return linkat(AT_FDCWD, own, at, name, AT_SYMLINK_FOLLOW) == -1 ? -errno : 0;
+        return copy_name_file(file, at, name);
 }
 
 /* Something is at that name already. */

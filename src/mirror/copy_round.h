@@ -1,15 +1,18 @@
 /* copy_round.h - a round is a part of a batch that is small enough for memory. Private to copy.c and copy_files.c. */
 #pragma once
 
-#include "mirror/copy.h"
+#include "mirror/copy_update.h"
 
 enum made {
         MADE_NOT, /* it cannot be had now */
         MADE_ASKED,
-        MADE_NEW,   /* lies in the work area */
-        MADE_SMALL, /* is made meanwhile: copy_small.c */
-        MADE_ALIKE, /* as another of this round, which is the same file */
-        MADE_PLACED /* is in the tree */
+        MADE_TAIL,    /* the appended part is requested */
+        MADE_CHANGED, /* the answer has shown that the file has not only grown */
+        MADE_UPDATE,  /* the file in the tree is to be changed in place */
+        MADE_NEW,     /* lies in the work area */
+        MADE_SMALL,   /* is made meanwhile: copy_small.c */
+        MADE_ALIKE,   /* as another of this round, which is the same file */
+        MADE_PLACED   /* is in the tree */
 };
 
 struct piece {
@@ -19,14 +22,17 @@ struct piece {
         size_t alike;
         struct small_file *small;
         struct placed placed;
+        struct update update;
+        int error; /* of update_apply() */
 };
 
 struct round {
         struct copy *copy;
         size_t count;
         uint64_t bytes;
-        struct piece *piece;    /* COPY_ROUND of them */
-        size_t asked, answered; /* pieces up to these were */
+        struct piece *piece;     /* COPY_ROUND of them */
+        size_t answered;         /* the pieces before this one have no open request */
+        size_t open, open_bytes; /* requests without an answer, and their size */
         int error;
 };
 

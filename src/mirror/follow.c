@@ -34,11 +34,11 @@ int follow_ask(struct follow *f, enum say tag, const struct wanted *w, uint64_t 
         return 0;
 }
 
-static int ask_for(void *user, const struct wanted *w)
+static int ask_for(void *user, const struct wanted *w, uint64_t offset)
 {
         struct follow *f = user;
 
-        return follow_ask(f, SAY_GET, w, 0, w->is.size);
+        return follow_ask(f, offset > 0 ? SAY_PART : SAY_GET, w, offset, w->is.size);
 }
 
 static const void *along(void *user, const struct wanted *w)
@@ -79,10 +79,12 @@ int follow_receive(struct follow *f, const struct wanted *w, int fd, int error)
                 size_t n = reader_left(&r);
                 if (r.failed || offset > w->is.size || n > w->is.size - offset)
                         return -ENOTCONN;
-                if (!error)
-                        error = copy_write(fd, get_bytes(&r, n), n, offset);
-                if (!error)
-                        copy_write_out(fd, offset + n, &out);
+                const uint8_t *bytes = get_bytes(&r, n);
+                error = error ? error : copy_write(fd, bytes, n, offset);
+                if (error)
+                        continue;
+                copy_stream(&f->copy, bytes, n, offset);
+                copy_write_out(fd, offset + n, &out);
         }
 }
 

@@ -5,8 +5,19 @@
 #include <string.h>
 #include <xxhash.h>
 
+#define KEPT 2048 /* states of 576 bytes */
+
+struct kept_state {
+        uint8_t hash[MIRROR_HASH];
+        uint64_t used; /* when it was stored, by `clock` */
+        XXH3_state_t *state;
+};
+
 struct hash {
         XXH3_state_t *state;
+        struct kept_state *kept; /* KEPT of them, or NULL */
+        size_t kept_count;
+        uint64_t clock;
         uint8_t secret[192]; /* must outlive the state's use of it */
 };
 
@@ -33,6 +44,9 @@ void hash_free(struct hash *h)
         if (!h)
                 return;
         XXH3_freeState(h->state);
+        for (size_t i = 0; i < h->kept_count; i++)
+                XXH3_freeState(h->kept[i].state);
+        free(h->kept);
         sodium_memzero(h->secret, sizeof(h->secret));
         free(h);
 }
@@ -60,6 +74,56 @@ void hash_add_zeros(struct hash *h, uint64_t n)
 void hash_end(struct hash *h, uint8_t ret_hash[static MIRROR_HASH])
 {
         XXH128_canonicalFromHash((XXH128_canonical_t *)ret_hash, XXH3_128bits_digest(h->state));
+}
+
+static struct kept_state *find_kept(const struct hash *h, const uint8_t *hash)
+{
+        for (size_t i = 0; hash && i < h->kept_count; i++)
+                if (memcmp(h->kept[i].hash, hash, MIRROR_HASH) == 0)
+                        return &h->kept[i];
+        return NULL;
+}
+
+/* An unused slot, or else the oldest. NULL: no memory. */
+static struct kept_state *free_slot(struct hash *h)
+{
+        if (!h->kept)
+                h->kept = calloc(KEPT, sizeof(*h->kept));
+        if (!h->kept)
+                return NULL;
+        if (h->kept_count < KEPT) {
+                h->kept[h->kept_count].state = XXH3_createState();
+                return h->kept[h->kept_count].state ? &h->kept[h->kept_count++] : NULL;
+        }
+        struct kept_state *oldest = h->kept;
+        for (size_t i = 1; i < KEPT; i++)
+                if (h->kept[i].used < oldest->used)
+                        oldest = &h->kept[i];
+        return oldest;
+}
+
+void hash_keep(struct hash *h, const uint8_t *former)
+{
+        uint8_t hash[MIRROR_HASH];
+
+        hash_end(h, hash);
+        struct kept_state *k = find_kept(h, hash);
+        k = k ? k : find_kept(h, former);
+        k = k ? k : free_slot(h);
+        if (!k)
+                return;
+        memcpy(k->hash, hash, MIRROR_HASH);
+        k->used = ++h->clock;
+        XXH3_copyState(k->state, h->state);
+}
+
+bool hash_resume(struct hash *h, const uint8_t hash[static MIRROR_HASH])
+{
+        const struct kept_state *k = find_kept(h, hash);
+
+        if (k)
+                XXH3_copyState(h->state, k->state);
+        return k != NULL;
 }
 
 /* With its end, which hardly any content has. */

@@ -105,6 +105,26 @@ static void look_soon(struct lead *l)
                 l->whole_at = soon;
 }
 
+/* M26: the scans that find the old name of a renamed file deleted (M6) are part of the same transaction. */
+static void look_for_old_names(struct lead *l)
+{
+        struct look *k = &l->look;
+
+        k->postpones = true;
+        for (int i = 0; i < 2 && k->renamed && k->again.count > 0; i++) {
+                struct marks marks = {0};
+                usleep(SOON * 1000);
+                read_events(l);
+                marks_move(&k->again, &marks);
+                marks_move(&l->m->marks, &marks);
+                if (marks.whole)
+                        l->whole_at = 0;
+                marks.whole = false;
+                look_at_marked(k, &marks);
+        }
+        k->postpones = k->renamed = false;
+}
+
 /* One look at all that was marked by now, or but for what was put off. False: there was nothing. */
 static bool look_once(struct lead *l)
 {
@@ -135,6 +155,7 @@ static bool look_once(struct lead *l)
         manifest_begin(m->manifest);
         pending_scan_begin(&k->pending, deferred);
         look_at_marked(k, &marks);
+        look_for_old_names(l);
         pending_scan_end(&k->pending);
         k->after_ms = after;
         if (!l->quick && m->watch && k->put_off == 0 && k->errors == 0 && !k->again.whole &&
@@ -349,6 +370,7 @@ int lead_open(struct lead *l)
         if (!l->before) /* else it is one run, of which a power cut may yet take back a part */
                 manifest_names_age(m->manifest);
         manifest_content_drop(m->manifest, CONTENT_LEFT, INT64_MAX);
+        manifest_content_drop(m->manifest, CONTENT_REPLACING, INT64_MAX);
         manifest_set_number(m->manifest, "version", l->look.version);
         manifest_set_number(m->manifest, "floor", l->look.version);
         error = manifest_commit(m->manifest);

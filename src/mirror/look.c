@@ -4,8 +4,10 @@
 #include "mirror/backlog.h"
 #include "mirror/content.h"
 #include "mirror/foreign.h"
+#include "mirror/links.h"
 #include "mirror/listing.h"
 #include "mirror/names.h"
+#include "mirror/renames.h"
 #include "mirror/snapshot_look.h"
 #include "mirror/young.h"
 
@@ -82,7 +84,7 @@ static void part(struct look *l, const char *dir, const struct row *r)
                 names_part(l, dir, r);
         /* who has written through a name and removed it has changed the other ones, of which no event tells */
         if (r->is.shared)
-                manifest_with_inode(l->manifest, r->inode, mark_again, l);
+                marks_add_inode(&l->parted, r->inode);
 }
 
 static void drop(struct look *l, const char *dir, struct row *r);
@@ -130,6 +132,7 @@ static void drop(struct look *l, const char *dir, struct row *r)
         l->version += l->line != 0;
         part(l, dir, r);
         leave(l, dir, r);
+        renames_replace(l, r, NULL);
         if (!l->line) {
                 manifest_forget(l->manifest, dir, r->name);
                 return;
@@ -171,10 +174,13 @@ static void change(struct look *l, const char *dir, const char *name, const stru
         }
         if (old && old->inode != st->st_ino)
                 part(l, dir, old);
-        if (!old || old->inode != st->st_ino)
+        if (!old || old->inode != st->st_ino) {
                 names_arrive(l, dir, &r);
+                renames_arrive(l, &r);
+        }
         if (old && !item_same_content(&old->is, is)) {
                 leave(l, dir, old);
+                renames_replace(l, old, &r);
                 if (old->is.kind == ITEM_DIRECTORY)
                         drop_below(l, dir, name, is->kind != ITEM_LEFT);
         }
@@ -183,61 +189,6 @@ static void change(struct look *l, const char *dir, const char *name, const stru
 }
 
 /* --- one name --- */
-
-struct links {
-        struct look *look;
-        int64_t ctime;
-        struct marks others; /* where its other names are to be looked at */
-        uint64_t shared;
-        bool moved; /* `is` is the content of another name of the file, told and unchanged */
-        struct item is;
-};
-
-static bool see_link(void *user, const char *dir, const struct row *r)
-{
-        struct links *k = user;
-
-        if (r->is.shared)
-                k->shared = r->is.shared;
-        if (r->ctime != k->ctime)
-                marks_add_name(&k->others, dir, r->name);
-        else if (!k->moved)
-                k->moved = item_copy(&r->is, &k->is) == 0;
-        return true;
-}
-
-/* Other names of a changed file have changed, too; and one in a directory that was moved need not be read. */
-static void see_links(struct look *l, const struct stat *st, int64_t ctime, struct links *ret_links)
-{
-        *ret_links = (struct links){.look = l, .ctime = ctime};
-        manifest_with_inode(l->manifest, st->st_ino, see_link, ret_links);
-        if (st->st_nlink < 2)
-                ret_links->shared = 0;
-        else if (!ret_links->shared)
-                ret_links->shared = (st->st_ino * 0x9E3779B97F4A7C15ULL ^ l->line) >> 1 | 1;
-}
-
-static enum content_read see_file(struct look *l, int fd, const char *dir, const char *name,
-                                  const struct stat *st, struct item *i, int64_t *ret_ctime)
-{
-        struct links links;
-        enum content_read r = CONTENT_READ;
-
-        see_links(l, st, item_time(&st->st_ctim), &links);
-        if (links.moved && links.is.size == (uint64_t)st->st_size) {
-                *i = links.is;
-                *ret_ctime = links.ctime;
-        } else {
-                item_done(&links.is);
-                r = content_of(l, fd, dir, name, st->st_ino, i, ret_ctime);
-        }
-        i->shared = links.shared;
-        if (r == CONTENT_FOREIGN ||
-            (r == CONTENT_READ && *ret_ctime == 0)) /* nor would those hold still: after its end */
-                marks_clear(&links.others);
-        marks_move(&links.others, &l->again);
-        return r;
-}
 
 static enum content_read see_link_target(int fd, const char *name, struct item *i)
 {
@@ -310,7 +261,7 @@ static enum content_read see(struct look *l, int fd, const char *dir, const char
                 i = (struct item){.kind = ITEM_LEFT};
                 say_left(l, dir, name, why);
         } else if (S_ISREG(st->st_mode)) {
-                r = see_file(l, fd, dir, name, st, &i, ret_ctime);
+                r = links_read_file(l, fd, dir, name, st, &i, ret_ctime);
                 if (r == CONTENT_FOREIGN) {
                         i = (struct item){.kind = ITEM_LEFT, .size = ITEM_LEFT_FILE};
                         say_left(l, dir, name, FOREIGN_RUN);
@@ -639,6 +590,16 @@ static void look_at(struct look *l, char *const *mark, size_t count)
         marks_clear(&below);
 }
 
+/* Once for each file, however many of its names are gone. */
+static void mark_remaining_names(struct look *l)
+{
+        marks_sort(&l->parted);
+        if (l->parted.count > 0)
+                look_at(l, l->parted.dir, l->parted.count);
+        l->again.whole |= l->parted.whole;
+        marks_clear(&l->parted);
+}
+
 void look_at_marked(struct look *l, struct marks *marks)
 {
         marks_sort(marks);
@@ -647,6 +608,7 @@ void look_at_marked(struct look *l, struct marks *marks)
                         n++;
                 look_at(l, marks->dir + i, n);
         }
+        mark_remaining_names(l);
         l->again.whole |= marks->whole;
         marks_clear(marks);
 }
@@ -684,6 +646,7 @@ bool look_whole(struct look *l, bool (*between)(void *user), void *user)
                                 visit(l, dir, true, &left);
                         free(dir);
                 } while (left.count > 0 && clock_now() < until);
+                mark_remaining_names(l);
                 whole = manifest_commit(l->manifest) == 0 && !is_stopped(l) && !left.whole &&
                         (!between || between(user));
         }

@@ -21,7 +21,10 @@ struct look {
         uint64_t version;        /* the newest given */
         bool inherits;           /* what differs from the manifest should be here and is not (M9) */
         bool awaited;            /* nobody is answered before its end (M8) */
+        bool renamed;            /* a file was found under a new name (M26) */
+        bool postpones;          /* renames_postpone() */
         struct marks again;      /* what the next look has to begin with */
+        struct marks parted;     /* during a scan: the inodes that have lost one of several names */
         struct marks resting;    /* has busy files, to be looked at in a second */
         struct busy *busy;
         struct snapshots *snapshots; /* NULL on a replica */

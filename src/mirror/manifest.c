@@ -22,7 +22,9 @@ static const char tables[] =
         "CREATE TABLE IF NOT EXISTS entry(dir, name, " ITEM_COLUMNS
         ", inode, ctime, line, version, born, first, missing, PRIMARY KEY(dir, name)) WITHOUT ROWID;"
         "CREATE INDEX IF NOT EXISTS by_version ON entry(line, version);" BY_HASH
-        "CREATE INDEX IF NOT EXISTS by_inode ON entry(inode) WHERE kind = 2;"
+        "DROP INDEX IF EXISTS by_inode;" /* of earlier releases, which create it again */
+        "CREATE INDEX IF NOT EXISTS by_state ON entry(inode, ctime) WHERE kind = 2;"
+        "CREATE INDEX IF NOT EXISTS links ON entry(shared, hash, mtime, mode, uid, gid) WHERE shared <> 0;"
         "CREATE INDEX IF NOT EXISTS run ON entry(inode) WHERE kind = 4;"
         "CREATE INDEX IF NOT EXISTS gone ON entry(line, version) WHERE kind = 0;"
         "CREATE TABLE IF NOT EXISTS content(list, hash, version, born, PRIMARY KEY(list, hash)) WITHOUT ROWID;"
@@ -35,11 +37,16 @@ static const char tables[] =
 
 static const char own_tables[] =
         "CREATE TEMP TABLE IF NOT EXISTS wanted(dir, name, " ITEM_COLUMNS
-        ", line, version, born, first, part, state, place, PRIMARY KEY(dir, name)) WITHOUT ROWID;"
-        "CREATE INDEX IF NOT EXISTS temp.in_order ON wanted(part, state, place, dir, name);";
+        ", line, version, born, first, part, state, place, replaced, PRIMARY KEY(dir, name)) WITHOUT ROWID;"
+        "CREATE INDEX IF NOT EXISTS temp.in_order ON wanted(part, state, place, dir, name);"
+        "CREATE TEMP TABLE IF NOT EXISTS reusable(dir, name, hash, size, shared, deleted, mtime, shrinks, "
+        "PRIMARY KEY(dir, name)) WITHOUT ROWID;"
+        "CREATE INDEX IF NOT EXISTS temp.reusable_by_hash ON reusable(hash, shared, mtime);"
+        "CREATE INDEX IF NOT EXISTS temp.reusable_by_size ON reusable(size) WHERE shrinks;";
 
-#define ENTRY  "dir, name, " ITEM_COLUMNS ", inode, ctime, line, version, born, first, missing"
-#define WANTED "dir, name, " ITEM_COLUMNS ", line, version, born, first, part, state, place"
+#define ENTRY    "dir, name, " ITEM_COLUMNS ", inode, ctime, line, version, born, first, missing"
+#define WANTED   "dir, name, " ITEM_COLUMNS ", line, version, born, first, part, state, place, replaced"
+#define REUSABLE "dir, name, hash, size, shared, deleted"
 
 /* Of what is lacked the newest stays. */
 #define OR_RENEW                                                                                             \
@@ -57,6 +64,15 @@ static const char *const text[QUESTIONS] = {
         [ROW_FOUND] = "UPDATE entry SET inode = ?, ctime = ?, missing = 0 WHERE dir = ? AND name = ?",
         [ROW_HASH] = "SELECT " ENTRY " FROM entry WHERE hash = ? AND kind = 2",
         [ROW_INODE] = "SELECT " ENTRY " FROM entry WHERE inode = ? AND kind = 2",
+        [ROW_STATE] = "SELECT " ENTRY " FROM entry WHERE inode = ? AND ctime = ? AND kind = 2 LIMIT 1",
+        [LINKS_EACH] = "SELECT " ENTRY
+                       " FROM entry INDEXED BY links WHERE shared <> 0 AND shared = ?7 AND hash = ?8 AND "
+                       "mtime = ?6 AND mode = ?2 AND uid = ?3 AND gid = ?4 AND extra = ?9",
+        [LINKS_COUNT] =
+                "SELECT count(*) FROM entry INDEXED BY by_state WHERE inode = ? AND kind = 2 AND shared = ?",
+        [LINKS_CHANGE] =
+                "UPDATE entry SET mode = ?2, uid = ?3, gid = ?4, size = ?5, mtime = ?6, hash = ?8, extra = ?9, "
+                "ctime = ?10 WHERE inode = ?11 AND kind = 2",
         [ROW_OTHER_NAME] =
                 "SELECT dir, name FROM entry WHERE inode = ?1 AND kind = 2 AND (dir, name) <> (?2, ?3) UNION ALL "
                 "SELECT dir, name FROM entry WHERE inode = ?1 AND kind = 4 AND size = 1 AND (dir, name) <> (?2, ?3) LIMIT 1",
@@ -78,6 +94,7 @@ static const char *const text[QUESTIONS] = {
                 "born = ? UNION SELECT before FROM former JOIN known USING(name) LIMIT 1000) "
                 "INSERT INTO content SELECT 1, name, ?, ? FROM known WHERE true " OR_RENEW,
         [CONTENT_DROP] = "DELETE FROM content WHERE list = ? AND version <= ?",
+        [CONTENT_REMOVE] = "DELETE FROM content WHERE list = ? AND hash = ?",
         [CONTENT_EACH] = "SELECT hash, version, born FROM content WHERE list = ?",
         [CONTENT_GET] = "SELECT version, born FROM content WHERE list = ? AND hash = ?",
         [CONTENT_FOUND] = "DELETE FROM content WHERE list = ? AND EXISTS(SELECT 1 FROM entry WHERE "
@@ -98,11 +115,23 @@ static const char *const text[QUESTIONS] = {
         [HELD_HASH] = "SELECT number, until, path, hash FROM held WHERE hash = ? LIMIT 1",
         [THING_GET] = "SELECT value FROM thing WHERE name = ?",
         [THING_PUT] = "REPLACE INTO thing VALUES(?, ?)",
+        [REUSABLE_CLEAR] = "DELETE FROM reusable",
+        [REUSABLE_LIST] =
+                "INSERT INTO reusable SELECT e.dir, e.name, e.hash, e.size, (e.hash = w.hash) * w.shared, w.kind = 0, "
+                "e.mtime, w.size < e.size FROM wanted w CROSS JOIN entry e ON e.dir = w.dir AND e.name = w.name "
+                "WHERE e.kind = 2 AND e.size > 0 AND e.shared = 0 AND (w.kind = 0 AND w.size = 0 OR w.kind = 3 OR "
+                "w.kind = 2 AND (e.hash <> w.hash OR w.shared <> 0))",
+        [REUSABLE_FIND] = "SELECT " REUSABLE
+                          " FROM reusable WHERE hash = ? AND shared = ? AND mtime BETWEEN ? AND ? LIMIT 1",
+        [REUSABLE_SHORTER] =
+                "SELECT " REUSABLE
+                " FROM reusable WHERE shrinks AND size >= ? AND size < ? ORDER BY size DESC LIMIT 1",
+        [REUSABLE_DROP] = "DELETE FROM reusable WHERE dir = ? AND name = ?",
         [WANTED_CLEAR] = "DELETE FROM wanted",
-        [WANTED_PUT] = "REPLACE INTO wanted(" WANTED ") VALUES(?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,0,?)",
+        [WANTED_PUT] = "REPLACE INTO wanted(" WANTED ") VALUES(?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,0,?,?)",
         [WANTED_DROP] = "DELETE FROM wanted WHERE dir = ? AND name = ?",
         [WANTED_COMPLETE] =
-                "INSERT INTO wanted SELECT dir, name, 0, 0, 0, 0, 0, 0, 0, x'', x'', ?, ?, 0, 0, 2, 0, 0 "
+                "INSERT INTO wanted SELECT dir, name, 0, 0, 0, 0, 0, 0, 0, x'', x'', ?, ?, 0, 0, 2, 0, 0, 0 "
                 "FROM entry WHERE kind <> 0 AND NOT EXISTS(SELECT 1 FROM wanted WHERE "
                 "wanted.dir = entry.dir AND wanted.name = entry.name)",
         [WANTED_COUNT] = "SELECT count(*) FROM wanted",

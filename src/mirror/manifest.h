@@ -76,6 +76,13 @@ typedef bool row_fn(void *user, const char *dir, const struct row *r); /* false:
 void manifest_with_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH], row_fn *on_row,
                         void *user);
 void manifest_with_inode(struct manifest *m, uint64_t inode, row_fn *on_row, void *user);
+/* One name that was recorded for that file at that ctime. */
+void manifest_with_state(struct manifest *m, uint64_t inode, int64_t ctime, row_fn *on_row, void *user);
+/* The names of the hard-linked file `is` that have its content, owner, mode and time. */
+void manifest_with_links(struct manifest *m, const struct item *is, row_fn *on_row, void *user);
+uint64_t manifest_count_links(struct manifest *m, uint64_t inode, uint64_t shared);
+/* Records a change of the file under all of its names. Their stamps and `shared` stay. */
+void manifest_change_links(struct manifest *m, uint64_t inode, const struct item *is, int64_t ctime);
 /* Another name of the file, as a path. False: the manifest has none. */
 bool manifest_other_name(struct manifest *m, uint64_t inode, const char *dir, const char *name,
                          char path[static ITEM_PATH]);
@@ -104,14 +111,18 @@ uint64_t manifest_prune(struct manifest *m, uint64_t line, unsigned keep);
  * stays. What is lacked has replaced nothing, so whoever has an older state of that name keeps it.
  *
  * NAMES are those that files had which have not been seen at another one yet, in this run of the node as the owner or the last one:
- * `born` is the inode, `version` when that ended; 0: before this run's first look did. */
-enum content_list { CONTENT_LEFT, CONTENT_LACKED, CONTENT_WANTING, CONTENT_NAMES };
+ * `born` is the inode, `version` when that ended; 0: before this run's first look did.
+ *
+ * REPLACING are contents that have taken the place of a shorter file, and were not appended to it (M25). */
+enum content_list { CONTENT_LEFT, CONTENT_LACKED, CONTENT_WANTING, CONTENT_NAMES, CONTENT_REPLACING };
 struct content {
         uint8_t hash[MIRROR_HASH];
         uint64_t version, born;
 };
 typedef bool content_fn(void *user, const struct content *c);
 void manifest_content_add(struct manifest *m, enum content_list list, const struct content *c);
+void manifest_content_remove(struct manifest *m, enum content_list list,
+                             const uint8_t hash[static MIRROR_HASH]);
 /* Those up to that version. */
 void manifest_content_drop(struct manifest *m, enum content_list list, uint64_t version);
 void manifest_content(struct manifest *m, enum content_list list, content_fn *on_content, void *user);
@@ -171,6 +182,7 @@ struct wanted {
         struct stamp stamp;
         uint64_t born, first;
         int64_t order; /* of files among each other: when they were changed, ns */
+        bool replaced; /* by another file, so a replica must not append to the old one (M25) */
 };
 /* In the order in which they are to be done (M15). */
 enum wanted_part { WANTED_DIRECTORIES, WANTED_FILES, WANTED_GONE };
@@ -193,3 +205,19 @@ typedef bool wanted_fn(void *user, const struct wanted *w); /* false: enough */
 /* Those of a part that are in that state, in their order. None must be changed meanwhile. */
 void wanted_each(struct manifest *m, enum wanted_part part, enum wanted_state state, wanted_fn *on_wanted,
                  void *user);
+
+/* A file in the tree whose content is leaving its name, or that becomes one of several hard links. */
+struct reusable {
+        char dir[ITEM_PATH], name[ITEM_NAME];
+        uint8_t hash[MIRROR_HASH];
+        uint64_t size;
+        uint64_t shared; /* the links that it joins; 0: it is leaving */
+        bool deleted;
+};
+/* Lists them according to what is wanted now. The others search that list. */
+void reusable_list(struct manifest *m);
+/* One with that content, preferably with the same time. */
+bool reusable_find(struct manifest *m, const struct item *is, struct reusable *ret_file);
+/* The largest in that range whose name is deleted or gets a smaller file. */
+bool reusable_find_shorter(struct manifest *m, uint64_t least, uint64_t than, struct reusable *ret_file);
+void reusable_drop(struct manifest *m, const char *dir, const char *name);

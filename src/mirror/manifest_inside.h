@@ -3,6 +3,7 @@
  * manifest.c        opening, questions, transactions
  * manifest_damage.c detection and repair of a damaged file
  * manifest_rows.c   what is in the tree
+ * manifest_links.c  hard links, and files that can be reused
  * manifest_lists.c  contents, what is held back, small things
  * manifest_wanted.c what the owner has told */
 #pragma once
@@ -21,6 +22,10 @@ enum question {
         ROW_FOUND,
         ROW_HASH,
         ROW_INODE,
+        ROW_STATE,
+        LINKS_EACH,
+        LINKS_COUNT,
+        LINKS_CHANGE,
         ROW_OTHER_NAME,
         ROW_IS_RUN,
         ROW_RUN,
@@ -33,6 +38,7 @@ enum question {
         ROW_FORGET_GONE,
         CONTENT_ADD,
         CONTENT_DROP,
+        CONTENT_REMOVE,
         CONTENT_EACH,
         CONTENT_GET,
         CONTENT_LACK_NAMES,
@@ -51,6 +57,11 @@ enum question {
         HELD_HASH,
         THING_GET,
         THING_PUT,
+        REUSABLE_CLEAR,
+        REUSABLE_LIST,
+        REUSABLE_FIND,
+        REUSABLE_SHORTER,
+        REUSABLE_DROP,
         WANTED_CLEAR,
         WANTED_PUT,
         WANTED_DROP,

@@ -124,6 +124,16 @@ void manifest_with_inode(struct manifest *m, uint64_t inode, row_fn *on_row, voi
         each(m, ask(m, ROW_INODE, "i", (int64_t)inode), on_row, user);
 }
 
+void manifest_with_state(struct manifest *m, uint64_t inode, int64_t ctime, row_fn *on_row, void *user)
+{
+        each(m, ask(m, ROW_STATE, "ii", (int64_t)inode, ctime), on_row, user);
+}
+
+void manifest_with_links(struct manifest *m, const struct item *is, row_fn *on_row, void *user)
+{
+        each(m, ask(m, LINKS_EACH, ITEM_TYPES, ITEM_VALUES(is)), on_row, user);
+}
+
 bool manifest_other_name(struct manifest *m, uint64_t inode, const char *dir, const char *name,
                          char path[static ITEM_PATH])
 {

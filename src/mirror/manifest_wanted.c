@@ -24,9 +24,9 @@ void wanted_put(struct manifest *m, const struct wanted *w)
 {
         enum wanted_part part = part_of(w->is.kind);
 
-        run(m, ask(m, WANTED_PUT, "tt" ITEM_TYPES "iiiiii", w->dir, w->name, ITEM_VALUES(&w->is),
+        run(m, ask(m, WANTED_PUT, "tt" ITEM_TYPES "iiiiiii", w->dir, w->name, ITEM_VALUES(&w->is),
                    (int64_t)w->stamp.line, (int64_t)w->stamp.version, (int64_t)w->born, (int64_t)w->first,
-                   (int64_t)part, part == WANTED_FILES ? w->order : (int64_t)0));
+                   (int64_t)part, part == WANTED_FILES ? w->order : (int64_t)0, (int64_t)w->replaced));
 }
 
 void wanted_drop(struct manifest *m, const char *dir, const char *name)
@@ -94,6 +94,7 @@ void wanted_each(struct manifest *m, enum wanted_part part, enum wanted_state st
                 w.born = (uint64_t)sqlite3_column_int64(s, OWN + 2);
                 w.first = (uint64_t)sqlite3_column_int64(s, OWN + 3);
                 w.order = sqlite3_column_int64(s, OWN + 6);
+                w.replaced = sqlite3_column_int(s, OWN + 7) != 0;
                 more = on_wanted(user, &w);
                 item_done(&w.is);
         }

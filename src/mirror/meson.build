@@ -8,6 +8,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
                               'hash.c', 'holes.c', 'item.c', 'judge.c', 'lead.c', 'lead_finish.c', 'lead_sync.c', 'lines.c', 'listing.c', 'look.c', 'manifest.c', 'manifest_lists.c',
                               'manifest_rows.c', 'manifest_wanted.c', 'marks.c', 'mirror.c', 'names.c', 'order.c', 'pending.c', 'say.c', 'serve.c', 'serve_file.c', 'shield.c', 'snapshot.c', 'snapshot_copy.c', 'snapshot_look.c', 'sqlitedb.c', 'tell.c', 'tree.c', 'watch.c', 'wire.c', 'young.c',
                               'backlog.c', 'list.c', 'problems.c', 'request.c', 'request_operations.c',
+                              'copy_move.c', 'copy_update.c', 'links.c', 'manifest_links.c', 'renames.c',
                               '../monitor/kinds/lag.c',
                               'manifest_damage.c',
                               dependencies: [base, mirror_talk, sodium, sqlite, xxhash, zstd], include_directories: inc)

@@ -166,7 +166,7 @@ void hear_ask(struct reader *r, struct say_ask *ret)
         r->failed |= ret->after > INT64_MAX;
 }
 
-void say_entry(struct wire *w, const char *dir, const struct row *r)
+void say_entry(struct wire *w, const char *dir, const struct row *r, bool replaced)
 {
         struct writer *to = wire_begin(w, SAY_ENTRY, ITEM_ENCODED);
 
@@ -178,6 +178,7 @@ void say_entry(struct wire *w, const char *dir, const struct row *r)
         put_u64(to, r->born);
         put_u64(to, r->first);
         put_u64(to, (uint64_t)r->ctime);
+        put_u8(to, replaced);
         wire_end(w);
 }
 
@@ -194,6 +195,7 @@ void hear_entry(struct reader *r, struct wanted *ret)
         ret->born = get_u64(r);
         ret->first = get_u64(r);
         ret->order = (int64_t)get_u64(r);
+        ret->replaced = reader_left(r) && get_u8(r) != 0;
         r->failed |= ret->stamp.line > INT64_MAX || ret->stamp.version > INT64_MAX || ret->born > INT64_MAX ||
                      ret->first > INT64_MAX;
         if (r->failed)

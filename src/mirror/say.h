@@ -75,7 +75,8 @@ void say_hash(struct wire *w, enum say tag, const struct content *c);
 void say_former(struct wire *w, const struct former *f);
 void say_ready(struct wire *w);
 void say_ask(struct wire *w, const struct say_ask *a);
-void say_entry(struct wire *w, const char *dir, const struct row *r);
+/* `replaced`: as in struct wanted. Earlier releases neither send nor read it. */
+void say_entry(struct wire *w, const char *dir, const struct row *r, bool replaced);
 void say_told(struct wire *w, const struct say_told *t);
 /* GET, SUMS or PART. */
 void say_get(struct wire *w, enum say tag, const struct say_get *g);

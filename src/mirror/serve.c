@@ -1,6 +1,7 @@
 #include "mirror/serve.h"
 
 #include "base/text.h"
+#include "mirror/renames.h"
 #include "mirror/serve_file.h"
 #include "mirror/talk.h"
 
@@ -497,7 +498,7 @@ static bool say_row(void *user, const char *dir, const struct row *r)
         struct connection *c = user;
 
         snapshot_reader_announce(&c->snapshots, dir, r->name, r->is.hash);
-        say_entry(c->wire, dir, r);
+        say_entry(c->wire, dir, r, renames_has_replaced(c->manifest, r));
         c->receiver->active_ms = now_ms();
         send_along(c, dir, r);
         return true;

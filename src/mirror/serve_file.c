@@ -1,6 +1,7 @@
 #include "mirror/serve_file.h"
 
 #include "mirror/chunk.h"
+#include "mirror/holes.h"
 #include "mirror/mirror.h"
 
 #include <errno.h>
@@ -36,18 +37,15 @@ int serve_open_file(const struct tree *t, struct snapshot_reader *snapshots, con
 static bool send_file(const struct serve_sender *c, int fd, uint64_t from, uint64_t size)
 {
         static _Thread_local uint8_t bytes[40000];
-        uint64_t at = from;
 
-        while (at < size) {
-                off_t data = lseek(fd, (off_t)at, SEEK_DATA);
-                if (data == -1 && errno == ENXIO) /* a hole to its end */
-                        return lseek(fd, 0, SEEK_END) >= (off_t)size;
-                if (data > (off_t)at)
-                        at = (uint64_t)data;
-                if (at >= size)
+        for (uint64_t at = from, end = from; at < size;) {
+                if (at == end) {
+                        at = hole_end(fd, at, size);
+                        end = data_end(fd, at, size);
+                }
+                if (at == size)
                         break;
-                ssize_t n =
-                        pread(fd, bytes, size - at < sizeof(bytes) ? size - at : sizeof(bytes), (off_t)at);
+                ssize_t n = pread(fd, bytes, end - at < sizeof(bytes) ? end - at : sizeof(bytes), (off_t)at);
                 if (n <= 0)
                         return false;
                 say_bytes(c->wire, at, bytes, (size_t)n);
