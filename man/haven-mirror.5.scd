@@ -81,10 +81,12 @@ User and group IDs must be the same on all nodes.
 	Patterns of paths that are neither sent nor deleted. The setting can be repeated. Default: none.
 
 *scrub* = _TIME_
-	The interval between background verifications of the files by checksum. Range: 1s to 365d, or *off*. Default: 7d.
+	The interval between the starts of two background verifications of the files (see *VERIFICATION*). The first one starts within ten
+	minutes. Range: 1s to 365d, or *off*. Default: 7d.
 
 *scrub-rate* = _NUMBER_
-	The number of bytes per second that the background verification reads, or 0 for no limit. Default: 10M.
+	The number of bytes per second that the background verification reads, or 0 for no limit. Opening a file counts as 16K.
+	Default: 10M.
 
 *keep-deleted* = _TIME_
 	The time for which replicas keep deleted files. Range: 1s to 365d, or *off*. Default: 1d.
@@ -280,6 +282,45 @@ separate directory, where you can inspect them. This applies to:
 
 Quarantined files are stored in a directory named _.haven_ next to the mirrored directory. If the mirrored directory is a mount point,
 _.haven_ is inside the mirrored directory instead. *haven files* lists them. They are never removed automatically.
+
+# VERIFICATION
+
+Every node and receiver records the checksum of each file in its manifest (file index). A background scrub reads all files from the disk,
+compares them with these checksums, and repairs the mismatches. The scrub continues where it was after a restart. *haven mirror verify* does
+the same at once, but repairs only with *--repair*. Files that are being written are skipped.
+
+The command verifies the nodes one after another at full speed, the primary first. Receivers are verified only by their scrub. The exit
+status is 0 only if every node was verified and no difference remains. With *--json*, each object has *node* and *type*. The type *file* has
+*path*, *state*, *reason* and *repaired*. The type *summary* has *primary*, *files*, *bytes*, *skipped*, *mismatches*, *repaired*,
+*compared* (false if a replica was not connected), *missing* (files that a replica has not received) and *last_scrub* (seconds since 1970,
+or 0).
+
+A repair always quarantines the version that it replaces. Until a file is repaired, *haven health* and *haven mirror list* name it, and its
+content is not replicated. A mismatch has one of these states:
+
+*damaged*, *unreadable*
+	The content has changed on ext4 or XFS without a write, or the disk reports an error. A replica fetches the file from the primary, and
+	the primary fetches it from a node that has an intact copy. If there is no intact copy, restore the file from a backup. To accept the
+	content as it is, copy the file on the primary and rename the copy to the original name.
+
+*unrecorded*
+	The checksums of btrfs prove that the file is intact, so the manifest is wrong. Earlier releases could confuse two files in different
+	subvolumes, and then replicated the content of the wrong one. The primary replicates such a file again. A replica that has such a file
+	was the primary earlier, and probably has the right version, so the scrub does not replace it. To keep that version, copy it to the
+	primary. To keep the primary's version, run *haven mirror verify --repair*.
+
+*ambiguous*
+	The file is either damaged or was written without a new timestamp. This state applies if a process has the file open for writing, on
+	btrfs without data checksums, and on other file systems. A replica is repaired from the primary. On the primary, you must decide:
+	*touch* the file to replicate its content, or overwrite it with the copy from a replica.
+
+A change of permissions, owner or name makes the primary read a file again. On Linux 5.17 and later, the primary recognizes damage at that
+moment, because the kernel has reported no write. Without that evidence, the content is replicated, and the replicas quarantine their
+versions if the permissions or the owner have changed too. If a program writes to or touches a file whose damage has not been found yet,
+haven cannot tell the damage from the change, and replicates both.
+
+A damaged manifest is rebuilt from the files, without a failover and without a new copy. If the manifest was the primary's, the replicas
+quarantine every file that differs from the primary's.
 
 # MANUAL RECOVERY
 

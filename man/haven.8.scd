@@ -236,6 +236,9 @@ UTF-8, *path* has a printable form, and *path_hex* has the exact bytes.
 	intervention, *failed* if an attempt has failed, and *skipped* if haven does not replicate files of its kind. The JSON members are
 	*state*, *node*, *path*, *reason* and *since* (seconds since 1970).
 
+*mirror* *verify* [_PATH_...] [*--repair*] [*--json*]
+	Compares the files of all nodes by checksum. *--repair* replaces damaged files. See *VERIFICATION* in *haven-mirror*(5).
+
 # SWITCHOVER, FENCING AND MAINTENANCE
 
 *move* _GROUP_ [_NODE_] [*--no-wait*] [*--accept-loss*]

@@ -17,6 +17,7 @@ static const struct operation {
         bool needs_path;
 } operations[] = {
         {"list", mirror_list, 0, false},
+        {"verify", mirror_verify, BIT(OPTION_REPAIR), false},
 };
 
 /* Makes `given` absolute, and removes empty components, "." and "..". The file need not exist. */

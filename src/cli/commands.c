@@ -183,10 +183,12 @@ const struct command commands[] = {
          "  haven database rebuild shop-db db2\n"
          "  haven database adopt shop-db db1 --accept-loss\n",
          command_database},
-        {"mirror", "list [PATH...]", 1, 1024, BIT(OPTION_JSON), "inspect or maintain mirrored directories",
+        {"mirror", "list|verify [PATH...]", 1, 1024, BIT(OPTION_JSON) | BIT(OPTION_REPAIR),
+         "inspect or maintain mirrored directories",
          "Runs an operation on a mirrored directory, or on a PATH inside one. Without PATH, the operation\n"
          "applies to all mirrors. Run the command as root on any node of the mirror's group.\n\n"
-         "  list      Lists the files that are pending, failed or skipped, with the reason.\n\n"
+         "  list      Lists the files that are pending, failed or skipped, with the reason.\n"
+         "  verify    Compares the files of all nodes by checksum. With --repair, replaces damaged files.\n\n"
          "  haven mirror list /srv/www\n",
          command_mirror},
         {"drill", "GROUP", 1, 1, BIT(OPTION_PORT), "test a failover and measure the outage",

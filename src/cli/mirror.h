@@ -41,3 +41,4 @@ void mirror_print_path(const struct mirror_run *run, const json_t *row);
 
 /* The operations. */
 void mirror_list(struct mirror_run *run);
+void mirror_verify(struct mirror_run *run);

@@ -181,6 +181,14 @@ static bool remove_all(struct copy *c, int fd, const char *name, const char *pat
         return unlinkat(fd, name, AT_REMOVEDIR) == 0;
 }
 
+/* After chmod or chown, a primary without file events cannot tell a damaged content from a new one. */
+static bool may_be_damage(const struct item *old, const struct item *new)
+{
+        return new &&new->kind == ITEM_FILE && old->kind == ITEM_FILE && old->size == new->size &&
+               old->mtime == new->mtime && !item_same_content(old, new) &&
+               (old->mode != new->mode || old->uid != new->uid || old->gid != new->gid);
+}
+
 /* Lies in part[TREE_SWAP]/`file`, and was `path` (M13). */
 static void put_away(struct copy *c, const char *file, uint64_t number, const char *path,
                      const struct row *old, const struct stat *before, const struct item *new, uint64_t told)
@@ -200,7 +208,7 @@ static void put_away(struct copy *c, const char *file, uint64_t number, const ch
                 r.content = old->is.kind == ITEM_FILE && old->is.size > 0;
                 r.same = new &&item_same_content(&old->is, new) &&
                          (new->kind == ITEM_FILE || item_equal(&old->is, new));
-                r.lacked = is_lacked(c, path, old);
+                r.lacked = is_lacked(c, path, old) || may_be_damage(&old->is, new);
                 r.stamp = old->stamp;
         }
         switch (judge_replaced(&c->past, c->line, &r)) {

@@ -2,6 +2,7 @@
 #include "mirror/follow.h"
 
 #include "base/text.h"
+#include "mirror/repair.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -592,7 +593,7 @@ static int follow_once(struct follow *f)
         if (error && error != -EAGAIN && m->node_count > 0) /* whoever else may be it */
                 f->node = (f->node + 1) % m->node_count;
         while (!error && !atomic_load(&m->stop))
-                error = follow_look(f) ? follow_turn(f) : -EAGAIN;
+                error = repair_on_replica(f) == 0 && follow_look(f) ? follow_turn(f) : -EAGAIN;
         follow_disconnect(f);
         (void)settle(f);
         return error;

@@ -25,6 +25,8 @@ struct follow {
         uint64_t told;             /* of the timeline that is followed */
         bool all;                  /* everything is to be told, not only what is new */
         bool compares;             /* everything was told, and some of it is unfinished */
+        uint64_t comparison;       /* the ticket of the requested comparison (repair.h), */
+        int64_t comparison_ms;     /* and when its listing had been processed; 0: not yet */
         unsigned names;            /* former ones, heard since the oldest were forgotten */
         bool cuts;                 /* the owner knows CHUNKS */
         int64_t level_ms;          /* mirror_now_ms() when it had everything */

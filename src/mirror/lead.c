@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "mirror/busy_problem.h"
 #include "mirror/copy.h"
+#include "mirror/repair.h"
 #include "mirror/snapshot.h"
 #include "mirror/snapshot_look.h"
 
@@ -405,6 +406,7 @@ void lead_prepare(struct lead *l, struct mirror *m)
                            .look = {.tree = &m->tree,
                                     .manifest = m->manifest,
                                     .hash = m->hash,
+                                    .watch = m->watch,
                                     .stop = &m->stop,
                                     .busy = m->busy,
                                     .snapshots = serve_snapshots(m->serve),
@@ -502,6 +504,9 @@ static bool go_on(struct lead *l)
                 l->begun = false;
                 return true;
         }
+        repair_on_primary(l);
+        if (!l->begun)
+                return true;
         if (mirror_now_ms() >= l->whole_at && tree_is_there(&m->tree))
                 lead_look_whole(l);
         look_and_tell(l);

@@ -8,6 +8,7 @@
 #include "mirror/listing.h"
 #include "mirror/names.h"
 #include "mirror/renames.h"
+#include "mirror/screen.h"
 #include "mirror/snapshot_look.h"
 #include "mirror/young.h"
 
@@ -389,6 +390,8 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
                 return false;
         case CONTENT_GONE: marks_add_name(&l->again, dir, name); return false;
         }
+        if (is.kind == ITEM_FILE)
+                screen_content(l, fd, dir, name, &st, ctime != 0, &is);
         pending_remove(&l->pending, dir, name);
         snapshot_confirm(l, dir, name, &is);
         if (is.kind != ITEM_LEFT)

@@ -16,6 +16,7 @@ struct look {
         const struct tree *tree;
         struct manifest *manifest;
         struct hash *hash;
+        struct watch *watch;     /* of the primary; may be NULL */
         const atomic_bool *stop; /* ends it soon; NULL: nothing does */
         uint64_t line;           /* whose versions are given; 0: not the owner */
         uint64_t version;        /* the newest given */

@@ -10,6 +10,7 @@
 #include "mirror/problems.h"
 #include "mirror/receive.h"
 #include "mirror/request.h"
+#include "mirror/scrub.h"
 #include "mirror/secret.h"
 #include "mirror/shield.h"
 #include "mirror/snapshot.h"
@@ -599,6 +600,7 @@ int main(int argc, char **argv)
         if (sodium_init() < 0)
                 give_up("cannot initialize libsodium");
         set_up();
+        scrub_start(&self.m, self.settings.path);
         request_listen(&self.m, &self.settings);
         for (;;) {
                 struct pollfd fds[] = {{.fd = MIRROR_FD, .events = POLLIN},

@@ -81,6 +81,8 @@ static const char *const text[QUESTIONS] = {
         [ROW_RUN] = "SELECT " ENTRY " FROM entry WHERE kind = 4 AND size = 1",
         [ROW_CHANGES] = "SELECT " ENTRY " FROM entry WHERE line = ? AND version > ?",
         [ROW_ALL] = "SELECT " ENTRY " FROM entry WHERE kind <> 0",
+        [ROW_NEXT_FILE] = "SELECT " ENTRY
+                          " FROM entry WHERE (dir, name) > (?, ?) AND +kind = 2 ORDER BY dir, name LIMIT 1",
         [ROW_LEAVE_ON] = "UPDATE entry SET line = ? WHERE line = ? AND version = ?",
         [ROW_DOUBT] = "UPDATE entry SET ctime = 0 WHERE line = ? AND version > ?",
         [ROW_PRUNE_TO] =

@@ -64,6 +64,9 @@ void manifest_fill(struct manifest *m, bool begins);
 void manifest_children(struct manifest *m, const char *dir, struct rows *ret_rows);
 /* Also what is gone (is.kind). False: never heard of. */
 bool manifest_get(struct manifest *m, const char *dir, const char *name, struct row *ret_row);
+/* The first regular file after `dir` and `name`. `dir` becomes the directory of that file. False: there is none. */
+bool manifest_next_file(struct manifest *m, char dir[static ITEM_PATH], const char *name,
+                        struct row *ret_row);
 void manifest_put(struct manifest *m, const char *dir, const struct row *r);
 void manifest_forget(struct manifest *m, const char *dir, const char *name);
 /* Only the stamp, `born` and `first`. */

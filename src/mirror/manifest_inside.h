@@ -31,6 +31,7 @@ enum question {
         ROW_RUN,
         ROW_CHANGES,
         ROW_ALL,
+        ROW_NEXT_FILE,
         ROW_LEAVE_ON,
         ROW_DOUBT,
         ROW_PRUNE_TO,

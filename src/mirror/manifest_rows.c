@@ -76,6 +76,16 @@ bool manifest_get(struct manifest *m, const char *dir, const char *name, struct 
         return there;
 }
 
+bool manifest_next_file(struct manifest *m, char dir[static ITEM_PATH], const char *name, struct row *ret_row)
+{
+        sqlite3_stmt *s = ask(m, ROW_NEXT_FILE, "tt", dir, name);
+        bool there = next(m, s) && column_text(s, 0, dir, ITEM_PATH) && read_row(m, s, ret_row);
+
+        if (s)
+                sqlite3_reset(s);
+        return there;
+}
+
 void manifest_put(struct manifest *m, const char *dir, const struct row *r)
 {
         run(m, ask(m, ROW_PUT, "tt" ITEM_TYPES "iiiiiii", dir, r->name, ITEM_VALUES(&r->is),

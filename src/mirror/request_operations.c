@@ -3,6 +3,8 @@
 
 #include "base/text.h"
 #include "mirror/list.h"
+#include "mirror/repair.h"
+#include "mirror/verify.h"
 
 #include <string.h>
 
@@ -10,7 +12,9 @@ static const struct {
         const char *name;
         request_operation_fn *run;
 } operations[] = {
+        {"content", repair_serve_content},
         {"list", list_serve},
+        {"verify", verify_serve},
 };
 
 request_operation_fn *request_find_operation(const char *name)

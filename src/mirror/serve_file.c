@@ -3,6 +3,7 @@
 #include "mirror/chunk.h"
 #include "mirror/holes.h"
 #include "mirror/mirror.h"
+#include "mirror/scrub.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -127,5 +128,7 @@ void serve_file(const struct serve_sender *c, uint8_t tag, const struct say_get 
 
         if (fd != -1)
                 close(fd);
+        if (whole && tag != SAY_PART)
+                scrub_note_fetch(g->dir, g->name, g->size);
         say_got(c->wire, whole);
 }

@@ -34,9 +34,9 @@ size_t mirror_settings_write(const struct mirror_settings *s, char *text, size_t
 
 size_t mirror_want_write(const struct mirror_want *w, char *text, size_t size)
 {
-        return write_out(json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I, s:I}", "want",
-                                   goals[w->goal], "heir", w->heir, "others", w->others, "epoch", w->epoch,
-                                   "owner", w->owner, "begin", (int)w->begin, "settle_ms",
+        return write_out(json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I, s:I}", "want",
+                                   goals[w->goal], "heir", w->heir, "others", w->others, "peers", w->peers,
+                                   "epoch", w->epoch, "owner", w->owner, "begin", (int)w->begin, "settle_ms",
                                    (json_int_t)w->settle_ms, "rate", (json_int_t)w->rate, "loss_ms",
                                    (json_int_t)w->loss_ms, "order", (json_int_t)w->order),
                          text, size);
@@ -136,6 +136,8 @@ bool mirror_want_read(const char *text, size_t n, struct mirror_want *ret)
                 ret->goal = (enum mirror_goal)goal;
         if (!take(json, "others", ret->others, sizeof(ret->others)))
                 ret->others[0] = '\0';
+        if (!take(json, "peers", ret->peers, sizeof(ret->peers)))
+                ret->peers[0] = '\0';
         if (!take(json, "heir", ret->heir, sizeof(ret->heir)))
                 ret->heir[0] = '\0';
         ret->begin = json_is_true(json_object_get(json, "begin"));

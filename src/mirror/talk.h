@@ -53,7 +53,8 @@ struct mirror_want {
         uint64_t rate;       /* bytes a second to each other server at most; 0: no limit */
         char others
                 [MIRROR_COPIES]; /* the other nodes that are to have the tree; a blank after each. "": not known */
-        uint64_t order;          /* the core's number of this message; only grows */
+        char peers[MIRROR_NODES * IP_TEXT]; /* their addresses, likewise */
+        uint64_t order;                     /* the core's number of this message; only grows */
 };
 
 enum mirror_role { MIRROR_IDLE, MIRROR_FOLLOWS, MIRROR_LEADS, MIRROR_FAILED, MIRROR_ROLES };

@@ -28,6 +28,7 @@ struct watch {
         int fd, root;
         const struct tree *tree;
         pid_t self;
+        struct writes writes;
         char prefix[ITEM_PATH]; /* the root, as the kernel calls it */
         size_t prefix_size;
         size_t last_size;                                         /* 0: none */
@@ -85,6 +86,7 @@ struct watch *watch_new(const struct tree *t)
                 return NULL;
         }
         ignore_work_area(w, t);
+        writes_lose(&w->writes);
         return w;
 }
 
@@ -100,6 +102,11 @@ void watch_free(struct watch *w)
 void watch_own(struct watch *w)
 {
         w->self = 0;
+}
+
+const struct writes *watch_writes(const struct watch *w)
+{
+        return &w->writes;
 }
 
 int watch_fd(const struct watch *w)
@@ -237,6 +244,7 @@ void watch_read(struct watch *w, struct marks *marks)
                         memcpy(&e, at, sizeof(e));
                         if (e.event_len < sizeof(e) || e.event_len > (size_t)n)
                                 break;
+                        writes_note(&w->writes, e.mask, at + sizeof(e), e.event_len - sizeof(e));
                         take(w, &e, (struct fanotify_event_info_fid *)(at + sizeof(e)), marks);
                 }
         }

@@ -5,6 +5,7 @@
 #include "base/instant.h"
 #include "mirror/marks.h"
 #include "mirror/tree.h"
+#include "mirror/writes.h"
 
 struct watch;
 
@@ -19,4 +20,6 @@ int watch_fd(const struct watch *w);
 int watch_pending(const struct watch *w);
 /* Whether there is something to be read, or is soon. */
 bool watch_wait(const struct watch *w, span most);
+/* The writes in the whole file system, as far as their events have been read. */
+const struct writes *watch_writes(const struct watch *w);
 void watch_read(struct watch *w, struct marks *marks);

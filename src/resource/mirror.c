@@ -33,17 +33,24 @@ static struct mirrored *of(struct resource *r)
 
 /* --- what it is told --- */
 
-static void name_others(const struct mirrored *m, char others[static MIRROR_COPIES])
+static void name_others(const struct mirrored *m, struct mirror_want *w)
 {
         const struct engine_setup *setup = &m->r.world->setup;
         int g = config_find_group(setup->config, m->r.group);
-        size_t used = 0;
+        size_t named = 0, addressed = 0;
+        char address[IP_TEXT];
 
         for (size_t i = 0; g >= 0 && i < setup->config->group[g].node_count; i++) {
                 int node = setup->config->group[g].node[i];
-                if (node != setup->self)
-                        used += text_format(others + used, MIRROR_COPIES - used, "%s ",
-                                            setup->config->node[node].name);
+                if (node == setup->self)
+                        continue;
+                named += text_format(w->others + named, sizeof(w->others) - named, "%s ",
+                                     setup->config->node[node].name);
+                const struct ip *ip = config_node_ip(&setup->config->node[node]);
+                if (!ip)
+                        continue;
+                ip_format(ip, address);
+                addressed += text_format(w->peers + addressed, sizeof(w->peers) - addressed, "%s ", address);
         }
 }
 
@@ -60,7 +67,7 @@ static struct mirror_want wanted(const struct mirrored *m)
         char why[RESOURCE_TEXT];
 
         text_format(w.epoch, sizeof(w.epoch), "%u.%u", epoch.term, epoch.n);
-        name_others(m, w.others);
+        name_others(m, &w);
         if (leads) {
                 w.goal = MIRROR_LEAD;
                 w.begin = m->heard && m->said.mark != MIRROR_COPY &&
@@ -95,7 +102,8 @@ static void pass_on(struct mirrored *m)
             (m->want.order && w.goal == m->want.goal && w.begin == m->want.begin &&
              w.settle_ms == m->want.settle_ms && w.rate == m->want.rate && w.loss_ms == m->want.loss_ms &&
              strcmp(w.epoch, m->want.epoch) == 0 && strcmp(w.owner, m->want.owner) == 0 &&
-             strcmp(w.others, m->want.others) == 0 && strcmp(w.heir, m->want.heir) == 0))
+             strcmp(w.others, m->want.others) == 0 && strcmp(w.peers, m->want.peers) == 0 &&
+             strcmp(w.heir, m->want.heir) == 0))
                 return;
         w.order = m->want.order + 1;
         m->want = w;

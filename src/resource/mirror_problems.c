@@ -46,6 +46,16 @@ static const struct problem_type receiver_disconnected = {
 
 /* The problems that haven-mirror detects itself (mirror/problems.h). */
 static const struct problem_type reported[] = {
+        {.code = "mirror-files-damaged",
+         .severity = SEVERITY_WARNING,
+         .delay_s = 5,
+         .remedy =
+                 "check the node's disk, and run 'haven mirror verify --repair'; if no node has an intact copy, restore the file from a backup"},
+        {.code = "mirror-files-differ",
+         .severity = SEVERITY_WARNING,
+         .delay_s = 5,
+         .remedy =
+                 "run 'haven mirror list', compare the files on the nodes, and choose a version as described under VERIFICATION in haven-mirror(5)"},
         {.code = "mirror-manifest-damaged",
          .severity = SEVERITY_REDUNDANCY_LOST,
          .delay_s = 5,

@@ -1,0 +1,187 @@
+/* The changes that a repair makes to the tree and to the manifest. */
+#include "mirror/repair.h"
+
+#include "base/text.h"
+#include "mirror/content.h"
+#include "mirror/names.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#define NAME_SIZE 32
+#define CHANGED   "the file has changed"
+
+struct names {
+        const struct damage *damage;
+        struct marks found;
+};
+
+static bool collect_name(void *user, const char *dir, const struct row *r)
+{
+        struct names *n = user;
+
+        if (!r->missing && memcmp(r->is.hash, n->damage->recorded, MIRROR_HASH) == 0)
+                marks_add_name(&n->found, dir, r->name);
+        return true;
+}
+
+static struct marks find_names(struct manifest *m, const struct damage *d)
+{
+        struct names n = {.damage = d};
+
+        manifest_with_inode(m, d->inode, collect_name, &n);
+        return n.found;
+}
+
+static const char *replacement_name(uint64_t inode, char name[static NAME_SIZE])
+{
+        text_format(name, NAME_SIZE, "repair-%llu", (unsigned long long)inode);
+        return name;
+}
+
+static int open_replacement(const struct tree *t, uint64_t inode, int flags)
+{
+        char name[NAME_SIZE];
+        int fd = openat(t->part[TREE_NEW], replacement_name(inode, name), flags | O_NOFOLLOW | O_CLOEXEC,
+                        0600);
+
+        return fd == -1 ? -errno : fd;
+}
+
+void repair_drop_replacement(const struct tree *t, uint64_t inode)
+{
+        char name[NAME_SIZE];
+
+        (void)unlinkat(t->part[TREE_NEW], replacement_name(inode, name), 0);
+}
+
+int repair_create_replacement(const struct tree *t, const struct damage *d)
+{
+        repair_drop_replacement(t, d->inode);
+        return open_replacement(t, d->inode, O_RDWR | O_CREAT | O_EXCL);
+}
+
+int repair_open_replacement(const struct tree *t, const struct damage *d)
+{
+        return open_replacement(t, d->inode, O_RDONLY);
+}
+
+/* A name that is not replaced, and a process that writes, would continue to use the damaged file. */
+static const char *check_old(const struct copy *c, const char *dir, const struct row *r, size_t names,
+                             bool primary)
+{
+        int fd = checker_open_file(c->tree, dir, r);
+        const char *obstacle = NULL;
+        struct stat st;
+
+        if (fd == -1)
+                return CHANGED;
+        if (content_is_written(fd))
+                obstacle = "a process has the file open for writing";
+        else if (primary && (fstat(fd, &st) == -1 || st.st_nlink != names))
+                obstacle = "the file has hard links that are not replicated";
+        close(fd);
+        return obstacle;
+}
+
+/* Without a ctime, the old file is unknown to the manifest, and is therefore quarantined (M13). */
+static int replace_name(struct copy *c, const char *dir, const struct row *r, int fd)
+{
+        struct wanted w = {.is = r->is, .stamp = r->stamp, .born = r->born, .first = r->first};
+        int parent = tree_directory(c->tree, dir);
+        struct placed placed;
+        struct stat st;
+
+        if (parent < 0)
+                return parent;
+        text_copy(w.dir, sizeof(w.dir), dir);
+        text_copy(w.name, sizeof(w.name), r->name);
+        manifest_found(c->manifest, dir, r->name, r->inode, 0);
+        int error = fstat(parent, &st) == -1 ? -errno : copy_place(c, &w, c->number++, fd, 0, &placed);
+        if (error) {
+                manifest_found(c->manifest, dir, r->name, r->inode, r->ctime);
+        } else {
+                copy_note(c, &w, &placed);
+                (void)copy_date(parent, item_time(&st.st_mtim));
+        }
+        close(parent);
+        return error;
+}
+
+/* The check comes after the sync, so that an application has almost no time to open the old file unnoticed. */
+static const char *prepare(const struct copy *c, const char *dir, const struct row *r, int fd, size_t names,
+                           bool primary)
+{
+        int error = copy_dress(fd, &r->is);
+
+        if (!error && fsync(fd) == -1)
+                error = -errno;
+        return error ? strerror(-error) : check_old(c, dir, r, names, primary);
+}
+
+/* Every link and unlink has changed the ctime of the new file. On the primary, an application may already have written to the file, so
+ * the next scan reads it. */
+static void note_ctime(struct copy *c, const struct marks *names, size_t count, int fd, struct marks *rescan)
+{
+        struct stat st;
+
+        if (tree_stat(c->tree, fd, "", &st) == -1)
+                return;
+        for (size_t i = 0; i < count; i++) {
+                const char *dir = names->dir[i];
+
+                manifest_found(c->manifest, dir, marks_name(dir), st.st_ino,
+                               rescan ? 0 : item_time(&st.st_ctim));
+                if (rescan)
+                        marks_add_name(rescan, dir, marks_name(dir));
+        }
+}
+
+const char *repair_place(struct copy *c, const struct damage *d, int fd, struct marks *rescan)
+{
+        manifest_begin(c->manifest);
+        struct marks names = find_names(c->manifest, d);
+        const char *failure = names.count == 0 || names.whole ? CHANGED : NULL;
+        size_t placed = 0;
+
+        for (size_t i = 0; i < names.count && !failure; i++) {
+                const char *dir = names.dir[i];
+                struct row r;
+
+                if (!manifest_get(c->manifest, dir, marks_name(dir), &r)) {
+                        failure = CHANGED;
+                        break;
+                }
+                if (i == 0)
+                        failure = r.ctime == d->ctime ? prepare(c, dir, &r, fd, names.count, rescan != NULL)
+                                                      : CHANGED;
+                int error = failure ? 0 : replace_name(c, dir, &r, fd);
+                if (error)
+                        failure = strerror(-error);
+                placed += !failure;
+                row_done(&r);
+        }
+        repair_drop_replacement(c->tree, d->inode);
+        note_ctime(c, &names, placed, fd, rescan);
+        marks_clear(&names);
+        c->ahead |= manifest_commit(c->manifest) < 0;
+        return failure;
+}
+
+void repair_republish(struct look *l, const struct damage *d)
+{
+        struct marks names = find_names(l->manifest, d);
+        struct row r;
+
+        for (size_t i = 0; i < names.count; i++) {
+                if (!manifest_get(l->manifest, names.dir[i], marks_name(names.dir[i]), &r))
+                        continue;
+                manifest_found(l->manifest, names.dir[i], r.name, r.inode, 0);
+                r.stamp.version++; /* replicas keep the versions before this one */
+                names_lack(l, names.dir[i], &r);
+                row_done(&r);
+        }
+        marks_clear(&names);
+}
