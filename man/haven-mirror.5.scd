@@ -265,6 +265,12 @@ haven cannot make the directory read-only on a replica if another file system is
 link. If a program changes files on such a writable replica, haven moves the changed files to a quarantine directory (see *QUARANTINED
 FILES*).
 
+A program that starts on a replica can keep the read-only mount after the node has become the primary. This affects a container with a bind
+mount of the directory, and a systemd unit that has *ProtectSystem=strict* and names the directory in *ReadWritePaths=*. A program whose
+working directory is in the mirrored directory can write, but _getcwd_(3) fails. *haven health* names such a program on the primary, even if
+its mount is meant to be read-only. Restart the program. To avoid the problem, make the program a resource of the group. If the program must
+run on all nodes, name the parent directory in *ReadWritePaths=*, or bind the parent directory with the propagation _rslave_.
+
 # INITIAL SYNCHRONIZATION
 
 A newly configured mirror does not start until haven has heard from every node of the group. Each node must first confirm that it has no
@@ -280,8 +286,8 @@ separate directory, where you can inspect them. This applies to:
 - changes made on a node that was not the primary;
 - changes that a former primary had not yet sent when it failed.
 
-Quarantined files are stored in a directory named _.haven_ next to the mirrored directory. If the mirrored directory is a mount point,
-_.haven_ is inside the mirrored directory instead. *haven files* lists them. They are never removed automatically.
+Quarantined files are stored in a directory named _.haven_ next to the mirrored directory. If the mirrored directory is a mount point or
+a btrfs subvolume, _.haven_ is inside the mirrored directory instead. *haven files* lists them. They are never removed automatically.
 
 # VERIFICATION
 
@@ -331,6 +337,13 @@ holds the directory is not mounted, the empty mount point lacks the extended att
 were deleted, and the other nodes keep their files. If you have replaced the disk, run *haven files --force* _DIRECTORY_ to copy the files
 from the primary again.
 
+## Deployments with rsync or tar
+
+*rsync -X* and *tar --xattrs* can remove or overwrite the extended attribute. While havend runs, haven restores the attribute at once. If the
+attribute was removed while havend was stopped, haven restores it provided that the directory has the same file system, inode and creation
+time. If _.haven_ is inside the mirrored directory, *rsync --delete* removes it. haven creates it again, but the files that were kept in it
+are lost, so use *--exclude=/.haven*.
+
 ## Replacing the whole directory
 
 You can replace all files at once, for example to deploy a new version of a web site. To do so, rename another directory to the path of the
@@ -378,7 +391,10 @@ node.
 A database that haven manages (*haven-databases*(5)) must be outside
 the mirrored directory, because that directory is read-only on the replicas.
 
-btrfs subvolumes inside the directory are replicated as ordinary directories.
+Hard links between symbolic links are replicated as separate symbolic links.
+
+btrfs subvolumes inside the directory are replicated as ordinary directories, and project IDs are not replicated. Subvolumes and project IDs
+that exist on a replica are kept. Updates in them are slower, and briefly use a temporary name that begins with _.haven-_.
 
 An SQLite database is replicated as one file in a committed state, without its _-wal_, _-shm_ and _-journal_ files. A transaction over
 several attached databases is not replicated atomically. To send a database or another file that changes continuously, the primary makes a

@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "mirror/content.h"
 #include "mirror/copy_move.h"
+#include "mirror/crossing.h"
 #include "mirror/foreign.h"
 #include "mirror/sqlitedb.h"
 
@@ -303,6 +304,106 @@ static int name_new(const struct copy *c, uint64_t number, int file, int at, con
         return copy_name_file(file, at, name);
 }
 
+/* As put_away(), for what is still `name` in the directory `fd` and cannot be renamed into the work area (crossing.h). */
+static int put_away_across(struct copy *c, int fd, const char *name, uint64_t number, const char *path,
+                           const struct row *old, const struct stat *before, const struct item *new,
+                           uint64_t told)
+{
+        int at = c->tree->part[TREE_SWAP];
+        struct stat original, moved, as_known = *before;
+        struct row row = old ? *old : (struct row){0};
+        char file[COPY_FILE];
+
+        if (tree_stat(c->tree, fd, name, &original) == -1)
+                return -errno;
+        if (S_ISDIR(original.st_mode) && remove_all(c, fd, name, path, told))
+                return 0;
+        int error = crossing_move(fd, name, at, copy_file(number, file));
+        if (tree_stat(c->tree, at, file, &moved) == -1)
+                return error;
+        if (is_as_known(old, before, &original)) /* the copy takes the place of the original */
+                row.inode = as_known.st_ino = moved.st_ino;
+        else
+                old = NULL;
+        put_away(c, file, number, path, old ? &row : NULL, &as_known, new, told);
+        return error;
+}
+
+struct staging {
+        struct copy *copy;
+        const struct wanted *w;
+        int fd;
+        char name[COPY_FILE + 16];
+        bool linked;
+};
+
+static bool link_other_name(void *user, const char *dir, const struct row *r)
+{
+        struct staging *s = user;
+        struct stat st;
+
+        if (!item_equal(&r->is, &s->w->is) || r->stamp.line != s->w->stamp.line)
+                return true;
+        int at = tree_directory(s->copy->tree, dir);
+        if (at < 0)
+                return true;
+        s->linked = tree_stat(s->copy->tree, at, r->name, &st) == 0 && copy_is_known(r, &st) &&
+                    linkat(at, r->name, s->fd, s->name, 0) == 0;
+        close(at);
+        return !s->linked;
+}
+
+/* An old file that cannot be moved yet stays under the temporary name, where a scan finds it. */
+static int exchange_across(struct staging *s, uint64_t number, uint64_t told)
+{
+        const struct wanted *w = s->w;
+        struct copy *c = s->copy;
+        char path[ITEM_PATH];
+        struct stat before;
+        struct row old;
+
+        if (!item_path(w->dir, w->name, path))
+                return -ENAMETOOLONG;
+        if (tree_stat(c->tree, s->fd, w->name, &before) == -1)
+                return -errno;
+        if (S_ISDIR(before.st_mode) && has_own(c, path))
+                return -EBUSY;
+        if (renameat2(s->fd, s->name, s->fd, w->name, RENAME_EXCHANGE) == -1)
+                return -errno;
+        bool known = manifest_get(c->manifest, w->dir, w->name, &old);
+        c->ahead |= put_away_across(c, s->fd, s->name, number, path, known ? &old : NULL, &before, &w->is,
+                                    told) < 0;
+        if (known)
+                row_done(&old);
+        return 0;
+}
+
+/* The new file cannot be renamed into the directory `fd`, so it is copied there under a temporary name first. */
+static int place_across(struct copy *c, int fd, const struct wanted *w, uint64_t number, int new,
+                        uint64_t told)
+{
+        struct staging s = {.copy = c, .w = w, .fd = fd};
+        int at = c->tree->part[TREE_NEW], kind = w->is.kind == ITEM_DIRECTORY ? AT_REMOVEDIR : 0;
+        char file[COPY_FILE];
+
+        text_format(s.name, sizeof(s.name), TREE_WORK "-%s", copy_file(number, file));
+        if (w->is.shared)
+                manifest_with_hash(c->manifest, w->is.hash, link_other_name, &s);
+        int error = s.linked    ? 0
+                    : new != -1 ? crossing_copy_file(new, fd, s.name)
+                                : crossing_copy(at, file, fd, s.name);
+        if (error == -EEXIST)
+                return error;
+        if (!error && renameat2(fd, s.name, fd, w->name, RENAME_NOREPLACE) == -1)
+                error = errno == EEXIST ? exchange_across(&s, number, told) : -errno;
+        unlinkat(error ? fd : at, error ? s.name : file, kind);
+        if (!error && w->is.shared) { /* its other names in this round must find it */
+                struct placed placed = see(c, fd, w->name);
+                copy_note(c, w, &placed);
+        }
+        return error;
+}
+
 /* Something is at that name already. */
 static int exchange(struct copy *c, int fd, const struct wanted *w, uint64_t number, int new,
                     const struct row *old, uint64_t told)
@@ -366,6 +467,8 @@ int copy_place(struct copy *c, const struct wanted *w, uint64_t number, int file
                 if (known)
                         row_done(&old);
         }
+        if (error == -EXDEV)
+                error = place_across(c, fd, w, number, file, told);
         if (!error)
                 *ret_placed = see(c, fd, w->name);
         else
@@ -373,6 +476,16 @@ int copy_place(struct copy *c, const struct wanted *w, uint64_t number, int file
                          w->is.kind == ITEM_DIRECTORY ? AT_REMOVEDIR : 0);
         close(fd);
         return error;
+}
+
+/* Moves a directory to part[TREE_SWAP]/`file`. */
+static int take_out(struct copy *c, int fd, const char *name, const char *file)
+{
+        int at = c->tree->part[TREE_SWAP];
+
+        if (renameat2(fd, name, at, file, RENAME_NOREPLACE) == 0)
+                return 0;
+        return errno == EXDEV ? crossing_move(fd, name, at, file) : -errno;
 }
 
 /* With what is in it and nobody told: that is kept aside, or where it is. */
@@ -386,9 +499,11 @@ static int remove_directory(struct copy *c, int fd, const struct wanted *w, cons
                 return -errno;
         if (has_own(c, path))
                 return -EBUSY;
-        copy_file(c->number++, file);
-        if (renameat2(fd, w->name, c->tree->part[TREE_SWAP], file, RENAME_NOREPLACE) == -1)
-                return -errno;
+        uint64_t number = c->number++;
+        if (renameat2(fd, w->name, c->tree->part[TREE_SWAP], copy_file(number, file), RENAME_NOREPLACE) == -1)
+                return errno == EXDEV ? put_away_across(c, fd, w->name, number, path, NULL, &(struct stat){0},
+                                                        NULL, told)
+                                      : -errno;
         if (!remove_all(c, c->tree->part[TREE_SWAP], file, path, told))
                 copy_keep_aside(c, TREE_SWAP, file, path);
         return 0;
@@ -402,9 +517,11 @@ static int remove_file(struct copy *c, int fd, const char *name, const char *pat
         struct stat before;
 
         copy_file(number, file);
-        if (tree_stat(c->tree, fd, name, &before) == -1 ||
-            renameat2(fd, name, c->tree->part[TREE_SWAP], file, RENAME_NOREPLACE) == -1)
+        if (tree_stat(c->tree, fd, name, &before) == -1)
                 return -errno;
+        if (renameat2(fd, name, c->tree->part[TREE_SWAP], file, RENAME_NOREPLACE) == -1)
+                return errno == EXDEV ? put_away_across(c, fd, name, number, path, old, &before, NULL, told)
+                                      : -errno;
         put_away(c, file, number, path, old, &before, NULL, told);
         return 0;
 }
@@ -460,9 +577,9 @@ static int remove_left(struct copy *c, int fd, const struct wanted *w, const cha
                 return -errno;
         if (old->stamp.line == 0 || old->inode != 0 || !S_ISDIR(st.st_mode) || has_others(c, path))
                 return -EBUSY;
-        copy_file(c->number++, file);
-        if (renameat2(fd, w->name, c->tree->part[TREE_SWAP], file, RENAME_NOREPLACE) == -1)
-                return -errno;
+        int error = take_out(c, fd, w->name, copy_file(c->number++, file));
+        if (error)
+                return error;
         if (!remove_empty(c->tree->part[TREE_SWAP], file))
                 copy_keep_aside(c, TREE_SWAP, file, path);
         return 0;

@@ -7,6 +7,7 @@
 #include "mirror/content.h"
 #include "mirror/door.h"
 #include "mirror/mirror.h"
+#include "mirror/own_state.h"
 #include "mirror/problems.h"
 #include "mirror/receive.h"
 #include "mirror/request.h"
@@ -14,6 +15,7 @@
 #include "mirror/secret.h"
 #include "mirror/shield.h"
 #include "mirror/snapshot.h"
+#include "mirror/stranded.h"
 #include "mirror/talk.h"
 #include "mirror/tell.h"
 #include "monitor/kinds/lag.h"
@@ -47,6 +49,7 @@ static struct {
         pthread_t thread;
         atomic_bool ended; /* its thread has nothing left to do */
         enum mirror_mark mark;
+        struct own_state own;
         bool found;                  /* it has files */
         int64_t chosen_at;           /* when a person said that they are the truth; 0: nobody has */
         char why[TREE_WHY];          /* no role can be played */
@@ -116,7 +119,7 @@ static bool judge_mark(void)
                             m->tree.path, strerror(error ? -error : -failed));
                 return false;
         }
-        if (strcmp(mark, known) == 0)
+        if (own_state_recognize(&self.own, &m->tree, m->manifest, mark, known))
                 return true;
         self.mark = MIRROR_LOST;
         text_format(
@@ -320,10 +323,24 @@ static bool is_as_wanted(void)
                                             (self.runs == MIRROR_LEAD || ip_equal(&owner, &self.m.owner)));
 }
 
+/* A replica that has lost its work area opens the tree again, and thereby scans for what it has failed to do meanwhile. */
+static bool keep_tree(void)
+{
+        const struct tree *t = &self.m.tree;
+
+        if (t->root == -1 || !tree_is_there(t))
+                return false;
+        own_state_keep_mark(&self.own, t);
+        if (self.runs != MIRROR_LEAD)
+                return tree_has_work(t);
+        own_state_keep_work(&self.own, t);
+        return true;
+}
+
 static void step(void)
 {
         struct mirror *m = &self.m;
-        bool there = m->tree.root != -1 && tree_is_there(&m->tree);
+        bool there = keep_tree();
 
         if (self.runs != MIRROR_REST && (!there || !is_as_wanted())) {
                 /* an owner that gives its group away in good order has everybody come level first */
@@ -341,6 +358,7 @@ static void step(void)
         take_order();
         forget_choice();
         shield();
+        stranded_watch(self.settings.path, self.runs == MIRROR_LEAD);
         if (self.runs != MIRROR_REST)
                 return;
         if (m->tree.root != -1 && !there) {

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 /* What there is at a directory: mounts one over the other, and whether others are below. */
@@ -41,6 +42,19 @@ static int find_mounts(const char *tree, struct mounts *ret_mounts)
         return 0;
 }
 
+/* Copies of the mount inherit its flags, so the opposite of the usual nodiratime identifies them (stranded.h). The flag has no effect
+ * on a read-only mount. */
+static void label(int mount)
+{
+        struct mount_attr change = {0};
+        struct statvfs fs;
+
+        if (fstatvfs(mount, &fs) == -1)
+                return;
+        *(fs.f_flag & ST_NODIRATIME ? &change.attr_clr : &change.attr_set) = MOUNT_ATTR_NODIRATIME;
+        (void)mount_setattr(mount, "", AT_EMPTY_PATH, &change, sizeof(change));
+}
+
 static int cover(const char *path)
 {
         struct mount_attr read_only = {.attr_set = MOUNT_ATTR_RDONLY};
@@ -48,6 +62,7 @@ static int cover(const char *path)
 
         if (fd == -1)
                 return -errno;
+        label(fd);
         int error = mount_setattr(fd, "", AT_EMPTY_PATH, &read_only, sizeof(read_only)) == -1 ||
                                     move_mount(fd, "", AT_FDCWD, path, MOVE_MOUNT_F_EMPTY_PATH) == -1
                             ? -errno
@@ -60,7 +75,7 @@ int shield_set(const struct tree *t, bool on)
 {
         struct mount_attr change = {.attr_set = on ? MOUNT_ATTR_RDONLY : 0,
                                     .attr_clr = on ? 0 : MOUNT_ATTR_RDONLY};
-        size_t own = t->inside ? 1 : 0; /* the tree may be a mount itself */
+        size_t own = t->is_mount ? 1 : 0; /* the tree may be a mount itself */
         struct mounts is;
 
         if (!tree_is_there(t)) /* a person has mounted another disk there */

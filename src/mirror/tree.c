@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "mirror/apart.h"
+#include "mirror/crossing.h"
 #include "mirror/order.h"
 
 #include <dirent.h>
@@ -74,7 +75,17 @@ static int make_parts(struct tree *t, int at, const char *name)
         if (own < 0)
                 return own;
         close(own);
+        if (!error)
+                crossing_share_project(t->root, t->part[TREE_NEW]);
         return error;
+}
+
+/* Nothing can be renamed from one btrfs subvolume into another. */
+static bool is_same_device(int a, int b)
+{
+        struct stat x, y;
+
+        return fstat(a, &x) == 0 && fstat(b, &y) == 0 && x.st_dev == y.st_dev;
 }
 
 int tree_open(const char *path, struct tree *ret_tree, char why[static TREE_WHY])
@@ -90,8 +101,9 @@ int tree_open(const char *path, struct tree *ret_tree, char why[static TREE_WHY]
         }
         text_copy(t.path, sizeof(t.path), path);
         parent = open_beside(path, name, seen, &t.root);
-        t.inside = parent == -1;
-        if (t.inside)
+        t.is_mount = parent == -1;
+        t.inside = t.is_mount || !is_same_device(parent, t.root);
+        if (t.is_mount)
                 t.root = apart_open(path);
         error = t.root == -1             ? -errno
                 : !is_same(t.root, seen) ? -ESTALE
@@ -129,13 +141,37 @@ void tree_close(struct tree *t)
         *t = TREE_NONE;
 }
 
-bool tree_is_there(const struct tree *t)
+bool tree_has_work(const struct tree *t)
 {
-        struct stat here, root, part;
+        struct stat part;
 
         for (int i = 0; i < TREE_PARTS; i++)
                 if (fstat(t->part[i], &part) == 0 && part.st_nlink == 0)
                         return false;
+        return true;
+}
+
+int tree_restore_work(const struct tree *t)
+{
+        struct tree fresh = TREE_NONE;
+        int at = openat(t->root, t->inside ? "." : "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+        if (at == -1)
+                return -errno;
+        fresh.root = t->root;
+        int error = make_parts(&fresh, at, t->inside ? NULL : strrchr(t->path, '/') + 1);
+        for (int i = 0; i < TREE_PARTS && !error; i++)
+                error = dup3(fresh.part[i], t->part[i], O_CLOEXEC) == -1 ? -errno : 0;
+        fresh.root = -1;
+        tree_close(&fresh);
+        close(at);
+        return error;
+}
+
+bool tree_is_there(const struct tree *t)
+{
+        struct stat here, root;
+
         return stat(t->path, &here) == 0 && fstat(t->root, &root) == 0 && here.st_dev == root.st_dev &&
                here.st_ino == root.st_ino;
 }

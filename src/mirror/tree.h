@@ -3,7 +3,7 @@
  * Everything is reached through the root by openat2(2), which follows no link and leaves for no other file
  * system, whatever a name says. What is new, replaced or kept aside lies in the work area, on the same file
  * system, so that it changes places with what is in the tree by one rename: `.haven/NAME` beside the root, or
- * `.haven` in it where that is a mount of its own. Nobody but root may enter it. */
+ * `.haven` in it where that is a mount or a btrfs subvolume. Nobody but root may enter it. */
 #pragma once
 
 #include "mirror/item.h"
@@ -25,6 +25,7 @@ struct tree {
         int root;
         dev_t device; /* of the root */
         int part[TREE_PARTS];
+        bool is_mount;        /* the root is a mount point, or its path is a symbolic link */
         bool inside;          /* the work area is in the root */
         bool ordered;         /* order.h */
         char work[ITEM_PATH]; /* the work area's path, for people */
@@ -35,9 +36,12 @@ struct tree {
 /* 0 or a negative errno, and why in words. */
 int tree_open(const char *path, struct tree *ret_tree, char why[static TREE_WHY]);
 void tree_close(struct tree *t);
-/* Whether its path still leads there: no other disk was mounted over it, or it unmounted. And whether it has its work area
- * still, which people remove with what is kept in it. */
+/* Whether its path still leads there: no other disk was mounted over it, or it unmounted. */
 bool tree_is_there(const struct tree *t);
+/* Whether it still has its work area, which people remove with what is kept in it. */
+bool tree_has_work(const struct tree *t);
+/* Creates the work area again under the same descriptors, which other threads may be using. 0 or a negative errno. */
+int tree_restore_work(const struct tree *t);
 /* It does not, for another directory of the same file system has been renamed to there: no disk is missing. */
 bool tree_is_replaced(const struct tree *t);
 

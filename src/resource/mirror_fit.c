@@ -327,6 +327,17 @@ static bool suffices_for_switchover(const struct mirrored *m)
                instant_before(m->level, instant_sub(m->received, span_ms(1)));
 }
 
+/* An initial synchronization that cannot end has a cause, which only haven-mirror knows. */
+static bool may_begin_or_explain(const struct mirrored *m, char *why, size_t size)
+{
+        if (mirror_may_begin(m, why, size))
+                return true;
+        size_t n = strlen(why);
+        if (m->said.lacks[0])
+                text_format(why + n, size - n, "; %s", m->said.lacks);
+        return false;
+}
+
 /* True with a text in `why`: this node is eligible for a switchover only. */
 static bool is_fit(struct mirrored *m, char *why, size_t size)
 {
@@ -341,7 +352,7 @@ static bool is_fit(struct mirrored *m, char *why, size_t size)
         if (m->said.chosen && m->said.mark != MIRROR_LOST && m->said.mark != MIRROR_UNKNOWN)
                 return true;
         if (m->said.mark == MIRROR_EMPTY || m->said.mark == MIRROR_FOUND)
-                return mirror_may_begin(m, why, size);
+                return may_begin_or_explain(m, why, size);
         if (m->said.mark != MIRROR_COPY || m->said.role == MIRROR_FAILED) {
                 text_copy(why, size, m->said.text);
                 return false;

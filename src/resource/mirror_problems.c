@@ -56,6 +56,10 @@ static const struct problem_type reported[] = {
          .delay_s = 5,
          .remedy =
                  "run 'haven mirror list', compare the files on the nodes, and choose a version as described under VERIFICATION in haven-mirror(5)"},
+        {.code = "mirror-program-read-only",
+         .severity = SEVERITY_WARNING,
+         .remedy =
+                 "restart the program; to prevent this, make the program a resource of the group, or give it access to the parent of the mirrored directory; see haven-mirror(5), WRITE PROTECTION ON REPLICAS"},
         {.code = "mirror-manifest-damaged",
          .severity = SEVERITY_REDUNDANCY_LOST,
          .delay_s = 5,

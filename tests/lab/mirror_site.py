@@ -4,6 +4,7 @@ import hashlib
 import json
 import os
 import re
+import subprocess
 import time
 
 from lab import wait_for
@@ -12,6 +13,8 @@ from lab.haven import haven_program
 PATIENCE = 180  # seconds, of a busy machine
 WWW = "/mnt/www"
 GROUP = "group site {\n    nodes = {%s}\n    failback = manual\n    mirror " + WWW + " { %s }\n    %s\n}\n"
+# rsync's remote shell: runs the command in the mount namespace that is open as this descriptor.
+ENTER = "python3 -S -c 'import ctypes, os, sys; assert ctypes.CDLL(None).setns(%d, 0) == 0; os.execvp(sys.argv[2], sys.argv[2:])'"
 UNITS = {"us": 1e-6, "ms": 1e-3, "s": 1, "min": 60, "h": 3600}
 
 
@@ -26,16 +29,16 @@ def checksums(root):
 
 
 class Site:
-    """alpha is the first primary. `fs` None: the caller has mounted something at /mnt."""
+    """alpha is the first primary. `fs` None: the caller has mounted something at /mnt. `prepare` creates the directory."""
 
-    def __init__(self, cluster, names=("alpha", "beta"), fs="ext4", settings="", resources=""):
+    def __init__(self, cluster, names=("alpha", "beta"), fs="ext4", settings="", resources="", prepare="mkdir " + WWW):
         self.names = list(names)
         self.c = cluster(names, service=None, watch=False, arbiter="ping" if len(names) == 2 else "none",
                          groups=[GROUP % (", ".join(names), settings, resources)])
         for machine in self.c.machines():
             if fs:
                 machine.add_disk("/mnt", fs=fs, mib=400)
-            machine.run("sh", "-ec", "mkdir %s; sync -f /mnt" % WWW)
+            machine.run("sh", "-ec", prepare + "\nsync -f /mnt")
         self.sh("alpha", "echo page >index.html; sync -f .")
         self.c.start(timeout=PATIENCE)
         self.c.wait_group("site", "alpha", timeout=PATIENCE)
@@ -94,6 +97,25 @@ class Site:
 
         wait_for(alike, PATIENCE, differences, 0.2)
         return seen[primary]
+
+    def differences(self, primary, replica, excluded=()):
+        """What rsync would change: contents, owners, modes, times, links and attributes. Not replicated are the root's own
+        time and mark, and hard links between symbolic links."""
+        excludes = ["--exclude=" + pattern for pattern in ("/.haven", *excluded)]
+        with open("/proc/%d/ns/mnt" % self.c.machine(replica).init_pid, "rb") as namespace:
+            done = subprocess.run(["nsenter", "-m", "-t", str(self.c.machine(primary).init_pid), "rsync", "-n", "-i", "-c", "-aHAX",
+                                   "--numeric-ids", "--delete", "-e", ENTER % namespace.fileno(), *excludes,
+                                   WWW + "/", "replica:%s/" % WWW],
+                                  pass_fds=[namespace.fileno()], capture_output=True, text=True, errors="replace", check=False)
+        lines = [line for line in done.stdout.splitlines() if not line.endswith(" ./") and not line.startswith("hL")]
+        return lines + ([done.stderr] if done.returncode else [])
+
+    def wait_identical(self, primary, excluded=()):
+        """Waits until rsync finds no difference on any replica."""
+        def found():
+            return ["%s: %s" % (name, line) for name in self.names if name != primary for line in self.differences(primary, name, excluded)]
+
+        wait_for(lambda: not found(), PATIENCE, lambda: "\n".join(["the trees are identical", self.texts(), *found()[:20]]), 0.3)
 
     def wait_replicated(self, primary, moment, unless=lambda: False):
         """Waits until the status says that all replicas have the changes up to `moment` (time.monotonic()).

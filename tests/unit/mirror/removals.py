@@ -26,7 +26,7 @@ PATIENCE = 90  # seconds: what never ends is noticed, too
 # None: an open question
 REMOVALS = [
     ("M1", "a directory without the mark is published and written to", "main.c",
-     "        if (strcmp(mark, known) == 0)\n", "        if (true)\n", "program another_directory_is_not_told"),
+     "own_state_recognize(&self.own, &m->tree, m->manifest, mark, known)", "true", "program another_directory_is_not_told"),
     ("M2", "files are accessed by path instead of through the open directory", "tree.c",
      "        long fd = syscall(SYS_openat2, t->root, dir[0] ? dir : \".\", &how, sizeof(how));\n",
      "        int at = open(t->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);\n"
