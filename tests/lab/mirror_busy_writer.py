@@ -1,10 +1,13 @@
 """Applications whose files never rest: mirror_busy_writer.py PAUSE FILE...
 
 The end of a file's name selects the application. Each one counts its updates in the file, and count() reads that number from a copy
-after checking that the copy is consistent. The program prints "TIME COUNT..." after each round of updates."""
+after checking that the copy is consistent. The program prints "TIME COUNT..." after each round of updates. It
+closes its files permanently when the file named in the variable WRITER_STOP exists."""
 import contextlib
+import gc
 import os
 import random
+import signal
 import sqlite3
 import struct
 import sys
@@ -76,10 +79,13 @@ def count(path, data):
 
 def main(pause, *paths):
     applications = [{"db": database, "rrd": ring, "log": log}[path.rpartition(".")[2]](path) for path in paths]
-    while True:
+    while not os.path.exists(os.environ.get("WRITER_STOP", "")):
         counts = [next(application) for application in applications]
         print(time.monotonic(), *counts, flush=True)
         time.sleep(float(pause))
+    applications.clear()
+    gc.collect()
+    signal.pause()
 
 
 if __name__ == "__main__":

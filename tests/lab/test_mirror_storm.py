@@ -12,6 +12,9 @@ import signal
 import sys
 import time
 
+import pytest
+
+import mirror_busy_writer
 import mirror_writer
 from lab import wait_for
 from lab.health_rule import HealthRule
@@ -34,10 +37,17 @@ class MirrorStorm:
         writer = 'process writer { command = "%s -B %s %s %s" }' % (sys.executable, mirror_writer.__file__, WWW, self.journal)
         with open(self.journal, "x", encoding="ascii"):
             pass
-        self.site = Site(cluster, ("alpha", "beta", "gamma")[:2 + seed // 2 % 2], ("ext4", "xfs")[seed % 2], SETTINGS, writer)
+        self.site = self.make_site(cluster, seed, writer)
         self.c = self.site.c
         self.primary = self.epoch = None
         self.rule = HealthRule(self.c, PATIENCE)
+
+    def make_site(self, cluster, seed, writer):
+        return Site(cluster, ("alpha", "beta", "gamma")[:2 + seed // 2 % 2], ("ext4", "xfs")[seed % 2], SETTINGS, writer)
+
+    def wait_final_files(self):
+        self.site.wait_identical(self.primary)
+        return self.site.files(self.primary)
 
     def writes(self):
         with open(self.journal, encoding="ascii") as f:
@@ -171,7 +181,7 @@ class MirrorStorm:
     def check(self):
         with open(self.journal + ".pause", "x", encoding="ascii"):
             pass
-        live = self.site.wait_alike(self.primary)
+        live = self.wait_final_files()
         quarantined = {checksum for name in self.site.names for checksum in self.site.quarantined(name).values()}
         writes = self.writes()
         expected = {w.name: hashlib.sha256(mirror_writer.content(w.name)).hexdigest() for w in writes} | self.uploads
@@ -180,6 +190,61 @@ class MirrorStorm:
         assert not [name for name in elsewhere if expected[name] not in quarantined]
         print("%d writes, %d required in the live directory, %d synced ones in quarantine" % (
             len(expected), len(self.required), len(elsewhere)))
+
+
+class TreeStorm(MirrorStorm):
+    """Three nodes, with random changes to the tree between the faults, continuous writers, and a subvolume or project per customer."""
+
+    LAYOUTS = {"ext4": "mkdir -p www/a www/b", "xfs": "mkdir -p www/a www/b; chattr +P -p 8 www/a; chattr +P -p 9 www/b",
+               "btrfs": "mkdir www; btrfs -q subvolume create www/a; btrfs -q subvolume create www/b"}
+    BUSY = ["a/shop.db", "b/shop-wal.db", "a/load.rrd", "access.log"]
+    CHANGES = ["mkdir -p {x}", "mkdir -p {x}", "echo {n} >{x}", "echo {n} >{x}", "yes {n} | head -c {n} >{x}", "echo {n} >>{x}",
+               "echo {n} | dd of={x} bs=1 seek={n} conv=notrunc", "truncate -s {n} {x}", "mv -T {x} {y}", "cp -aT {x} {y}", "ln {x} {y}",
+               "ln -sT nowhere{n} {x}", "rm -r {x}", "chmod {mode} {x}", "chown -h {n} {x}", "touch -hc -d @{n} {x}"]
+
+    def __init__(self, lab, cluster, seed, fs):
+        self.fs = fs
+        super().__init__(lab, cluster, seed)
+
+    def make_site(self, cluster, seed, writer):
+        busy = '\n    process busy { command = "/usr/bin/env WRITER_STOP=%s.pause %s -B %s 0.2 %s" }' % (
+            self.journal, sys.executable, mirror_busy_writer.__file__, " ".join(WWW + "/" + name for name in self.BUSY))
+        return Site(cluster, ("alpha", "beta", "gamma"), self.fs, "loss = 30s", writer + busy, "cd /mnt; " + self.LAYOUTS[self.fs])
+
+    def random_path(self):
+        return "/".join([self.random.choice(".ab"), *self.random.choices("xyz", k=self.random.randint(1, 2))])
+
+    def change_tree(self):
+        """Many of the commands fail, because their paths do not exist."""
+        self.site.sh(self.primary, "\n".join(
+            "{ %s; } 2>/dev/null || true" % self.random.choice(self.CHANGES).format(
+                x=self.random_path(), y=self.random_path(), n=self.random.randrange(2 << self.random.randrange(21)),
+                mode=self.random.choice([700, 755, 2750])) for _ in range(150)))
+
+    def check_databases(self):
+        for name in (name for name in self.site.names if name != self.primary):
+            for path in (self.c.machine(name).path(WWW + "/" + path) for path in self.BUSY if path.endswith(".db")):
+                with open(path, "rb") as f:
+                    mirror_busy_writer.count(path, f.read())
+
+    def run(self, count):
+        faults = [self.power_cut_of_the_primary, self.power_cut_of_a_replica, self.kill, self.partition, self.switchover]
+        schedule = [fault for _ in range(0, count, len(faults)) for fault in self.random.sample(faults, len(faults))]
+        for number, fault in enumerate(schedule[:count]):
+            self.recover()
+            self.check_databases()
+            self.change_tree()
+            print("%s fault %d: %s; the primary is %s" % (time.strftime("%T"), number + 1, fault.__name__, self.primary), flush=True)
+            fault()
+        self.recover()
+        self.change_tree()
+
+
+@pytest.mark.parametrize("fs", ["ext4", "xfs", "btrfs"])
+def test_random_trees_become_identical(lab, cluster, fs):
+    storm = TreeStorm(lab, cluster, choose_seed(), fs)
+    storm.run(max(FAULTS // 4, 1))
+    storm.check()
 
 
 def test_no_acknowledged_write_is_lost(lab, cluster):

@@ -8,5 +8,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
   endforeach
   test('mirror-program', executable('test-mirror-program', 'program_test.c', c_args: release, dependencies: [mirror, cmocka]),
        args: haven_mirror, timeout: 120)
-  test('mirror-random', executable('test-mirror-random', 'random_test.c', 'play.c', dependencies: mirror), timeout: 120)
+  mirror_random = executable('test-mirror-random', 'random_test.c', 'play.c', dependencies: mirror)
+  test('mirror-random', mirror_random, timeout: 120)
+  test('mirror-random-writers', mirror_random, args: ['1', '4', '70', 'writers'], timeout: 120)
 endif

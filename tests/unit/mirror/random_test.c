@@ -3,12 +3,12 @@
  * has had it. Afterwards all trees are equal, and whatever was written and not removed by somebody who had it is in the tree
  * or kept aside.
  *
- *     test-mirror-random [SEED [RUNS [STEPS [machines]]]]
+ *     test-mirror-random [SEED [RUNS [STEPS [machines|writers]]]]
  *
  * It tells each step where there is one run of a given length, or one seed alone.
  * In memory, and without waiting for clocks: a run takes a fraction of a second. With odd seeds the owner goes by what
  * the kernel tells of changes, with even ones it looks at everything. With `machines` any file is the disk of a virtual machine now
- * and then.
+ * and then. With `writers` one file is rewritten in place before each scan and each transfer. rsync compares the trees, too.
  */
 #include "play.h"
 
@@ -31,7 +31,7 @@
 
 static uint64_t state;
 static unsigned steps = STEPS;
-static bool machines;
+static bool machines, writers;
 
 static unsigned pick(unsigned n)
 {
@@ -353,6 +353,18 @@ static char *describe_tree(const char *root)
         return text;
 }
 
+/* The root's own time is not replicated, nor are hard links between symbolic links. */
+static bool rsync_finds_no_difference(const char *primary, const char *replica)
+{
+        char command[1024];
+
+        text_format(
+                command, sizeof(command),
+                "out=$(rsync -n -i -c -aHAX --delete '%s/' '%s/') && ! echo \"$out\" | grep -v -e '^$' -e '^hL' -e ' \\./$' >&2",
+                primary, replica);
+        return system(command) == 0;
+}
+
 static bool are_equal(const struct play *p)
 {
         char *owner = describe_tree(p->node[p->owner].path);
@@ -366,6 +378,8 @@ static bool are_equal(const struct play *p)
                         equal = false;
                 }
                 free(own);
+                if (writers && i != p->owner)
+                        equal &= rsync_finds_no_difference(p->node[p->owner].path, p->node[i].path);
         }
         free(owner);
         return equal;
@@ -434,6 +448,24 @@ static void run_machine(const char *root, bool tells)
         listing_done(&l);
 }
 
+/* Overwrites a few bytes, so the file has changed again whenever a replica asks for it. */
+static void rewrite_busy_file(struct play *p)
+{
+        struct node *n = &p->node[p->owner];
+        uint64_t bytes = state;
+        char path[300];
+
+        text_format(path, sizeof(path), "%s/busy", n->path);
+        int fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644);
+        if (fd == -1)
+                return;
+        if (pwrite(fd, &bytes, sizeof(bytes), 2000000 + pick(100000)) == -1)
+                fprintf(stderr, "%s: %s\n", path, strerror(errno));
+        close(fd);
+        note_states(n->path);
+        busy_wake(n->m.busy);
+}
+
 static bool step(struct play *p, bool tells)
 {
         if (machines && pick(5) == 0) {
@@ -447,6 +479,8 @@ static bool step(struct play *p, bool tells)
 
         if (tells)
                 fprintf(stderr, "%u: node %d, owner %d, %u contents\n", what, node, p->owner, contents);
+        if (writers && what >= 55 && what < 90)
+                rewrite_busy_file(p);
         if (what < 55) {
                 change(p, p->owner);
         } else if (what < 72) {
@@ -518,7 +552,8 @@ int main(int argc, char **argv)
         uint64_t bad = 0;
 
         steps = argc > 3 ? (unsigned)strtoul(argv[3], NULL, 10) : STEPS;
-        machines = argc > 4;
+        writers = argc > 4 && strcmp(argv[4], "writers") == 0;
+        machines = argc > 4 && !writers;
 
         if (geteuid() != 0) {
                 fprintf(stderr, "only root may give files to others\n");
