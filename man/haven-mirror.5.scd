@@ -41,7 +41,7 @@ directory: replication pauses while the replica lists the files in it.
 ## mirror
 
 A *mirror* _DIRECTORY_ section in a group replicates the directory tree at _DIRECTORY_. The directory must exist on every node of the group.
-User and group IDs must be the same on all nodes.
+User and group IDs must be the same on all nodes, unless you set *owners = name*.
 
 *loss* = _TIME_
 	The maximum replication lag at which a replica is allowed to take over automatically. The lag is the time between two moments: when the
@@ -78,7 +78,8 @@ User and group IDs must be the same on all nodes.
 	The names of up to 16 servers that receive the files but are not cluster nodes. See *haven-mirror*(8). Default: none.
 
 *exclude* = _LIST_
-	Patterns of paths that are neither sent nor deleted. The setting can be repeated. Default: none.
+	Patterns of paths that are neither sent nor deleted (see *EXCLUDED PATHS*). The setting can be repeated. Up to 512 patterns of
+	8 kB in total are allowed. Default: none.
 
 *scrub* = _TIME_
 	The interval between the starts of two background verifications of the files (see *VERIFICATION*). The first one starts within ten
@@ -101,10 +102,18 @@ User and group IDs must be the same on all nodes.
 	The time without further changes after which the *on-change* command runs. Range: 0s to 1h. Default: 2s.
 
 *owners* = _KEYWORD_
-	Whether the owner and group of a file are replicated by *number* or by *name*. Default: number.
+	Whether the owner and group of a file are replicated by *number* or by *name*. With *number*, files have the same IDs on all nodes,
+	and *haven health* reports a user or group that owns files and has another ID on a replica, or is missing there. With *name*, each
+	replica uses its own ID for the name, also in ACLs. An ID that has no name on the primary is replicated unchanged. The same applies
+	to a name that does not exist on the replica, and *haven health* reports that name. After you create or renumber a user, the replica
+	corrects its files. With *name*, replication pauses if a user or group is seen for the first time and the name service does not answer.
+	Default: number.
 
 *security-attributes* = _KEYWORD_
-	Whether to *report* or to *replicate* extended attributes in the _security_ namespace. Default: report.
+	Whether to *report* or to *replicate* extended attributes in the _security_ namespace, such as SELinux labels and Samba's
+	_security.NTACL_. With *report*, replicas do not receive these attributes, *haven health* reports a problem, and *haven mirror list*
+	shows up to 1000 of the files. File capabilities are always replicated. _security.ima_, _security.evm_ and the attributes of symbolic
+	links are never replicated. Default: report.
 
 *start-timeout* = _TIME_
 	Time allowed for a node to become the primary. A start that takes longer is treated as failed. In a switchover, haven waits for the
@@ -271,6 +280,33 @@ working directory is in the mirrored directory can write, but _getcwd_(3) fails.
 its mount is meant to be read-only. Restart the program. To avoid the problem, make the program a resource of the group. If the program must
 run on all nodes, name the parent directory in *ReadWritePaths=*, or bind the parent directory with the propagation _rslave_.
 
+# EXCLUDED PATHS
+
+The patterns of the *exclude* setting follow the rules of *gitignore*(5). Write each pattern in double quotes.
+
+```
+exclude = {"\*.log", "!audit.log"}
+exclude = "/var/cache/\*"
+```
+
+- A pattern with a slash at the beginning or in the middle is relative to the mirrored directory. Any other pattern matches a name at
+  any depth.
+- A pattern that ends with a slash matches only directories.
+- An asterisk, a question mark and a set such as [a-z] match within one name. Two asterisks between slashes match any number of directories.
+- A leading exclamation mark includes a path again, unless a directory above the path is excluded. The last matching pattern decides.
+
+An excluded directory is not created on the replicas. If an application needs the directory after a failover, exclude only its contents,
+as in the example. Like the rest of the mirrored directory, excluded paths are read-only on the replicas.
+
+When you add a pattern, each node keeps the matching files that it has. When you remove a pattern, the primary's files are replicated, and
+different files on the replicas are quarantined. A replica cannot take over until it has received these files. While the patterns of two
+nodes differ, a replica leaves a path alone if either its own patterns or the primary's patterns exclude the path.
+
+If a directory is deleted or renamed on the primary, a replica keeps the directory as long as it contains excluded files. If the directory
+or the excluded path is replaced by a file that is not excluded, the replica quarantines the excluded files.
+
+Upgrade all nodes and receivers before you add the first pattern. An earlier release treats the excluded files as deleted.
+
 # INITIAL SYNCHRONIZATION
 
 A newly configured mirror does not start until haven has heard from every node of the group. Each node must first confirm that it has no
@@ -390,6 +426,16 @@ node.
 
 A database that haven manages (*haven-databases*(5)) must be outside
 the mirrored directory, because that directory is read-only on the replicas.
+
+A directory counts as a PostgreSQL data directory if it contains the file _PG_VERSION_ and the directories _base_ and _global_. It counts as
+a MariaDB data directory if it contains the file _ibdata1_ and the directory _mysql_. Paths of more than 4095 bytes are skipped too.
+*haven mirror list* shows each skipped path.
+
+A program that truncates a file and then rewrites it exposes the incomplete file, and haven can replicate that state. To replace a file
+atomically, write a new file and rename it.
+
+File flags (*chattr*(1)) are not replicated. If the immutable or append-only flag keeps a replica from applying a change, haven removes the
+flag on that replica and logs a warning.
 
 Hard links between symbolic links are replicated as separate symbolic links.
 

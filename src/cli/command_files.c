@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "mirror/apart.h"
+#include "mirror/request_format.h"
 
 #include <errno.h>
 #include <fts.h>
@@ -45,8 +46,9 @@ static void list(const char *aside, json_t *to, struct found *found)
                 found->files++;
                 found->bytes += (unsigned long long)size;
                 if (to) {
-                        json_array_append_new(
-                                to, json_pack("{s:s, s:I}", "path", e->fts_path, "size", (json_int_t)size));
+                        json_array_append_new(to,
+                                              request_set_name(json_pack("{s:I}", "size", (json_int_t)size),
+                                                               "path", e->fts_path));
                         continue;
                 }
                 printf("  %12lld  ", size);

@@ -1,6 +1,7 @@
 #include "mirror/copy.h"
 
 #include "base/text.h"
+#include "mirror/attributes.h"
 #include "mirror/backlog.h"
 #include "mirror/copy_move.h"
 #include "mirror/copy_round.h"
@@ -166,6 +167,8 @@ void round_finish(struct copy *c, const struct wanted *w, int error)
         }
         wanted_set(c->manifest, w->dir, w->name, WANTED_TRIED);
         c->unfinished++;
+        if (error == -EPERM)
+                attributes_unlock(c->tree, w->dir, w->name);
         c->full |= error == -ENOSPC || error == -EDQUOT;
         if (error == -ESTALE || error == -ENOENT) {
                 backlog_set(BACKLOG_COPY, w->dir, w->name, BACKLOG_PENDING,

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/instant.h"
+#include "mirror/exclude.h"
 #include "mirror/hash.h"
 #include "mirror/judge.h"
 #include "mirror/manifest.h"
@@ -69,7 +70,8 @@ struct copy {
         const struct tree *tree;
         struct manifest *manifest;
         struct hash *hash;
-        const atomic_bool *stop; /* may be NULL */
+        const struct exclude *exclude; /* may be NULL */
+        const atomic_bool *stop;       /* may be NULL */
         struct copy_owner owner;
 
         uint64_t line;     /* that is followed */

@@ -265,9 +265,7 @@ static int make_file(struct copy *c, const struct wanted *w, uint64_t number)
 
 static int make_link(struct copy *c, const struct wanted *w, uint64_t number)
 {
-        struct timespec times[2] = {
-                {.tv_nsec = UTIME_NOW},
-                {.tv_sec = w->is.mtime / 1000000000, .tv_nsec = w->is.mtime % 1000000000}};
+        struct timespec times[2] = {{.tv_nsec = UTIME_NOW}, to_time(w->is.mtime)};
         int at = c->tree->part[TREE_NEW];
         char name[COPY_FILE], to[ITEM_PATH];
 

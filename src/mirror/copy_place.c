@@ -497,7 +497,7 @@ static int remove_directory(struct copy *c, int fd, const struct wanted *w, cons
                 return 0;
         if (errno != ENOTEMPTY && errno != EEXIST)
                 return -errno;
-        if (has_own(c, path))
+        if (has_own(c, path) || exclude_is_inside(c->exclude, c->tree, path))
                 return -EBUSY;
         uint64_t number = c->number++;
         if (renameat2(fd, w->name, c->tree->part[TREE_SWAP], copy_file(number, file), RENAME_NOREPLACE) == -1)
@@ -575,7 +575,8 @@ static int remove_left(struct copy *c, int fd, const struct wanted *w, const cha
 
         if (fstatat(fd, w->name, &st, AT_SYMLINK_NOFOLLOW) == -1)
                 return -errno;
-        if (old->stamp.line == 0 || old->inode != 0 || !S_ISDIR(st.st_mode) || has_others(c, path))
+        if (old->stamp.line == 0 || old->inode != 0 || !S_ISDIR(st.st_mode) || has_others(c, path) ||
+            exclude_is_inside(c->exclude, c->tree, path))
                 return -EBUSY;
         int error = take_out(c, fd, w->name, copy_file(c->number++, file));
         if (error)

@@ -2,6 +2,7 @@
 #include "mirror/follow.h"
 
 #include "base/text.h"
+#include "mirror/link_order.h"
 #include "mirror/repair.h"
 
 #include <errno.h>
@@ -214,6 +215,7 @@ static int greet(struct follow *f)
         text_copy(hello.node, sizeof(hello.node), m->node);
         text_copy(hello.epoch, sizeof(hello.epoch), m->epoch);
         hello.newest = manifest_number(m->manifest, "seen");
+        hello.features = follow_features(m);
         say_hello(f->wire, &hello);
         int error = wire_flush(f->wire);
         error = error ? error : wire_next(f->wire, &tag, &r);
@@ -246,6 +248,7 @@ static int greet(struct follow *f)
                 f->copy.line = 0;
         }
         error = hear_wanting(f);
+        error = error ? error : follow_exclude(f, w.exclude);
         if (error || !m->looked)
                 return error ? error : -EAGAIN;
         f->cuts = w.cuts;
@@ -256,6 +259,7 @@ static int greet(struct follow *f)
         f->all |= f->told == 0 || account_is_rebuilt(m);
         manifest_begin(m->manifest);
         wanted_clear(m->manifest);
+        owners_begin(&f->owners, m->manifest, m->options.owners == MIRROR_OWNERS_NAME);
         int failed = manifest_commit(m->manifest);
         return error ? error : failed;
 }
@@ -304,6 +308,7 @@ static int hear_news(struct follow *f, struct say_told *ret_told)
 {
         struct manifest *m = f->m->manifest;
         struct wanted w, last = {0};
+        bool links = false;
         struct content k;
         struct reader r;
         uint8_t tag;
@@ -318,6 +323,8 @@ static int hear_news(struct follow *f, struct say_told *ret_told)
                                 continue; /* nothing that could be here */
                         if (r.failed)     /* what this node has there is not to be taken for gone */
                                 leave_alone(f, &w);
+                        follow_adapt(f, &w);
+                        links |= w.is.kind == ITEM_LINK;
                         wanted_put(m, &w);
                         item_done(&last.is);
                         last = w;
@@ -327,12 +334,15 @@ static int hear_news(struct follow *f, struct say_told *ret_told)
                         if (r.failed)
                                 continue;
                         item_done(&f->root);
+                        owners_translate(&f->owners, &root);
                         f->root = root;
                         f->root_is_new = true;
                 } else if (tag == SAY_ALONG && f->along) {
                         size_t n = reader_left(&r);
                         along_put(f->along, last.is.hash, get_bytes(&r, n), n);
                         small_add(&f->copy.small, &last);
+                } else if (tag == SAY_OWNER) {
+                        owners_hear(&f->owners, &r);
                 } else if (tag == SAY_FORMER) {
                         hear_name(f, &r);
                 } else if (tag == SAY_LEFT) {
@@ -346,6 +356,9 @@ static int hear_news(struct follow *f, struct say_told *ret_told)
                 hear_told(&r, ret_told);
         if (!error && r.failed)
                 error = -EBADMSG;
+        error = error ? error : follow_check_owners(f);
+        if (!error && links)
+                link_order(m, f->m->tree.path);
         if (!error && ret_told->all)
                 wanted_complete(m, (struct stamp){.line = f->copy.line, .version = ret_told->version});
         int failed = manifest_commit(m);
@@ -492,8 +505,8 @@ int follow_turn(struct follow *f)
                 text_format(f->copy.why, sizeof(f->copy.why), "%s: %s", f->m->manifest_path,
                             strerror(ENOSPC));
         f->told = told.version;
-        f->all = false;
         f->compares |= told.all;
+        f->all = owners_review(&f->owners, f->m->manifest, told.all, f->compares && f->copy.unfinished == 0);
         if (f->compares && f->copy.unfinished == 0) {
                 f->compares = false;
                 account_compared(f->m);
@@ -545,24 +558,29 @@ void follow_disconnect(struct follow *f)
 
 void follow_prepare(struct follow *f, struct mirror *m)
 {
-        *f = (struct follow){
-                .m = m,
-                .patience = PATIENCE,
-                .done_ms = mirror_now_ms(),
-                .look_at = mirror_now_ms() + FOLLOW_SCAN_EVERY,
-                .copy = {.tree = &m->tree,
-                         .manifest = m->manifest,
-                         .hash = m->hash,
-                         .stop = &m->stop,
-                         .number = (uint64_t)mirror_now_ms() << 20,
-                         .kept_aside = m->is.kept_aside,
-                         .owner = {.ask = ask_for,
-                                   .receive = receive,
-                                   .change = follow_change,
-                                   .along = along,
-                                   .user = f}},
-                .look = {.tree = &m->tree, .manifest = m->manifest, .stop = &m->stop, .busy = m->busy}};
+        *f = (struct follow){.m = m,
+                             .patience = PATIENCE,
+                             .done_ms = mirror_now_ms(),
+                             .look_at = mirror_now_ms() + FOLLOW_SCAN_EVERY,
+                             .copy = {.tree = &m->tree,
+                                      .manifest = m->manifest,
+                                      .hash = m->hash,
+                                      .exclude = &m->exclude,
+                                      .stop = &m->stop,
+                                      .number = (uint64_t)mirror_now_ms() << 20,
+                                      .kept_aside = m->is.kept_aside,
+                                      .owner = {.ask = ask_for,
+                                                .receive = receive,
+                                                .change = follow_change,
+                                                .along = along,
+                                                .user = f}},
+                             .look = {.tree = &m->tree,
+                                      .manifest = m->manifest,
+                                      .exclude = &m->exclude,
+                                      .stop = &m->stop,
+                                      .busy = m->busy}};
         f->along = along_new();
+        (void)follow_exclude(f, NULL); /* each greeting repeats it */
         account_settle(m, &f->copy.mine);
         (void)save_position(f);
         copy_recover(&f->copy);
@@ -572,6 +590,7 @@ void follow_end(struct follow *f)
 {
         follow_disconnect(f);
         (void)settle(f);
+        owners_end(&f->owners);
         along_free(f->along);
         f->along = NULL;
         item_done(&f->root);

@@ -5,6 +5,7 @@
 #include "mirror/copy.h"
 #include "mirror/look.h"
 #include "mirror/mirror.h"
+#include "mirror/owners.h"
 #include "mirror/say.h"
 #include "mirror/wire.h"
 
@@ -36,6 +37,7 @@ struct follow {
         char unpublished[SAY_WHY]; /* why the primary has not published its latest changes; may be "" */
         struct due oldest, newest; /* of those that it has not reached */
         struct along *along;
+        struct owners owners;
         struct item root; /* what the tree's own directory is to be like; kind GONE: not told */
         bool root_is_new;
         int64_t done_ms;   /* likewise when nothing was unfinished */
@@ -60,6 +62,15 @@ void follow_disconnect(struct follow *f);
 void follow_end(struct follow *f);
 
 /* --- between the files follow*.c --- */
+
+/* follow_settings.c: what this replica announces in its greeting. */
+uint32_t follow_features(const struct mirror *m);
+/* Applies the replica's patterns and the primary's; NULL: those that are known. 0 or a negative errno. */
+int follow_exclude(struct follow *f, const char *primary);
+/* Adapts an entry from the primary to this replica's patterns and IDs. */
+void follow_adapt(const struct follow *f, struct wanted *w);
+/* After the entries of a reply. -EAGAIN: they must not be applied. */
+int follow_check_owners(const struct follow *f);
 
 /* Asks for a file, or a part of it. 0 or -ENOTCONN. */
 int follow_ask(struct follow *f, enum say tag, const struct wanted *w, uint64_t offset, uint64_t size);

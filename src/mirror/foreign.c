@@ -8,18 +8,22 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-bool foreign_is_database(int fd, const char *name)
+static bool has_entry(int fd, const char *dir, const char *name, mode_t type)
 {
-        static const char *const signs[] = {"PG_VERSION", "ibdata1"};
-        char path[NAME_MAX + 16];
+        char path[PATH_MAX];
         struct stat st;
 
-        for (size_t i = 0; i < COUNT(signs); i++) {
-                text_format(path, sizeof(path), "%s/%s", name, signs[i]);
-                if (fstatat(fd, path, &st, AT_SYMLINK_NOFOLLOW) == 0)
-                        return true;
-        }
-        return false;
+        text_format(path, sizeof(path), "%s/%s", dir, name);
+        return fstatat(fd, path, &st, 0) == 0 && (st.st_mode & S_IFMT) == type;
+}
+
+/* A file name alone proves nothing, because anybody might upload such a file. Both servers create these directories first. */
+bool foreign_is_database(int fd, const char *name)
+{
+        if (has_entry(fd, name, "PG_VERSION", S_IFREG) && has_entry(fd, name, "global", S_IFDIR) &&
+            has_entry(fd, name, "base", S_IFDIR))
+                return true;
+        return has_entry(fd, name, "ibdata1", S_IFREG) && has_entry(fd, name, "mysql", S_IFDIR);
 }
 
 /* QEMU shares a lock on one byte for each thing that it may do to an image, 100 and those after it; this one is for writing. It

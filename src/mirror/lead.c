@@ -348,8 +348,11 @@ static void put_aside(struct lead *l)
 int lead_open(struct lead *l)
 {
         struct mirror *m = l->m;
-        int error = account_open(m, serve_heard(m->serve), &l->look.line, &l->past, &l->before);
+        int error = exclude_apply(&m->exclude, m->manifest, m->options.exclude, m->options.exclude);
 
+        if (error < 0)
+                return error;
+        error = account_open(m, serve_heard(m->serve), &l->look.line, &l->past, &l->before);
         put_aside(l);
 
         l->look.inherits = !l->before;
@@ -408,6 +411,7 @@ void lead_prepare(struct lead *l, struct mirror *m)
                                     .hash = m->hash,
                                     .watch = m->watch,
                                     .stop = &m->stop,
+                                    .exclude = &m->exclude,
                                     .busy = m->busy,
                                     .snapshots = serve_snapshots(m->serve),
                                     .young = YOUNG * 1000000LL}};

@@ -1,11 +1,13 @@
 #include "mirror/look.h"
 
 #include "base/text.h"
+#include "mirror/attributes.h"
 #include "mirror/backlog.h"
 #include "mirror/content.h"
 #include "mirror/foreign.h"
 #include "mirror/links.h"
 #include "mirror/listing.h"
+#include "mirror/look_skip.h"
 #include "mirror/names.h"
 #include "mirror/renames.h"
 #include "mirror/screen.h"
@@ -127,6 +129,7 @@ static void forget_left(struct look *l, const char *dir, const char *name)
 static void drop(struct look *l, const char *dir, struct row *r)
 {
         forget_left(l, dir, r->name);
+        backlog_clear(BACKLOG_ATTRIBUTES, dir, r->name);
         if (r->is.kind == ITEM_DIRECTORY)
                 drop_below(l, dir, r->name, true);
         l->changes++;
@@ -219,25 +222,6 @@ static enum content_read see_directory(int fd, const char *name, struct item *i)
         return error ? CONTENT_ERROR : CONTENT_READ;
 }
 
-/* Why it is not mirrored; NULL: it is. */
-static const char *left_alone(const struct look *l, int fd, const char *dir, const char *name,
-                              const struct stat *st)
-{
-        if (S_ISREG(st->st_mode) || S_ISLNK(st->st_mode))
-                return NULL;
-        if (!S_ISDIR(st->st_mode))
-                return "is a socket, FIFO or device and is not replicated";
-        if (tree_is_mount(l->tree, dir, name))
-                return "is a mount point and is not replicated";
-        return foreign_is_database(fd, name) ? FOREIGN_DATABASE : NULL;
-}
-
-static void say_left(struct look *l, const char *dir, const char *name, const char *why)
-{
-        text_format(l->left, sizeof(l->left), "%s%s%s %s", dir, dir[0] ? "/" : "", name, why);
-        backlog_set(BACKLOG_SCAN, dir, name, BACKLOG_SKIPPED, "%s", why);
-}
-
 static void say_unreadable(struct look *l, const char *dir, const char *name)
 {
         const char *why = strerror(errno);
@@ -254,18 +238,18 @@ static enum content_read see(struct look *l, int fd, const char *dir, const char
                          .uid = st->st_uid,
                          .gid = st->st_gid,
                          .mtime = item_time(&st->st_mtim)};
-        const char *why = left_alone(l, fd, dir, name, st);
+        const char *why = look_skip_reason(l, fd, dir, name, st);
         enum content_read r = CONTENT_READ;
 
         *ret_ctime = 0;
         if (why) {
                 i = (struct item){.kind = ITEM_LEFT};
-                say_left(l, dir, name, why);
+                look_report_skipped(l, dir, name, why);
         } else if (S_ISREG(st->st_mode)) {
                 r = links_read_file(l, fd, dir, name, st, &i, ret_ctime);
                 if (r == CONTENT_FOREIGN) {
                         i = (struct item){.kind = ITEM_LEFT, .size = ITEM_LEFT_FILE};
-                        say_left(l, dir, name, FOREIGN_RUN);
+                        look_report_skipped(l, dir, name, FOREIGN_RUN);
                 }
         } else if (S_ISDIR(st->st_mode)) {
                 i.kind = ITEM_DIRECTORY;
@@ -278,6 +262,8 @@ static enum content_read see(struct look *l, int fd, const char *dir, const char
         }
         if (r == CONTENT_ERROR && !S_ISREG(st->st_mode))
                 say_unreadable(l, dir, name);
+        if (r == CONTENT_READ && l->line && (i.kind == ITEM_FILE || i.kind == ITEM_DIRECTORY))
+                attributes_report(fd, dir, name);
         *ret_item = i;
         return r;
 }
@@ -330,6 +316,23 @@ static bool has_changed(const struct row *r, const struct stat *st)
         return r->ctime != 0 || r->is.size != (uint64_t)st->st_size || r->is.mtime != item_time(&st->st_mtim);
 }
 
+static void review_attributes(struct look *l, int fd, const char *dir, const char *name,
+                              const struct row *old, const struct stat *st)
+{
+        struct item is;
+
+        if (l->line && !l->attributes_reviewed && attributes_review(fd, dir, name, &old->is, &is))
+                change(l, dir, name, old, &is, st, old->ctime);
+}
+
+/* On a replica, some properties stay as the primary has published them. Adding an entry changes the time of a directory. */
+static void keep_published(const struct item *published, struct item *is)
+{
+        is->shared = published->shared;
+        is->mtime = is->kind == ITEM_DIRECTORY ? published->mtime : is->mtime;
+        attributes_keep_published(published, is);
+}
+
 static bool compare_name(struct look *l, int fd, const char *dir, const char *name);
 
 /* `old` is what the manifest has of the name; NULL: nothing. True: it is a directory that is new here. */
@@ -357,13 +360,20 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
                         backlog_clear(BACKLOG_SCAN, dir, name);
                 return false;
         }
+        if (exclude_has(l->exclude, dir, name, S_ISDIR(st.st_mode))) {
+                if (old) /* it was of another type, which the pattern does not match */
+                        vanish(l, dir, old);
+                return false;
+        }
         if (old && old->is.kind == ITEM_LEFT && !l->line && old->stamp.line)
                 return false; /* by the owner's word */
         if (old && (is_unchanged(old, &st) || old->missing)) {
                 if (old->missing)
                         manifest_found(l->manifest, dir, name, old->inode, old->ctime);
-                if (is_unchanged(old, &st))
+                if (is_unchanged(old, &st)) {
+                        review_attributes(l, fd, dir, name, old, &st);
                         return false;
+                }
         }
         clock_gettime(CLOCK_MONOTONIC, &now);
         /* another file that was moved there has to be seen: its content may be nowhere else (M6) */
@@ -371,7 +381,7 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
         if (old && (old->is.kind == ITEM_FILE || runs) && old->inode == st.st_ino &&
             busy_rests(l->busy, dir, name, item_time(&now))) {
                 if (runs)
-                        say_left(l, dir, name, FOREIGN_RUN);
+                        look_report_skipped(l, dir, name, FOREIGN_RUN);
                 else if (snapshot_has_changed(l, fd, dir, name, has_changed(old, &st)))
                         defer(l, dir, name, PENDING_RESTING);
                 marks_add_name(&l->resting, dir, name);
@@ -397,11 +407,9 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
         if (is.kind != ITEM_LEFT)
                 forget_left(l, dir, name);
         if (is.kind == ITEM_FILE && ctime == 0 && foreign_is_image(fd, name))
-                say_left(l, dir, name, FOREIGN_WRITTEN);
-        if (old && !l->line) { /* as the owner told it; what is put into a directory changes its time */
-                is.shared = old->is.shared;
-                is.mtime = is.kind == ITEM_DIRECTORY ? old->is.mtime : is.mtime;
-        }
+                look_report_skipped(l, dir, name, FOREIGN_WRITTEN);
+        if (old && !l->line)
+                keep_published(&old->is, &is);
         if (is.kind == ITEM_LEFT && take_back(l, dir, name, old))
                 return false;
         bool goes_on = is.kind == ITEM_DIRECTORY && is_new_here(old, &st);
@@ -428,19 +436,10 @@ static bool compare_name(struct look *l, int fd, const char *dir, const char *na
 
 /* --- one directory --- */
 
-static void mark_itself(struct look *l, const char *dir)
-{
-        char above[ITEM_PATH];
-        const char *name = item_split(dir, above);
-
-        if (dir[0])
-                marks_add_name(&l->again, above, name);
-}
-
 static void cannot_visit(struct look *l, const char *dir, int error)
 {
         if (error == -ENOENT || error == -ENOTDIR || error == -ELOOP) {
-                mark_itself(l, dir); /* it is no more: the one above knows since when */
+                look_mark_directory(l, dir); /* it is no more: the one above knows since when */
                 return;
         }
         text_format(l->why, sizeof(l->why), "%s cannot be read: %s", dir[0] ? dir : l->tree->path,
@@ -475,7 +474,7 @@ static void visit(struct look *l, const char *dir, bool all, struct marks *below
                 return;
         }
         if (dir[0] && foreign_is_database(fd, ".")) { /* since this look began */
-                mark_itself(l, dir);
+                look_mark_directory(l, dir);
                 listing_free(&names);
                 close(fd);
                 return;
@@ -529,46 +528,6 @@ static char *pop(struct marks *m)
         return m->count > 0 ? m->dir[--m->count] : NULL;
 }
 
-/* Whether the directory was seen as something that is not mirrored. */
-static bool is_left(const struct look *l, const char *dir)
-{
-        char above[ITEM_PATH];
-        const char *name = item_split(dir, above);
-        struct row r;
-
-        if (!dir[0] || !manifest_get(l->manifest, above, name, &r))
-                return false;
-        bool left = r.is.kind == ITEM_LEFT;
-        row_done(&r);
-        return left;
-}
-
-/* It is told as such before anything of what is in it. */
-static bool has_become_database(struct look *l, const char *dir)
-{
-        int fd = tree_directory(l->tree, dir);
-        bool database = fd >= 0 && foreign_is_database(fd, ".");
-
-        if (fd >= 0)
-                close(fd);
-        if (database)
-                mark_itself(l, dir);
-        return database;
-}
-
-/* Whether it is, or is in, something that is not mirrored. */
-static bool is_in_left(struct look *l, const char *dir)
-{
-        char path[ITEM_PATH], above[ITEM_PATH];
-        bool left = false;
-
-        for (text_copy(path, sizeof(path), dir); path[0] && !left; text_copy(path, sizeof(path), above)) {
-                left = is_left(l, path) || has_become_database(l, path);
-                item_split(path, above);
-        }
-        return left;
-}
-
 /* At the first `count` marks, which are of one directory. */
 static void look_at(struct look *l, char *const *mark, size_t count)
 {
@@ -580,7 +539,7 @@ static void look_at(struct look *l, char *const *mark, size_t count)
                                             l);
                 return;
         }
-        if (is_in_left(l, mark[0]))
+        if (look_is_in_skipped(l, mark[0]))
                 return;
         if (*marks_name(mark[0]))
                 visit_names(l, mark, count, &below);
@@ -636,6 +595,7 @@ bool look_whole(struct look *l, bool (*between)(void *user), void *user)
         }
         l->left[0] = '\0';
         backlog_pass_begin(BACKLOG_SCAN);
+        l->attributes_reviewed &= !attributes_any_reported();
         bool first = manifest_is_empty(l->manifest);
         if (first)
                 manifest_fill(l->manifest, true);
@@ -645,7 +605,7 @@ bool look_whole(struct look *l, bool (*between)(void *user), void *user)
                 manifest_begin(l->manifest);
                 do {
                         char *dir = pop(&left);
-                        if (!is_left(l, dir)) /* a database since this look began */
+                        if (!look_is_skipped(l, dir)) /* a database since this look began */
                                 visit(l, dir, true, &left);
                         free(dir);
                 } while (left.count > 0 && clock_now() < until);
@@ -656,6 +616,7 @@ bool look_whole(struct look *l, bool (*between)(void *user), void *user)
         marks_clear(&left);
         if (whole)
                 backlog_pass_end(BACKLOG_SCAN);
+        l->attributes_reviewed |= whole;
         if (first)
                 manifest_fill(l->manifest, false);
         return whole;

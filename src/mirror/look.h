@@ -5,6 +5,7 @@
 #pragma once
 
 #include "mirror/busy.h"
+#include "mirror/exclude.h"
 #include "mirror/manifest.h"
 #include "mirror/marks.h"
 #include "mirror/pending.h"
@@ -27,6 +28,9 @@ struct look {
         struct marks again;      /* what the next look has to begin with */
         struct marks parted;     /* during a scan: the inodes that have lost one of several names */
         struct marks resting;    /* has busy files, to be looked at in a second */
+
+        const struct exclude *exclude; /* may be NULL */
+        bool attributes_reviewed;      /* the primary need not check the attributes of unchanged files */
         struct busy *busy;
         struct snapshots *snapshots; /* NULL on a replica */
         struct pending

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/privilege.h"
 #include "base/text.h"
+#include "mirror/attributes.h"
 #include "mirror/backlog.h"
 #include "mirror/content.h"
 #include "mirror/door.h"
@@ -400,6 +401,17 @@ static void count_receivers(struct mirror_said *s)
         }
 }
 
+/* The notice names only one path. */
+static void count_skipped(char *notice, size_t size)
+{
+        size_t count = backlog_count(BACKLOG_SCAN, BACKLOG_SKIPPED), n = strlen(notice);
+
+        if (count > (n > 0))
+                text_format(notice + n, size - n,
+                            "%spaths that are not replicated: %zu (see 'haven mirror list')", n ? "; " : "",
+                            count);
+}
+
 static void say(void)
 {
         static char text[MIRROR_TALK_MAX];
@@ -409,6 +421,7 @@ static void say(void)
         pthread_mutex_lock(&self.m.lock);
         is = self.m.is;
         pthread_mutex_unlock(&self.m.lock);
+        count_skipped(is.left, sizeof(is.left));
         s.role = self.runs == MIRROR_LEAD     ? MIRROR_LEADS
                  : self.runs == MIRROR_FOLLOW ? MIRROR_FOLLOWS
                  : self.why[0]                ? MIRROR_FAILED
@@ -443,6 +456,7 @@ static void say(void)
         text_clean(s.lacks);
         if (self.runs == MIRROR_LEAD)
                 count_receivers(&s);
+        attributes_update_problem(self.runs == MIRROR_LEAD);
         mirror_problems_report(&s);
         tell(&s, is.heard_ms, self.want.owner[0] || self.m.node_count > 0);
         size_t n = mirror_said_write(&s, text, sizeof(text));
@@ -578,6 +592,7 @@ static void set_up(void)
         m->id = text_id(self.settings.name);
         m->port = self.settings.port;
         m->options = self.settings.options;
+        attributes_set_mode(m->options.security_attributes);
         m->tree = TREE_NONE;
         m->line = -1;
         m->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

@@ -83,6 +83,9 @@ static const char *const text[QUESTIONS] = {
         [ROW_ALL] = "SELECT " ENTRY " FROM entry WHERE kind <> 0",
         [ROW_NEXT_FILE] = "SELECT " ENTRY
                           " FROM entry WHERE (dir, name) > (?, ?) AND +kind = 2 ORDER BY dir, name LIMIT 1",
+        [ROW_OWNERS] =
+                "SELECT DISTINCT 1, 0, uid, gid, 0, 0, 0, x'', CASE WHEN kind <> 3 AND "
+                "instr(extra, CAST('system.posix_acl' AS BLOB)) THEN extra ELSE x'' END FROM entry WHERE kind IN (1, 2, 3)",
         [ROW_LEAVE_ON] = "UPDATE entry SET line = ? WHERE line = ? AND version = ?",
         [ROW_DOUBT] = "UPDATE entry SET ctime = 0 WHERE line = ? AND version > ?",
         [ROW_PRUNE_TO] =
@@ -141,6 +144,7 @@ static const char *const text[QUESTIONS] = {
         [WANTED_IS_REMOVED] = "SELECT 1 FROM wanted WHERE dir = ? AND name = ? AND kind = 0",
         [WANTED_BEGIN] = "UPDATE wanted SET state = 0 WHERE state <> 0",
         [WANTED_SET] = "UPDATE wanted SET state = ? WHERE dir = ? AND name = ?",
+        [WANTED_REORDER] = "UPDATE wanted SET place = ? WHERE dir = ? AND name = ?",
         [WANTED_EACH] =
                 "SELECT " WANTED " FROM wanted WHERE part = ? AND state = ? ORDER BY place, dir, name",
         [WANTED_EACH_BACK] =

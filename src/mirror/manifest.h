@@ -95,6 +95,8 @@ void manifest_run(struct manifest *m, row_fn *on_row, void *user);
 /* What has changed in the timeline after that version, what is gone too. */
 void manifest_changes(struct manifest *m, struct stamp after, row_fn *on_row, void *user);
 void manifest_all(struct manifest *m, row_fn *on_row, void *user);
+/* Each combination of user, group and ACLs once. The other members of the item mean nothing. */
+void manifest_owners(struct manifest *m, bool (*on_item)(void *user, const struct item *is), void *user);
 
 /* Gives a new stamp to all that `l` does not contain. */
 void manifest_restamp(struct manifest *m, const struct lines *l, struct stamp s);
@@ -192,6 +194,7 @@ enum wanted_part { WANTED_DIRECTORIES, WANTED_FILES, WANTED_GONE };
 void wanted_clear(struct manifest *m);
 /* What was told of the name before is forgotten. */
 void wanted_put(struct manifest *m, const struct wanted *w);
+void wanted_reorder(struct manifest *m, const char *dir, const char *name, int64_t order);
 void wanted_drop(struct manifest *m, const char *dir, const char *name);
 /* After all that the owner has was told: what is here beside it has to go. */
 void wanted_complete(struct manifest *m, struct stamp s);

@@ -32,6 +32,7 @@ enum question {
         ROW_CHANGES,
         ROW_ALL,
         ROW_NEXT_FILE,
+        ROW_OWNERS,
         ROW_LEAVE_ON,
         ROW_DOUBT,
         ROW_PRUNE_TO,
@@ -72,6 +73,7 @@ enum question {
         WANTED_IS_REMOVED,
         WANTED_BEGIN,
         WANTED_SET,
+        WANTED_REORDER,
         WANTED_EACH,
         WANTED_EACH_BACK,
         QUESTIONS

@@ -182,6 +182,17 @@ void manifest_all(struct manifest *m, row_fn *on_row, void *user)
         each(m, ask(m, ROW_ALL, ""), on_row, user);
 }
 
+void manifest_owners(struct manifest *m, bool (*on_item)(void *user, const struct item *is), void *user)
+{
+        sqlite3_stmt *s = ask(m, ROW_OWNERS, "");
+        struct item is;
+
+        for (bool more = true; more && next(m, s) && column_item(m, s, 0, &is); item_done(&is))
+                more = on_item(user, &is);
+        if (s)
+                sqlite3_reset(s);
+}
+
 /* Found first, changed then: what is read is not to be written meanwhile. */
 struct place {
         struct place *next;

@@ -29,6 +29,11 @@ void wanted_put(struct manifest *m, const struct wanted *w)
                    (int64_t)part, part == WANTED_FILES ? w->order : (int64_t)0, (int64_t)w->replaced));
 }
 
+void wanted_reorder(struct manifest *m, const char *dir, const char *name, int64_t order)
+{
+        run(m, ask(m, WANTED_REORDER, "itt", order, dir, name));
+}
+
 void wanted_drop(struct manifest *m, const char *dir, const char *name)
 {
         run(m, ask(m, WANTED_DROP, "tt", dir, name));

@@ -11,6 +11,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
                               'copy_move.c', 'copy_update.c', 'links.c', 'manifest_links.c', 'renames.c',
                               '../monitor/kinds/lag.c',
                               'checker.c', 'damage.c', 'manifest_damage.c', 'repair.c', 'repair_fetch.c', 'repair_place.c', 'screen.c', 'scrub.c', 'verify.c', 'writes.c',
+                              'attributes.c', 'exclude.c', 'follow_settings.c', 'identity.c', 'link_order.c', 'look_skip.c', 'owners.c', 'pattern.c',
                               dependencies: [base, mirror_talk, sodium, sqlite, xxhash, zstd], include_directories: inc)
   mirror = declare_dependency(link_with: mirror_lib, dependencies: [base, mirror_talk, sodium, sqlite, xxhash, zstd, dependency('threads')],
                               include_directories: inc)

@@ -4,6 +4,7 @@
 
 #include "base/ip.h"
 #include "mirror/busy.h"
+#include "mirror/exclude.h"
 #include "mirror/hash.h"
 #include "mirror/manifest.h"
 #include "mirror/marks.h"
@@ -41,6 +42,7 @@ struct mirror {
         uint32_t id;
         uint8_t secret[WIRE_SECRET];
         struct mirror_options options; /* constant */
+        struct exclude exclude;        /* belongs to the thread of the role */
 
         struct tree tree;
         const char *manifest_path;

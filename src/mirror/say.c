@@ -39,6 +39,7 @@ void say_hello(struct wire *w, const struct say_hello *h)
         put_text(to, h->node);
         put_text(to, h->epoch);
         put_u64(to, h->newest);
+        put_u32(to, h->features);
         wire_end(w);
 }
 
@@ -47,6 +48,7 @@ void hear_hello(struct reader *r, struct say_hello *ret)
         get_text(r, ret->node, sizeof(ret->node));
         get_text(r, ret->epoch, sizeof(ret->epoch));
         ret->newest = get_u64(r);
+        ret->features = reader_left(r) ? get_u32(r) : 0;
 }
 
 void say_refused(struct wire *w, const char *why, const uint8_t *seed)
@@ -68,7 +70,7 @@ void hear_text(struct reader *r, char *text, size_t size)
 
 void say_welcome(struct wire *w, const struct say_welcome *s)
 {
-        struct writer *to = wire_begin(w, SAY_WELCOME, 64 + LINES_BYTES);
+        struct writer *to = wire_begin(w, SAY_WELCOME, 64 + LINES_BYTES + MIRROR_EXCLUDE_BYTES);
 
         put_u64(to, s->line);
         put_u64(to, s->floor);
@@ -76,6 +78,7 @@ void say_welcome(struct wire *w, const struct say_welcome *s)
         lines_put(to, &s->past);
         put_u8(to, s->cuts);
         put_u64(to, s->before);
+        put_name(to, s->exclude);
         wire_end(w);
 }
 
@@ -87,6 +90,9 @@ void hear_welcome(struct reader *r, struct say_welcome *ret)
         lines_get(r, &ret->past);
         ret->cuts = reader_left(r) && get_u8(r) != 0;
         ret->before = reader_left(r) ? get_u64(r) : 0;
+        ret->exclude[0] = '\0';
+        if (reader_left(r))
+                get_name(r, ret->exclude, sizeof(ret->exclude));
         r->failed |= ret->line == 0 || ret->line > INT64_MAX;
         if (!r->failed)
                 memcpy(ret->seed, seed, HASH_SEED);
@@ -134,6 +140,23 @@ void hear_former(struct reader *r, struct former *ret)
                 return;
         memcpy(ret->name, name, MIRROR_HASH);
         memcpy(ret->before, before, MIRROR_HASH);
+}
+
+void say_owner(struct wire *w, const struct identity *i)
+{
+        struct writer *to = wire_begin(w, SAY_OWNER, 16 + IDENTITY_NAME);
+
+        put_u8(to, i->is_group);
+        put_u32(to, i->id);
+        put_name(to, i->name);
+        wire_end(w);
+}
+
+void hear_owner(struct reader *r, struct identity *ret)
+{
+        ret->is_group = get_u8(r) != 0;
+        ret->id = get_u32(r);
+        get_name(r, ret->name, sizeof(ret->name));
 }
 
 void say_ready(struct wire *w)

@@ -2,7 +2,9 @@
  * in order. What a later release adds stands at the end of a message, or has a tag of its own. */
 #pragma once
 
+#include "config/mirror.h"
 #include "mirror/hash.h"
+#include "mirror/identity.h"
 #include "mirror/manifest.h"
 #include "mirror/wire.h"
 
@@ -26,7 +28,8 @@ enum say {
         SAY_ROOT,  /* mode, owner and attributes of the tree's own directory */
         SAY_CHUNKS, /* as GET, for a large file of which the receiver has an older one: what pieces it is made of (chunk.h) */
         SAY_CHUNK, /* hash and size of some of them, in order; GOT ends them */
-        SAY_FORMER /* the hash of a name, and of one that its file had before: for who may be the owner next */
+        SAY_FORMER, /* the hash of a name, and of one that its file had before: for who may be the owner next */
+        SAY_OWNER, /* a user or group ID and its name on the primary; only with SAY_KNOWS_OWNERS */
 };
 
 #define SAY_PIECE   (1 << 16) /* bytes */
@@ -34,10 +37,16 @@ enum say {
 #define SAY_WHY     256
 #define SAY_SMALL   32768 /* bytes of a file that comes along, at most */
 
+/* Bits of say_hello.features. Earlier releases send none. */
+#define SAY_KNOWS_OWNERS   1U
+#define SAY_MAPS_OWNERS    2U /* the names must precede the entries that use them */
+#define SAY_TAKES_SECURITY 4U /* entries may have security attributes */
+
 struct say_hello {
         char node[64];
         char epoch[24];
         uint64_t newest;
+        uint32_t features;
 };
 struct say_welcome {
         uint64_t line, floor;
@@ -45,6 +54,8 @@ struct say_welcome {
         struct lines past;
         bool cuts;       /* answers CHUNKS */
         uint64_t before; /* the timeline of the same owner with which it goes on; 0: none */
+        char exclude
+                [MIRROR_EXCLUDE_BYTES]; /* the primary's patterns; earlier releases neither send nor read them */
 };
 struct say_ask {
         uint64_t after;
@@ -73,6 +84,7 @@ void say_refused(struct wire *w, const char *why, const uint8_t *seed);
 void say_welcome(struct wire *w, const struct say_welcome *s);
 void say_hash(struct wire *w, enum say tag, const struct content *c);
 void say_former(struct wire *w, const struct former *f);
+void say_owner(struct wire *w, const struct identity *i);
 void say_ready(struct wire *w);
 void say_ask(struct wire *w, const struct say_ask *a);
 /* `replaced`: as in struct wanted. Earlier releases neither send nor read it. */
@@ -95,6 +107,7 @@ void hear_text(struct reader *r, char *text, size_t size);
 void hear_welcome(struct reader *r, struct say_welcome *ret);
 void hear_hash(struct reader *r, struct content *ret);
 void hear_former(struct reader *r, struct former *ret);
+void hear_owner(struct reader *r, struct identity *ret);
 void hear_ask(struct reader *r, struct say_ask *ret);
 /* The item is the caller's unless it fails. A name is there all the same if it could be here: a later release tells what this
  * one does not know. */

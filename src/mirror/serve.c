@@ -1,6 +1,9 @@
 #include "mirror/serve.h"
 
 #include "base/text.h"
+#include "mirror/attributes.h"
+#include "mirror/exclude.h"
+#include "mirror/owners.h"
 #include "mirror/renames.h"
 #include "mirror/serve_file.h"
 #include "mirror/talk.h"
@@ -343,6 +346,8 @@ struct connection {
         uint32_t along;   /* so many bytes may still go with this answer */
         struct item root; /* as it was told last; kind GONE: not yet */
         struct snapshot_reader snapshots;
+        uint32_t features; /* of the replica */
+        struct owners owners;
 };
 
 static int place_for(struct serve *s, struct wire *w)
@@ -423,6 +428,13 @@ static int welcome(struct connection *c)
         error = manifest_open(s->manifest, false, &c->manifest);
         if (error)
                 return error;
+        c->features = hello.features;
+        c->owners.by_name = hello.features & SAY_MAPS_OWNERS;
+        manifest_begin(c->manifest);
+        exclude_read_primary(c->manifest, w.exclude);
+        error = manifest_commit(c->manifest);
+        if (error)
+                return error;
         say_welcome(c->wire, &w);
         manifest_begin(c->manifest);
         manifest_content(c->manifest, CONTENT_LACKED, say_wanting, c->wire);
@@ -493,19 +505,32 @@ static void send_along(struct connection *c, const char *dir, const struct row *
         close(fd);
 }
 
+/* Announces the item's owners, and returns the item as this replica can take it. The caller frees `*ret_copy`. */
+static struct item prepare_item(struct connection *c, const struct item *is, struct item *ret_copy)
+{
+        *ret_copy = (struct item){0};
+        if (c->features & SAY_KNOWS_OWNERS)
+                owners_send(&c->owners, c->wire, is);
+        return !(c->features & SAY_TAKES_SECURITY) && attributes_strip(is, ret_copy) == 0 ? *ret_copy : *is;
+}
+
 static bool say_row(void *user, const char *dir, const struct row *r)
 {
         struct connection *c = user;
+        struct row sent = *r;
+        struct item copy;
 
         snapshot_reader_announce(&c->snapshots, dir, r->name, r->is.hash);
-        say_entry(c->wire, dir, r, renames_has_replaced(c->manifest, r));
+        sent.is = prepare_item(c, &r->is, &copy);
+        say_entry(c->wire, dir, &sent, renames_has_replaced(c->manifest, r));
+        item_done(&copy);
         c->receiver->active_ms = now_ms();
         send_along(c, dir, r);
         return true;
 }
 
 /* The tree's own directory has no name, and so no entry: it is told when it differs from what was told last. */
-static void tell_root(struct connection *c)
+static void tell_root(struct connection *c, bool all)
 {
         struct item is = {.kind = ITEM_DIRECTORY};
         struct stat st;
@@ -515,13 +540,15 @@ static void tell_root(struct connection *c)
         is.mode = st.st_mode & 07777;
         is.uid = st.st_uid;
         is.gid = st.st_gid;
-        if (item_equal(&is, &c->root)) {
+        if (!all && item_equal(&is, &c->root)) {
                 item_done(&is);
                 return;
         }
         item_done(&c->root);
         c->root = is;
-        say_root(c->wire, &is);
+        struct item copy, sent = prepare_item(c, &is, &copy);
+        say_root(c->wire, &sent);
+        item_done(&copy);
 }
 
 static int answer(struct connection *c, const struct say_ask *a)
@@ -550,6 +577,8 @@ static int answer(struct connection *c, const struct say_ask *a)
         /* a machine that was set back, with its memory, has told more than it knows */
         told.all |= a->after < manifest_number(c->manifest, "pruned") || a->after > told.version;
         c->along = told.all ? 0 : a->along; /* who is told everything may have it */
+        if (c->features & SAY_KNOWS_OWNERS)
+                owners_send_changes(&c->owners, c->wire, c->manifest);
         if (told.all)
                 manifest_all(c->manifest, say_row, c);
         else
@@ -565,7 +594,9 @@ static int answer(struct connection *c, const struct say_ask *a)
                 manifest_relax(c->manifest);
         if (error)
                 return error;
-        tell_root(c);
+        tell_root(c, told.all);
+        if (c->owners.unresolved)
+                return -EAGAIN;
         say_told(c->wire, &told);
         return wire_flush(c->wire);
 }
@@ -615,6 +646,7 @@ void serve_connection(struct serve *s, int fd)
                 (void)talk(&c);
                 snapshot_reader_turn(&c.snapshots, false);
                 manifest_close(c.manifest);
+                owners_clear(&c.owners);
                 item_done(&c.root);
                 give_back(s, place);
         }

@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "mirror/apart.h"
+#include "mirror/attributes.h"
 #include "mirror/crossing.h"
 #include "mirror/order.h"
 
@@ -314,8 +315,9 @@ int tree_sync(const struct tree *t)
 
 static bool is_mirrored(const char *name)
 {
-        return strncmp(name, "user.", 5) == 0 || strcmp(name, "security.capability") == 0 ||
-               strcmp(name, "system.posix_acl_access") == 0 || strcmp(name, "system.posix_acl_default") == 0;
+        return strncmp(name, "user.", 5) == 0 || attributes_is_replicated(name) ||
+               strcmp(name, "security.capability") == 0 || strcmp(name, "system.posix_acl_access") == 0 ||
+               strcmp(name, "system.posix_acl_default") == 0;
 }
 
 static int by_name(const void *a, const void *b)
@@ -371,16 +373,28 @@ int tree_extra(int fd, uint8_t **ret_extra, size_t *ret_size)
         return 0;
 }
 
+bool tree_next_extra(const uint8_t *extra, size_t size, size_t *offset, struct tree_attribute *ret)
+{
+        if (*offset >= size)
+                return false;
+        ret->name = (const char *)extra + *offset;
+        size_t value = *offset + strnlen(ret->name, size - *offset) + 3;
+        if (value > size)
+                return false;
+        ret->size = (size_t)extra[value - 2] << 8 | extra[value - 1];
+        if (value + ret->size > size)
+                return false;
+        *offset = value + ret->size;
+        return true;
+}
+
 static bool has(const uint8_t *extra, size_t size, const char *name)
 {
-        for (size_t at = 0; at < size;) {
-                size_t n = strnlen((const char *)extra + at, size - at) + 1;
-                if (at + n + 2 > size)
-                        return false;
-                if (strcmp((const char *)extra + at, name) == 0)
+        struct tree_attribute a;
+
+        for (size_t at = 0; tree_next_extra(extra, size, &at, &a);)
+                if (strcmp(a.name, name) == 0)
                         return true;
-                at += n + 2 + ((size_t)extra[at + n] << 8 | extra[at + n + 1]);
-        }
         return false;
 }
 
@@ -405,7 +419,7 @@ int tree_set_extra(int fd, const uint8_t *extra, size_t size)
                 if (at + n + 2 > size)
                         return -EBADMSG;
                 size_t length = (size_t)extra[at + n] << 8 | extra[at + n + 1];
-                if (at + n + 2 + length > size || !is_mirrored(name))
+                if (at + n + 2 + length > size || (!is_mirrored(name) && !attributes_is_security(name)))
                         return -EBADMSG;
                 if (fsetxattr(fd, name, extra + at + n + 2, length, 0) == -1 && errno != EOPNOTSUPP)
                         error = -errno;

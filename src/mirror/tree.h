@@ -75,5 +75,12 @@ int tree_extra(int fd, uint8_t **ret_extra, size_t *ret_size);
 /* 0, or the last error; what the file system cannot hold (-EOPNOTSUPP) is no error. */
 int tree_set_extra(int fd, const uint8_t *extra, size_t size);
 
+struct tree_attribute {
+        const char *name;
+        size_t size; /* of the value, which ends at the new offset */
+};
+/* Reads the attribute at `*offset` of such a text, and advances the offset. False: there is no complete one. */
+bool tree_next_extra(const uint8_t *extra, size_t size, size_t *offset, struct tree_attribute *ret);
+
 /* Waits until all of its file system is on the disk. */
 int tree_sync(const struct tree *t);

@@ -60,6 +60,16 @@ static const struct problem_type reported[] = {
          .severity = SEVERITY_WARNING,
          .remedy =
                  "restart the program; to prevent this, make the program a resource of the group, or give it access to the parent of the mirrored directory; see haven-mirror(5), WRITE PROTECTION ON REPLICAS"},
+        {.code = "mirror-owners-differ",
+         .severity = SEVERITY_WARNING,
+         .delay_s = 5,
+         .remedy =
+                 "create each user and group on all nodes; use the same IDs, or set owners = name in the mirror section"},
+        {.code = "mirror-attributes-not-replicated",
+         .severity = SEVERITY_WARNING,
+         .delay_s = 5,
+         .remedy =
+                 "set security-attributes = replicate in the mirror section; 'haven mirror list' shows the files"},
         {.code = "mirror-manifest-damaged",
          .severity = SEVERITY_REDUNDANCY_LOST,
          .delay_s = 5,

@@ -73,7 +73,8 @@ postgresql.service) echo Wants=network.target postgresql@15-main.service; echo L
 def test_check_names_what_a_mirror_leaves_alone(good, tmp_path):
     """A database, and a disk that is locked as QEMU does it."""
     host = socket.gethostname()
-    (tmp_path / "www/pg").mkdir(parents=True)
+    (tmp_path / "www/pg/base").mkdir(parents=True)
+    (tmp_path / "www/pg/global").mkdir()
     (tmp_path / "www/pg/PG_VERSION").write_text("15\n")
     for name, header in (("disk", b""), ("template", b""), ("shop.db", b"SQLite format 3\0")):
         with open(tmp_path / "www" / name, "wb") as file:

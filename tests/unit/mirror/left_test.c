@@ -26,7 +26,7 @@ static void what_was_left_alone_and_is_gone_goes(void **state)
         p.node[0].lead.look.young = 0; /* it has been there for long */
         sh(0, "mkdir -p pg/base db/sub; echo early >db/sub/page");
         play_level(&p);
-        sh(0, "echo 15 >pg/PG_VERSION; echo x >db/ibdata1");
+        sh(0, "mkdir -p pg/base pg/global; echo 15 >pg/PG_VERSION; mkdir -p db/mysql; echo x >db/ibdata1");
         play_level(&p);
         sh(1, "test -d pg/base; test ! -e pg/PG_VERSION");
         sh(0, "rm -r pg db");
@@ -41,7 +41,7 @@ static void a_database_that_is_made_leaves_nothing_on_the_copies(void **state)
         sh(0, "mkdir -p db/mysql; echo log >db/log; echo row >db/mysql/table");
         play_level(&p);
         sh(1, "test -e db/mysql/table");
-        sh(0, "echo x >db/ibdata1; echo more >db/mysql/more");
+        sh(0, "mkdir -p db/mysql; echo x >db/ibdata1; echo more >db/mysql/more");
         play_level(&p);
         sh(1, "test -d db; test -z \"$(ls db)\"");
         assert_false(is_aside(1, "row"));
@@ -52,7 +52,7 @@ static void a_database_made_in_a_mirrored_directory_is_not_told(void **state)
 {
         sh(0, "mkdir -p pg");
         play_level(&p);
-        sh(0, "echo 15 >pg/PG_VERSION; echo row >pg/table");
+        sh(0, "mkdir -p pg/base pg/global; echo 15 >pg/PG_VERSION; echo row >pg/table");
         look_into("pg");
         play_follow(&p, 1);
         play_level(&p);
@@ -62,8 +62,8 @@ static void a_database_made_in_a_mirrored_directory_is_not_told(void **state)
 /* It has its own way to be on both. */
 static void a_copy_s_own_database_stays(void **state)
 {
-        sh(0, "mkdir pg; echo 15 >pg/PG_VERSION");
-        sh(1, "mkdir pg; echo 15 >pg/PG_VERSION; echo row >pg/table");
+        sh(0, "mkdir pg; mkdir -p pg/base pg/global; echo 15 >pg/PG_VERSION");
+        sh(1, "mkdir pg; mkdir -p pg/base pg/global; echo 15 >pg/PG_VERSION; echo row >pg/table");
         play_level(&p);
         sh(0, "rm -r pg");
         play_level(&p);
@@ -73,9 +73,11 @@ static void a_copy_s_own_database_stays(void **state)
 /* Each node's was made when the other one's was known as such. */
 static void a_copy_s_own_database_stays_where_the_owner_has_files(void **state)
 {
-        sh(0, "mkdir pg db; echo 15 >pg/PG_VERSION; echo x >db/ibdata1");
+        sh(0,
+           "mkdir pg db; mkdir -p pg/base pg/global; echo 15 >pg/PG_VERSION; mkdir -p db/mysql; echo x >db/ibdata1");
         play_level(&p);
-        sh(1, "mkdir -m 700 pg db; echo 15 >pg/PG_VERSION; echo row >pg/table; echo row >db/ibdata1");
+        sh(1,
+           "mkdir -m 700 pg db; mkdir -p pg/base pg/global; echo 15 >pg/PG_VERSION; echo row >pg/table; mkdir -p db/mysql; echo row >db/ibdata1");
         play_level(&p);
         sh(0, "rm -r pg db; mkdir pg; echo new >pg/table; echo new >db"); /* as while a backup is restored */
         play_level(&p);
@@ -88,7 +90,7 @@ static void a_database_made_on_a_copy_where_an_empty_directory_was(void **state)
 {
         sh(0, "mkdir pg");
         play_level(&p);
-        sh(1, "echo 15 >pg/PG_VERSION; echo row >pg/table");
+        sh(1, "mkdir -p pg/base pg/global; echo 15 >pg/PG_VERSION; echo row >pg/table");
         sh(0, "rmdir pg");
         play_look(&p);
         assert_int_equal(follow_turn(&p.node[1].follow), 0);
@@ -100,17 +102,17 @@ static void a_database_made_on_a_copy_where_an_empty_directory_was(void **state)
 /* What only the former owner has, and has not mounted when it comes back. Here its sign is that of a database. */
 static void a_former_owner_s_mount_point_stays(void **state)
 {
-        sh(0, "mkdir disk; touch disk/ibdata1");
+        sh(0, "mkdir disk; mkdir -p disk/mysql; touch disk/ibdata1");
         play_level(&p);
         play_lead(&p, 1);
-        sh(0, "rm disk/ibdata1");
+        sh(0, "rm -r disk/ibdata1 disk/mysql");
         play_level(&p);
         sh(0, "test -d disk");
 }
 
 static void a_former_owner_s_database_stays_where_the_next_one_has_files(void **state)
 {
-        sh(0, "mkdir -m 700 disk; touch disk/ibdata1");
+        sh(0, "mkdir -m 700 disk; mkdir -p disk/mysql; touch disk/ibdata1");
         play_level(&p);
         play_lead(&p, 1);
         sh(1, "mkdir -m 755 disk; echo new >disk/file");

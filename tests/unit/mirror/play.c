@@ -42,6 +42,7 @@ static void turn_on(struct play *p, int i)
         char why[TREE_WHY];
 
         memset(&n->m, 0, sizeof(n->m));
+        n->m.options = n->options;
         text_format(n->m.node, sizeof(n->m.node), "node%d", i);
         memset(n->m.secret, 7, sizeof(n->m.secret));
         memset(&setup.secret[0], 7, sizeof(setup.secret[0]));
@@ -77,6 +78,7 @@ static void turn_off(struct node *n)
         if (n->follow.copy.syncs)
                 pthread_join(n->follow.copy.syncer, NULL);
         n->follow.copy.syncs = false;
+        owners_end(&n->follow.owners);
         along_free(n->follow.along);
         n->follow.along = NULL;
         item_done(&n->follow.root);

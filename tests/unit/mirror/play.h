@@ -11,6 +11,7 @@
 
 struct node {
         char path[256], manifest[256];
+        struct mirror_options options; /* take effect with play_crash() */
         struct mirror m;
         struct lead lead;
         struct follow follow;

@@ -363,7 +363,7 @@ static void moved_over_a_busy_file(void **state)
 
 static void what_cannot_be_read_can_be_left(void **state)
 {
-        sh(0, "touch PG_VERSION"); /* a database, which is never told */
+        sh(0, "mkdir base global; touch PG_VERSION"); /* a database, which is never told */
         lead_look_whole(&p.node[0].lead);
         lead_look(&p.node[0].lead);
         assert_true(p.node[0].lead.unread[0]); /* for status, until the next whole look */

@@ -1,0 +1,108 @@
+#include "mirror/exclude.h"
+
+#include "base/text.h"
+#include "mirror/listing.h"
+#include "mirror/pattern.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#define OWN     "exclude"
+#define PRIMARY "exclude-primary"
+
+static bool is_empty(const struct exclude *e)
+{
+        return !e || (!e->own[0] && !e->primary[0]);
+}
+
+bool exclude_has(const struct exclude *e, const char *dir, const char *name, bool is_directory)
+{
+        char path[ITEM_PATH + ITEM_NAME];
+
+        if (is_empty(e) || (!dir[0] && !name[0]))
+                return false;
+        text_format(path, sizeof(path), "%s%s%s", dir, dir[0] && name[0] ? "/" : "", name);
+        return pattern_excludes(e->own, path, is_directory) ||
+               (strcmp(e->own, e->primary) != 0 && pattern_excludes(e->primary, path, is_directory));
+}
+
+bool exclude_is_inside(const struct exclude *e, const struct tree *t, const char *dir)
+{
+        struct listing names = {0};
+        char below[ITEM_PATH];
+        struct stat st;
+
+        if (is_empty(e))
+                return false;
+        int fd = tree_directory(t, dir);
+        bool found = fd < 0 || listing_read(fd, dir, &names) < 0;
+        for (size_t i = 0; i < names.count && !found; i++) {
+                if (fstatat(fd, names.name[i], &st, AT_SYMLINK_NOFOLLOW) == -1)
+                        continue;
+                found = exclude_has(e, dir, names.name[i], S_ISDIR(st.st_mode)) ||
+                        (S_ISDIR(st.st_mode) && item_path(dir, names.name[i], below) &&
+                         exclude_is_inside(e, t, below));
+        }
+        listing_free(&names);
+        if (fd >= 0)
+                close(fd);
+        return found;
+}
+
+static void forget_excluded(const struct exclude *e, struct manifest *m, const char *dir)
+{
+        char below[ITEM_PATH];
+        struct rows rows;
+
+        manifest_children(m, dir, &rows);
+        for (size_t i = 0; i < rows.count; i++) {
+                const struct row *r = &rows.row[i];
+                if (r->is.kind == ITEM_DIRECTORY && item_path(dir, r->name, below))
+                        forget_excluded(e, m, below);
+                /* The entry of a mount point or database does not show whether it is a directory. */
+                if (exclude_has(e, dir, r->name, r->is.kind == ITEM_DIRECTORY) ||
+                    (r->is.kind == ITEM_LEFT && !item_is_file(&r->is) && exclude_has(e, dir, r->name, true)))
+                        manifest_forget(m, dir, r->name);
+        }
+        rows_free(&rows);
+}
+
+static void read_patterns(struct manifest *m, const char *name, char ret[static MIRROR_EXCLUDE_BYTES])
+{
+        ret[manifest_bytes(m, name, ret, MIRROR_EXCLUDE_BYTES - 1)] = '\0';
+}
+
+void exclude_read_primary(struct manifest *m, char ret_patterns[static MIRROR_EXCLUDE_BYTES])
+{
+        read_patterns(m, PRIMARY, ret_patterns);
+}
+
+static bool still_excludes(const struct exclude *e, const char *before)
+{
+        return !before[0] || pattern_covers(e->own, before) || pattern_covers(e->primary, before);
+}
+
+int exclude_apply(struct exclude *e, struct manifest *m, const char *own, const char *primary)
+{
+        struct exclude before, now;
+
+        manifest_begin(m);
+        read_patterns(m, OWN, before.own);
+        read_patterns(m, PRIMARY, before.primary);
+        text_copy(now.own, sizeof(now.own), own);
+        text_copy(now.primary, sizeof(now.primary), primary ? primary : before.primary);
+        bool changed = strcmp(before.own, now.own) != 0 || strcmp(before.primary, now.primary) != 0;
+        if (changed) {
+                manifest_set_bytes(m, OWN, now.own, strlen(now.own));
+                manifest_set_bytes(m, PRIMARY, now.primary, strlen(now.primary));
+                forget_excluded(&now, m, "");
+        }
+        /* The position says nothing about paths that were excluded. As after a rebuild of the manifest, a replica therefore compares
+         * all entries, and a primary makes the replicas quarantine the files that it does not have. */
+        if (!still_excludes(&now, before.own) || !still_excludes(&now, before.primary))
+                manifest_set_number(m, "rebuilt", 1);
+        int error = manifest_commit(m);
+        *e = now;
+        return error ? error : changed;
+}

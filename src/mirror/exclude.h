@@ -1,0 +1,25 @@
+/* exclude.h - the paths that a node leaves out of replication.
+ *
+ * M29: an excluded path has no entry in the manifest, so it is neither published nor replaced nor deleted. A replica applies both its own
+ * patterns and those of the primary, because the two differ while a new configuration is being installed. */
+#pragma once
+
+#include "config/mirror.h"
+#include "mirror/manifest.h"
+#include "mirror/tree.h"
+
+struct exclude {
+        char own[MIRROR_EXCLUDE_BYTES];
+        char primary[MIRROR_EXCLUDE_BYTES];
+};
+
+/* Whether the path, or a directory above it, is excluded. `e` may be NULL. */
+bool exclude_has(const struct exclude *e, const char *dir, const char *name, bool is_directory);
+/* Whether the directory contains an excluded path at any depth, or cannot be read. */
+bool exclude_is_inside(const struct exclude *e, const struct tree *t, const char *dir);
+
+/* Puts the patterns into effect and removes the excluded paths from the manifest. `primary` NULL: the primary's last known patterns.
+ * Outside of a transaction. Returns 1 if the patterns have changed and the tree must be scanned, 0 if not, or a negative errno. */
+int exclude_apply(struct exclude *e, struct manifest *m, const char *own, const char *primary);
+/* The primary's patterns as they were last applied. */
+void exclude_read_primary(struct manifest *m, char ret_patterns[static MIRROR_EXCLUDE_BYTES]);

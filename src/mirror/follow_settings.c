@@ -1,0 +1,46 @@
+/* The settings exclude, owners and security-attributes on a replica. */
+#include "mirror/follow.h"
+
+#include <errno.h>
+
+uint32_t follow_features(const struct mirror *m)
+{
+        /* A node must not lose attributes that it would publish as the next primary. */
+        bool security = m->node_count == 0 || m->options.security_attributes == MIRROR_SECURITY_REPLICATE;
+
+        return SAY_KNOWS_OWNERS | (m->options.owners == MIRROR_OWNERS_NAME ? SAY_MAPS_OWNERS : 0) |
+               (security ? SAY_TAKES_SECURITY : 0);
+}
+
+int follow_exclude(struct follow *f, const char *primary)
+{
+        struct mirror *m = f->m;
+        int result = exclude_apply(&m->exclude, m->manifest, m->options.exclude, primary);
+
+        m->looked &= result == 0;
+        return result < 0 ? result : 0;
+}
+
+void follow_adapt(const struct follow *f, struct wanted *w)
+{
+        bool is_directory =
+                w->is.kind == ITEM_DIRECTORY || (w->is.kind == ITEM_LEFT && !item_is_file(&w->is));
+
+        if (w->is.kind == ITEM_GONE || !exclude_has(&f->m->exclude, w->dir, w->name, is_directory)) {
+                owners_translate(&f->owners, &w->is);
+                return;
+        }
+        /* A deletion affects only an entry of the manifest, which would be of another type and so not excluded. */
+        item_done(&w->is);
+        w->is = (struct item){.kind = ITEM_GONE};
+}
+
+int follow_check_owners(const struct follow *f)
+{
+        if (!f->owners.unresolved)
+                return 0;
+        mirror_say(
+                f->m,
+                "cannot look up a user or group on this node (setting owners = name); check the name service");
+        return -EAGAIN;
+}

@@ -1,0 +1,23 @@
+/* identity.h - names and IDs of users and groups on this machine.
+ *
+ * A directory service can hang, so a thread of this module does all lookups and repeats them periodically. Any thread may ask. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define IDENTITY_NAME 256
+
+struct identity {
+        bool is_group;
+        uint32_t id;
+        char name[IDENTITY_NAME];
+};
+
+enum identity_result { IDENTITY_PENDING, IDENTITY_NONE, IDENTITY_FOUND };
+
+/* Each completes `i` if it is found. With `wait`, a first lookup gets up to two seconds. */
+enum identity_result identity_find_name(struct identity *i, bool wait);
+enum identity_result identity_find_id(struct identity *i, bool wait);
+/* Increases whenever a result changes. */
+uint64_t identity_generation(void);

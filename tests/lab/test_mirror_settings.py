@@ -1,0 +1,63 @@
+"""The mirror settings exclude, owners and security-attributes, with real nodes and reloads."""
+import json
+import os
+
+from lab import wait_for
+from lab.haven import haven_program
+from lab.health import wait_cleared, wait_problem
+
+from mirror_site import PATIENCE, WWW, Site
+
+
+def reload_with(s, old, new):
+    s.c.reconfigure(s.c.text.replace(old, new))
+    s.c["alpha"].haven("reload")
+    s.c["beta"].haven("reload")
+
+
+def test_excluded_paths_stay_through_reloads_and_a_move(cluster):
+    s = Site(cluster, settings='exclude = "*.log"  exclude = {"/cache/*", "!keep.log"}')
+    s.sh("alpha", r"mkdir cache; for name in cache/page keep.log $(printf 'caf\351.log') last; do echo alpha >$name; done")
+    shared = {"index.html", "keep.log", "last"}
+    wait_for(lambda: set(s.files("beta")) == shared, PATIENCE, lambda: s.files("beta"))
+
+    s.c.move_when_fit("site", "beta")
+    s.c.wait_group("site", "beta", timeout=PATIENCE)
+    s.sh("beta", "echo beta >cache/other; echo beta >error.log; rm last")
+    wait_for(lambda: "last" not in s.files("alpha"), PATIENCE, s.texts)
+    assert set(s.files("alpha")) == {"index.html", "keep.log", "cache/page", os.fsdecode(b"caf\xe9.log")}
+
+    reload_with(s, 'exclude = "*.log"', "")
+    wait_for(lambda: set(s.files("alpha")) == {"index.html", "keep.log", "cache/page", "error.log"}, PATIENCE, s.texts)
+    listed = s.c.machine("alpha").run("env", "HAVEN_CONFIG=" + s.c.config_path("alpha"), haven_program(), "files", "--json").stdout
+    assert [bytes.fromhex(file["path_hex"]).endswith(b"/caf\xe9.log") for file in json.loads(listed)[0]["files"]] == [True]
+
+
+def test_owners_and_security_attributes_are_reported_and_then_replicated(cluster):
+    s = Site(cluster, settings="owners = number")
+    for node, number in (("alpha", 5001), ("beta", 5002)):
+        s.sh(node, "for f in passwd group; do cp /etc/$f /mnt/$f; mount --bind /mnt/$f /etc/$f; done\n"
+             "echo shop:x:{0}:{0}::/:/bin/false >>/mnt/passwd; echo shop:x:{0}: >>/mnt/group".format(number))
+
+    def page(node):
+        path = s.c.machine(node).path(WWW + "/index.html")
+        return os.stat(path).st_uid, os.stat(path).st_gid, os.listxattr(path)
+
+    s.sh("alpha", "chown shop:shop index.html")
+    os.setxattr(s.c.machine("alpha").path(WWW + "/index.html"), "security.NTACL", b"acl")
+    assert "shop has ID 5001 on the primary, but ID 5002" in wait_problem(s.c, "mirror-owners-differ", node="beta")["cause"]
+    wait_problem(s.c, "mirror-attributes-not-replicated", node="alpha")
+    assert page("beta") == (5001, 5001, [])
+    assert "security.NTACL" in s.mirror("alpha", "list").stdout
+
+    reload_with(s, "owners = number", "owners = name  security-attributes = replicate")
+    wait_for(lambda: page("beta") == (5002, 5002, ["security.NTACL"]), PATIENCE, lambda: page("beta"))
+    wait_cleared(s.c, "mirror-owners-differ")
+    wait_cleared(s.c, "mirror-attributes-not-replicated")
+
+    s.c.move_when_fit("site", "beta")
+    s.c.wait_group("site", "beta", timeout=PATIENCE)
+    s.sh("beta", "echo more >>index.html")
+    s.wait_alike("beta")
+    assert page("alpha") == (5001, 5001, ["security.NTACL"])
+    assert not s.quarantined("alpha") and not s.quarantined("beta")
