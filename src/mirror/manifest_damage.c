@@ -53,10 +53,12 @@ static void free_things(struct things *t)
 static void read_things(struct manifest *m, struct things *t)
 {
         sqlite3_stmt *s = NULL;
-        int code = sqlite3_prepare_v2(m->db, "SELECT name, value FROM thing", -1, &s, NULL);
+        int code = SQLITE_OK;
         bool copied = true;
 
-        while (s && t->count < THINGS_MAX && (code = sqlite3_step(s)) == SQLITE_ROW) {
+        if (sqlite3_prepare_v2(m->db, "SELECT name, value FROM thing", -1, &s, NULL) != SQLITE_OK)
+                return;
+        while (t->count < THINGS_MAX && (code = sqlite3_step(s)) == SQLITE_ROW) {
                 t->name[t->count] = sqlite3_value_dup(sqlite3_column_value(s, 0));
                 t->value[t->count] = sqlite3_value_dup(sqlite3_column_value(s, 1));
                 copied &= t->name[t->count] && t->value[t->count];

@@ -126,7 +126,7 @@ static void report_files(struct verification *v, json_t *summary)
                 (void)reply(v, "file", row);
         }
         json_object_set_new(summary, "mismatches",
-                            json_integer((json_int_t)(json_array_size(v->found) + v->unlisted)));
+                            json_integer((json_int_t)json_array_size(v->found) + (json_int_t)v->unlisted));
         json_object_set_new(summary, "repaired", json_integer(repaired));
 }
 

@@ -12,10 +12,11 @@ import time
 import pytest
 
 from lab import wait_for
+from lab.haven import haven_program
 from lab.health import wait_cleared, wait_problem
-from lab.tools import run
+from lab.tools import build, run
 
-from mirror_site import PATIENCE, WWW, Site
+from mirror_site import PATIENCE, WWW, Site, checksums
 
 DAMAGED, DIFFER = "mirror-files-damaged", "mirror-files-differ"
 
@@ -26,14 +27,19 @@ def write(s, *names):
     return s.wait_alike("alpha")
 
 
-def corrupt(s, node, name):
-    """Changes bytes of the file on the disk, below the file system."""
-    s.sh(node, "sync -f .")
-    block = int(re.search(r"^ *0: +0\.\. *\d+: +(\d+)", s.sh(node, "filefrag -v -b1024 " + name), re.M).group(1))
-    with open(s.c.machine(node).lossy_disks[0].image, "r+b") as disk:
-        disk.seek(block * 1024)
+def overwrite(machine, name):
+    """Changes bytes of the file on the disk, below the file system, and drops the file from the page cache."""
+    path = WWW + "/" + name
+    extents = machine.run("sh", "-ec", 'sync -f "$0"; filefrag -v -b1024 "$0"', path).stdout
+    with open(machine.lossy_disks[0].image, "r+b") as disk:
+        disk.seek(1024 * int(re.search(r"^ *0: +0\.\. *\d+: +(\d+)", extents, re.M).group(1)))
         disk.write(b"ROT!")
-    s.sh(node, "dd if=%s iflag=nocache count=0 status=none; grep -q ROT %s" % (name, name))
+    machine.run("dd", "if=" + path, "iflag=nocache", "count=0", "status=none")
+
+
+def corrupt(s, node, name):
+    overwrite(s.c.machine(node), name)
+    s.sh(node, "grep -q ROT " + name)
 
 
 def findings(s, *words):
@@ -146,11 +152,31 @@ def test_the_scrub_repairs_at_its_rate_and_continues_after_a_restart(cluster):
     assert cursors == sorted(cursors) and len(set(cursors)) > 1
     assert seen[-1]["ended"] - began >= 18
 
-    corrupt(s, "alpha", "f05")
-    corrupt(s, "beta", "f06")
-    wait_files(s, "alpha", good)
-    wait_files(s, "beta", good)
+    overwrite(s.c.machine("alpha"), "f05")
+    overwrite(s.c.machine("beta"), "f06")
+    wait_for(lambda: s.quarantined("alpha") and s.quarantined("beta"), PATIENCE, "both nodes have quarantined a damaged file")
+    assert s.files("alpha") == s.files("beta") == good
     wait_cleared(s.c, DAMAGED)
+
+
+@pytest.mark.skipif(not shutil.which("mkfs.xfs"), reason="xfsprogs is not installed")
+def test_a_receiver_and_a_primary_on_xfs_are_repaired(lab, cluster):
+    s = Site(cluster, fs="xfs", settings="receivers = {web3}  scrub = 1s")
+    good = write(s, "one", "two")
+    web3 = lab.add_machine("web3", 3, lab.networks)
+    web3.add_disk("/mnt", fs="xfs")
+    config = s.c.machine("alpha").run("env", "HAVEN_CONFIG=" + s.c.config_path("alpha"), haven_program(), "files", "--receiver", "web3")
+    web3.run("sh", "-ec", "mkdir %s; umask 077; cat >/mnt/mirror.conf" % WWW, input=config.stdout)
+    web3.serve("haven-mirror", os.path.join(build(), "src/mirror/haven-mirror"), "-c", "/mnt/mirror.conf", "--state-dir", "/mnt/state")
+    wait_for(lambda: checksums(web3.path(WWW)) == good, PATIENCE, "web3 has the files")
+
+    overwrite(web3, "one")
+    wait_for(lambda: checksums(web3.path("/mnt/.haven/www/aside")), PATIENCE, "web3 has quarantined the damaged file")
+    assert checksums(web3.path(WWW)) == good
+    overwrite(s.c.machine("alpha"), "two")
+    s.sh("alpha", "chown 7 two")
+    wait_for(lambda: s.quarantined("alpha"), PATIENCE, "alpha has quarantined the damaged file")
+    assert s.wait_alike("alpha") == good
 
 
 def misrecord(s, node, name, content):
