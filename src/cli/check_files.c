@@ -154,7 +154,7 @@ static void look_at_trees(const struct config_group *g, int self)
                 else if (stat(path, &st) == 0 && !S_ISDIR(st.st_mode))
                         fprintf(stderr, "on this machine: mirror %s: this path is not a directory\n", path);
                 else
-                        check_tree(path);
+                        check_tree(&g->resource[i]);
         }
 }
 

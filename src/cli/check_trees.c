@@ -3,6 +3,8 @@
 
 #include "base/text.h"
 #include "mirror/foreign.h"
+#include "mirror/options.h"
+#include "mirror/pattern.h"
 
 #include <fcntl.h>
 #include <fts.h>
@@ -52,15 +54,22 @@ static void say(const char *tree, const char *path, const char *what)
         fprintf(stderr, "on this machine: mirror %s: %s %s\n", tree, text, what);
 }
 
-void check_tree(const char *path)
+void check_tree(const struct config_resource *mirror)
 {
+        const char *path = mirror->name;
+        struct mirror_options options;
         char *const paths[] = {(char *)path, NULL};
         FTS *tree = fts_open(paths, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
         FTSENT *e;
 
+        mirror_options_from_config(&mirror->mirror, &options);
         for (int i = 0; tree && i < NAMES && (e = fts_read(tree)) != NULL; i++) {
                 if (e->fts_info == FTS_D && strcmp(e->fts_name, ".haven") == 0) {
                         fts_set(tree, e, FTS_SKIP); /* what was kept aside */
+                } else if (e->fts_level > 0 &&
+                           pattern_excludes_entry(options.exclude, e->fts_path + strlen(path) + 1,
+                                                  e->fts_info == FTS_D)) {
+                        fts_set(tree, e, FTS_SKIP);
                 } else if (e->fts_info == FTS_F && is_run(e)) {
                         say(path, e->fts_path, FOREIGN_RUN);
                 } else if (e->fts_info == FTS_F && is_sqlite(e)) {

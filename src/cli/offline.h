@@ -42,7 +42,7 @@ void check_handover(const struct config *c, const struct config_group *g, int se
 void check_postgresql(const struct config_resource *r);
 
 /* check_trees.c: what in a mirrored directory is not mirrored; on stderr. */
-void check_tree(const char *path);
+void check_tree(const struct config_resource *mirror);
 
 /* files_receiver.c: the file that a server needs to have mirrored files without being a node. */
 enum cli_status files_print_receiver(const struct config *c, const char *receiver);

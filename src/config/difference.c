@@ -10,7 +10,9 @@
 /* It is shown on terminals and goes into the log. */
 static void tell_change(const struct word *w, const char *old, const char *fresh, const char *who, FILE *to)
 {
-        char *x = secret_hide(w, old), *y = secret_hide(w, fresh);
+        /* Some settings print nothing for their default. */
+        const char *normal = w->fallback && w->fallback[0] != '<' ? w->fallback : "";
+        char *x = secret_hide(w, old[0] ? old : normal), *y = secret_hide(w, fresh[0] ? fresh : normal);
 
         if (strcmp(x, y) == 0)
                 fprintf(to, "%s: %s: changed\n", who, w->name);

@@ -1,5 +1,5 @@
 # What the core and haven-mirror say to each other: both link it.
-mirror_talk_lib = static_library('mirror_talk', 'apart.c', 'foreign.c', 'options.c', 'request_format.c', 'secret.c', 'talk.c', dependencies: [base, jansson, sodium], include_directories: inc)
+mirror_talk_lib = static_library('mirror_talk', 'apart.c', 'foreign.c', 'options.c', 'pattern.c', 'request_format.c', 'secret.c', 'talk.c', dependencies: [base, jansson, sodium], include_directories: inc)
 mirror_talk = declare_dependency(link_with: mirror_talk_lib, dependencies: [base, jansson, sodium], include_directories: inc)
 
 # Keeps a mirrored tree. All but main() is a library, so that tests play it without a core.
@@ -11,7 +11,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
                               'copy_move.c', 'copy_update.c', 'links.c', 'manifest_links.c', 'renames.c',
                               '../monitor/kinds/lag.c',
                               'checker.c', 'damage.c', 'manifest_damage.c', 'repair.c', 'repair_fetch.c', 'repair_place.c', 'screen.c', 'scrub.c', 'verify.c', 'writes.c',
-                              'attributes.c', 'exclude.c', 'follow_settings.c', 'identity.c', 'link_order.c', 'look_skip.c', 'owners.c', 'pattern.c',
+                              'attributes.c', 'exclude.c', 'follow_settings.c', 'identity.c', 'link_order.c', 'look_skip.c', 'owners.c',
                               dependencies: [base, mirror_talk, sodium, sqlite, xxhash, zstd], include_directories: inc)
   mirror = declare_dependency(link_with: mirror_lib, dependencies: [base, mirror_talk, sodium, sqlite, xxhash, zstd, dependency('threads')],
                               include_directories: inc)

@@ -11,8 +11,7 @@ from mirror_site import PATIENCE, WWW, Site
 
 def reload_with(s, old, new):
     s.c.reconfigure(s.c.text.replace(old, new))
-    s.c["alpha"].haven("reload")
-    s.c["beta"].haven("reload")
+    return [s.c[node].haven("reload").stdout for node in s.names][0]
 
 
 def test_excluded_paths_stay_through_reloads_and_a_move(cluster):
@@ -50,7 +49,7 @@ def test_owners_and_security_attributes_are_reported_and_then_replicated(cluster
     assert page("beta") == (5001, 5001, [])
     assert "security.NTACL" in s.mirror("alpha", "list").stdout
 
-    reload_with(s, "owners = number", "owners = name  security-attributes = replicate")
+    assert "owners number -> name" in reload_with(s, "owners = number", "owners = name  security-attributes = replicate")
     wait_for(lambda: page("beta") == (5002, 5002, ["security.NTACL"]), PATIENCE, lambda: page("beta"))
     wait_cleared(s.c, "mirror-owners-differ")
     wait_cleared(s.c, "mirror-attributes-not-replicated")

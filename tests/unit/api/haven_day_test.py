@@ -75,13 +75,15 @@ def test_check_names_what_a_mirror_leaves_alone(good, tmp_path):
     host = socket.gethostname()
     (tmp_path / "www/pg/base").mkdir(parents=True)
     (tmp_path / "www/pg/global").mkdir()
+    (tmp_path / "www/old/mysql").mkdir(parents=True)
+    (tmp_path / "www/old/ibdata1").touch()
     (tmp_path / "www/pg/PG_VERSION").write_text("15\n")
     for name, header in (("disk", b""), ("template", b""), ("shop.db", b"SQLite format 3\0")):
         with open(tmp_path / "www" / name, "wb") as file:
             file.write(header)
             file.truncate(1 << 20)
-    good.write_text("cluster lab { key = %s }\nnode %s { address = {192.0.2.1} }\ngroup web { nodes = {%s}  mirror %s/www { } }\n" % (
-        tmp_path / "key", host, host, tmp_path))
+    good.write_text("cluster lab { key = %s }\nnode %s { address = {192.0.2.1} }\ngroup web { nodes = {%s}  mirror %s/www { %s } }\n" % (
+        tmp_path / "key", host, host, tmp_path, "exclude = /old/"))
     with open(tmp_path / "www/disk", "r+b") as disk:
         fcntl.fcntl(disk, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", fcntl.F_RDLCK, os.SEEK_SET, 100, 2, 0))
         said = sorted(line for line in haven("check", str(good)).stderr.splitlines() if ": mirror " in line)
