@@ -23,9 +23,10 @@ static const char *shorten(const char *path)
 static void explain(const char *path, const struct snapshot_file *f)
 {
         int error = f && (f->stuck || !f->current) ? f->error : 0;
+        bool is_sqlite = f && f->is_sqlite;
 
         path = shorten(path);
-        if (error == -EAGAIN && f->is_sqlite)
+        if (error == -EAGAIN && is_sqlite)
                 mirror_problem_set(
                         CODE,
                         "the SQLite database %s is written so often that haven cannot get a consistent copy; 'PRAGMA journal_mode = WAL' usually helps",

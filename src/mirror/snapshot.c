@@ -107,10 +107,11 @@ struct snapshot_file *snapshots_add(struct snapshots *s, const char *path)
 {
         struct snapshot_file **at = find_link(s, path);
         size_t size = strlen(path) + 1;
+        struct snapshot_file *f = *at;
 
-        if (*at)
-                return *at;
-        struct snapshot_file *f = calloc(1, sizeof(*f) + size);
+        if (f)
+                return f;
+        f = calloc(1, sizeof(*f) + size);
         if (!f)
                 return NULL;
         memcpy(f->path, path, size);

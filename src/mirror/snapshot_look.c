@@ -1,6 +1,7 @@
 #include "mirror/snapshot_look.h"
 
 #include "base/text.h"
+#include "mirror/exclude.h"
 #include "mirror/mirror.h"
 #include "mirror/snapshot.h"
 
@@ -77,8 +78,9 @@ static int examine_name(int dir_fd, const char *name, struct sqlitedb *ret_state
 {
         int fd = open_file(dir_fd, name);
 
+        *ret_state = (struct sqlitedb){.log = -1};
         if (fd == -1)
-                return errno ? -errno : -EIO;
+                return -errno;
         int error = examine(dir_fd, name, fd, sqlitedb_is_database(dir_fd, name, fd), ret_state);
         close(fd);
         return error;
@@ -320,6 +322,8 @@ bool snapshot_absorbs(struct look *l, int dir_fd, const char *dir, const char *n
 
         if (!sqlitedb_is_sidecar(dir_fd, name, ret_database))
                 return false;
+        if (exclude_has(l->exclude, dir, ret_database, false))
+                return true; /* the sidecar files are left alone with their database */
         if (!l->line)
                 return recover(l, dir_fd, dir, ret_database);
         if (!manifest_get(l->manifest, dir, ret_database, &r))
@@ -411,7 +415,7 @@ static void sweep_file(void *user, struct snapshot_file *f)
 {
         struct look *l = user;
         char dir[ITEM_PATH];
-        struct sqlitedb state;
+        struct sqlitedb state = {0};
 
         if (mirror_now_ms() - f->used_ms < QUIET_MS)
                 return;

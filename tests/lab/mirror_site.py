@@ -29,9 +29,10 @@ def checksums(root):
 
 
 class Site:
-    """alpha is the first primary. `fs` None: the caller has mounted something at /mnt. `prepare` creates the directory."""
+    """alpha is the first primary. `fs` None: the caller has mounted something at /mnt. `prepare` creates the directory.
+    `programs` is {node: havend} for nodes of another release."""
 
-    def __init__(self, cluster, names=("alpha", "beta"), fs="ext4", settings="", resources="", prepare="mkdir " + WWW):
+    def __init__(self, cluster, names=("alpha", "beta"), fs="ext4", settings="", resources="", prepare="mkdir " + WWW, programs=None):
         self.names = list(names)
         self.c = cluster(names, service=None, watch=False, arbiter="ping" if len(names) == 2 else "none",
                          groups=[GROUP % (", ".join(names), settings, resources)])
@@ -40,6 +41,8 @@ class Site:
                 machine.add_disk("/mnt", fs=fs, mib=400)
             machine.run("sh", "-ec", prepare + "\nsync -f /mnt")
         self.sh("alpha", "echo page >index.html; sync -f .")
+        for name, program in (programs or {}).items():
+            self.c[name].program = program
         self.c.start(timeout=PATIENCE)
         self.c.wait_group("site", "alpha", timeout=PATIENCE)
 

@@ -1,6 +1,7 @@
 """Files that never rest are replicated within `loss`, or are named in `haven health`."""
 import contextlib
 import os
+import re
 import sys
 import time
 
@@ -27,12 +28,13 @@ def counts(s, node):
 
 def write(s, node, pause):
     paths = [WWW + "/" + name for name in FILES]
-    return s.c.machine(node).serve("writer", sys.executable, "-B", mirror_busy_writer.__file__, pause, *paths)
+    return s.c.machine(node).start("writer", sys.executable, "-B", mirror_busy_writer.__file__, pause, *paths)
 
 
 def committed(writer, before):
     """The counts of the writer's last round before that time."""
-    rounds = [line.split() for line in writer.output().splitlines(keepends=True) if line.endswith("\n") and float(line.split()[0]) < before]
+    lines = re.findall(r"^[\d. ]+\n", writer.output(), re.MULTILINE)  # a power cut may end the writer with an I/O error
+    rounds = [line.split() for line in lines if float(line.split()[0]) < before]
     return [int(number) for number in rounds[-1][1:]] if rounds else [0] * len(FILES)
 
 
@@ -58,6 +60,7 @@ def test_busy_files_arrive_consistent_and_fail_over(cluster, fs):
     wait_healthy(s.c)
     assert sorted(os.listdir(s.c.machine("beta").path(WWW))) == sorted(FILES + ["index.html"])
 
+    assert "Error" not in writer.output()
     cut = time.monotonic()
     s.c.power_cut("alpha")
     s.c.wait_group("site", "beta", timeout=PATIENCE)
@@ -92,3 +95,27 @@ def test_a_file_that_cannot_be_copied_is_named(cluster):
                                     "No space left" in p["cause"]], "the full disk is named", None, PATIENCE)
     s.sh("alpha", "rm ../filler")
     wait_healthy(s.c)
+
+
+@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+def test_busy_files_during_a_rolling_upgrade(cluster):
+    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main/havend")})
+
+    def write_on(node, until):
+        writer = write(s, node, 0.03)
+        until(writer)
+        writer.kill()
+        return committed(writer, time.monotonic())
+
+    def wait_counts(node, due):
+        wait_for(lambda: all(kept >= number for kept, number in zip(counts(s, node), due)), PATIENCE, s.texts, 0.3)
+
+    wait_counts("beta", write_on("alpha", lambda _: watch_updates(s, "beta", 3)))
+    s.c.move_when_fit("site", "beta")
+
+    # The earlier release sends the WAL as a file. This release merges it when it becomes the primary.
+    due = write_on("beta", lambda writer: wait_for(lambda: writer.output().count("\n") > 20, PATIENCE, "beta has commits"))
+    assert "shop-wal.db-wal" in s.wait_alike("beta")
+    s.c.move_when_fit("site", "alpha")
+    wait_for(lambda: "shop-wal.db-wal" not in s.files("beta"), PATIENCE, s.texts, 0.3)
+    wait_counts("beta", due)

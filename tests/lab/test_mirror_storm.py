@@ -6,6 +6,7 @@ recover from a fault of one node even while that fault lasts (lab/health_rule.py
 import collections
 import contextlib
 import hashlib
+import mmap
 import os
 import random
 import signal
@@ -193,7 +194,8 @@ class MirrorStorm:
 
 
 class TreeStorm(MirrorStorm):
-    """Three nodes, with random changes to the tree between the faults, continuous writers, and a subvolume or project per customer."""
+    """Three nodes, with random changes to the tree between the faults, continuous writers, flipped bytes, an excluded
+    directory, and a subvolume or project per customer."""
 
     LAYOUTS = {"ext4": "mkdir -p www/a www/b", "xfs": "mkdir -p www/a www/b; chattr +P -p 8 www/a; chattr +P -p 9 www/b",
                "btrfs": "mkdir www; btrfs -q subvolume create www/a; btrfs -q subvolume create www/b"}
@@ -205,14 +207,16 @@ class TreeStorm(MirrorStorm):
     def __init__(self, lab, cluster, seed, fs):
         self.fs = fs
         super().__init__(lab, cluster, seed)
+        self.own = {name: self.site.sh(name, "cat a/cache/own") for name in self.site.names}
 
     def make_site(self, cluster, seed, writer):
         busy = '\n    process busy { command = "/usr/bin/env WRITER_STOP=%s.pause %s -B %s 0.2 %s" }' % (
             self.journal, sys.executable, mirror_busy_writer.__file__, " ".join(WWW + "/" + name for name in self.BUSY))
-        return Site(cluster, ("alpha", "beta", "gamma"), self.fs, "loss = 30s", writer + busy, "cd /mnt; " + self.LAYOUTS[self.fs])
+        return Site(cluster, ("alpha", "beta", "gamma"), self.fs, "loss = 30s  scrub = off  exclude = cache/", writer + busy,
+                    "cd /mnt; %s; mkdir www/a/cache; echo $$-$(date +%%N) >www/a/cache/own" % self.LAYOUTS[self.fs])
 
     def random_path(self):
-        return "/".join([self.random.choice(".ab"), *self.random.choices("xyz", k=self.random.randint(1, 2))])
+        return "/".join([self.random.choice([".", ".", "a", "b", "a/cache"]), *self.random.choices("xyz", k=self.random.randint(1, 2))])
 
     def change_tree(self):
         """Many of the commands fail, because their paths do not exist."""
@@ -220,6 +224,36 @@ class TreeStorm(MirrorStorm):
             "{ %s; } 2>/dev/null || true" % self.random.choice(self.CHANGES).format(
                 x=self.random_path(), y=self.random_path(), n=self.random.randrange(2 << self.random.randrange(21)),
                 mode=self.random.choice([700, 755, 2750])) for _ in range(150)))
+
+    def flip_bytes(self):
+        """Damages one file on the primary's disk and another on a replica's, below the file system, and has both repaired."""
+        victims = [(node, "%s/flipped-on-%s" % (self.random.choice(".ab"), node), self.random.randbytes(100_000))
+                   for node in (self.primary, self.replica())]
+        for _, name, data in victims:
+            mirror_writer.write(self.c.machine(self.primary).path(WWW), name, data, True)
+        self.site.wait_replicated(self.primary, time.monotonic())
+        for node, name, data in victims:
+            self.site.sh(node, "sync -f .")
+            at = self.random.randrange(20) * 4096
+            with open(self.c.machine(node).lossy_disks[0].image, "r+b") as disk, mmap.mmap(disk.fileno(), 0) as image:
+                while (found := image.find(data[at:at + 64])) != -1:
+                    image[found] ^= 0xff
+            intact = "echo '%s %s' | sha256sum -c" % (hashlib.sha256(data).hexdigest(), name)
+            self.site.sh(node, "dd if=%s iflag=nocache count=0 status=none; ! %s" % (name, intact))
+        self.site.mirror(self.replica(), "verify", "--repair")
+        for node, name, data in victims:
+            with open(self.c.machine(node).path(WWW + "/" + name), "rb") as f:
+                assert f.read() == data, (node, name)
+            self.site.sh(node, "rm /mnt/.haven/www/aside/*/" + name)  # the damaged version, which btrfs refuses to read
+
+    def wait_final_files(self):
+        self.site.sh(self.primary, "echo last >a/cache/last")
+        self.site.wait_replicated(self.primary, time.monotonic())
+        self.site.wait_identical(self.primary, ["cache/"])
+        for name in self.site.names:
+            assert self.site.sh(name, "cat a/cache/own") == self.own[name]
+            assert ("last" in self.site.sh(name, "ls a/cache").split()) == (name == self.primary)
+        return self.site.files(self.primary)
 
     def check_databases(self):
         for name in (name for name in self.site.names if name != self.primary):
@@ -237,6 +271,7 @@ class TreeStorm(MirrorStorm):
             print("%s fault %d: %s; the primary is %s" % (time.strftime("%T"), number + 1, fault.__name__, self.primary), flush=True)
             fault()
         self.recover()
+        self.flip_bytes()
         self.change_tree()
 
 

@@ -2,6 +2,7 @@
 #include "scene.h"
 
 #include "base/text.h"
+#include "mirror/exclude.h"
 #include "mirror/snapshot.h"
 #include "mirror/snapshot_look.h"
 
@@ -267,6 +268,18 @@ static void a_log_that_is_in_use_on_a_replica_is_quarantined_with_its_database(v
         sh(0, "cd ../.haven/tree/aside/*/a; test -s shop.db; test -s shop.db-wal");
 }
 
+static void an_excluded_database_keeps_its_log_on_a_replica(void **state)
+{
+        static const struct exclude databases = {.own = "*.db\n"};
+
+        app_start(1);
+        app_run("PRAGMA journal_mode = WAL\n" FILL);
+        app_kill();
+        p.node[1].follow.look.exclude = &databases;
+        replicate();
+        sh(1, "test -s a/shop.db; test -s a/shop.db-wal");
+}
+
 static void other_files_with_such_names_are_replicated(void **state)
 {
         sh(0, "head -c 512 /dev/zero >a/notes; echo diary >a/notes-journal; echo wall >a/x-wal");
@@ -358,6 +371,7 @@ int main(int argc, char **argv)
                 CASE(a_database_that_is_being_uploaded_is_not_published),
                 CASE(a_former_primary_keeps_only_unpublished_commits),
                 CASE(a_log_that_is_in_use_on_a_replica_is_quarantined_with_its_database),
+                CASE(an_excluded_database_keeps_its_log_on_a_replica),
                 CASE(other_files_with_such_names_are_replicated),
                 CASE(a_wal_that_has_survived_a_reboot_is_no_loss),
                 CASE(a_wal_that_a_reboot_has_shortened_is_a_loss),
