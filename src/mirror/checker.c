@@ -6,8 +6,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #define ALIGNMENT 4096
@@ -148,10 +150,19 @@ static ssize_t read_block(struct checker *c, int fd, uint64_t offset)
         return n;
 }
 
-/* Direct I/O reads the disk and not the page cache, and does not evict the application's pages. */
+/* Direct I/O reads the disk without evicting the application's pages. btrfs may nevertheless answer from the page cache. */
+static void bypass_cache(int fd)
+{
+        struct statfs fs;
+
+        if (fstatfs(fd, &fs) == 0 && (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC)
+                (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+        (void)fcntl(fd, F_SETFL, O_DIRECT);
+}
+
 int checker_hash(struct checker *c, int fd, uint64_t size, uint8_t ret_hash[static MIRROR_HASH])
 {
-        (void)fcntl(fd, F_SETFL, O_DIRECT);
+        bypass_cache(fd);
         hash_begin(c->hash);
         for (uint64_t at = 0; at < size;) {
                 ssize_t n = read_block(c, fd, at);

@@ -86,7 +86,6 @@ static const char *check_old(const struct copy *c, const char *dir, const struct
         return obstacle;
 }
 
-/* Without a ctime, the old file is unknown to the manifest, and is therefore quarantined (M13). */
 static int replace_name(struct copy *c, const char *dir, const struct row *r, int fd)
 {
         struct wanted w = {.is = r->is, .stamp = r->stamp, .born = r->born, .first = r->first};
@@ -98,11 +97,8 @@ static int replace_name(struct copy *c, const char *dir, const struct row *r, in
                 return parent;
         text_copy(w.dir, sizeof(w.dir), dir);
         text_copy(w.name, sizeof(w.name), r->name);
-        manifest_found(c->manifest, dir, r->name, r->inode, 0);
         int error = fstat(parent, &st) == -1 ? -errno : copy_place(c, &w, c->number++, fd, 0, &placed);
-        if (error) {
-                manifest_found(c->manifest, dir, r->name, r->inode, r->ctime);
-        } else {
+        if (!error) {
                 copy_note(c, &w, &placed);
                 (void)copy_date(parent, item_time(&st.st_mtim));
         }
@@ -123,51 +119,68 @@ static const char *prepare(const struct copy *c, const char *dir, const struct r
 
 /* Every link and unlink has changed the ctime of the new file. On the primary, an application may already have written to the file, so
  * the next scan reads it. */
-static void note_ctime(struct copy *c, const struct marks *names, size_t count, int fd, struct marks *rescan)
+static void note_new_file(struct copy *c, const char *dir, const char *name, struct marks *rescan)
 {
+        int parent = tree_directory(c->tree, dir);
         struct stat st;
 
-        if (tree_stat(c->tree, fd, "", &st) == -1)
-                return;
-        for (size_t i = 0; i < count; i++) {
-                const char *dir = names->dir[i];
+        if (parent >= 0 && tree_stat(c->tree, parent, name, &st) == 0)
+                manifest_found(c->manifest, dir, name, st.st_ino, rescan ? 0 : item_time(&st.st_ctim));
+        if (parent >= 0)
+                close(parent);
+        if (rescan)
+                marks_add_name(rescan, dir, name);
+}
 
-                manifest_found(c->manifest, dir, marks_name(dir), st.st_ino,
-                               rescan ? 0 : item_time(&st.st_ctim));
-                if (rescan)
-                        marks_add_name(rescan, dir, marks_name(dir));
+/* Without a ctime, the old file is unknown to the manifest. It is therefore quarantined (M13), and is not taken for a hard link to the
+ * new one. */
+static int replace_names(struct copy *c, const struct damage *d, const struct marks *names, int fd,
+                         struct marks *rescan)
+{
+        size_t placed = 0;
+        int error = 0;
+        struct row r;
+
+        for (size_t i = 0; i < names->count; i++)
+                manifest_found(c->manifest, names->dir[i], marks_name(names->dir[i]), d->inode, 0);
+        while (placed < names->count && !error) {
+                const char *dir = names->dir[placed];
+
+                if (!manifest_get(c->manifest, dir, marks_name(dir), &r)) {
+                        error = -EIO;
+                        break;
+                }
+                error = replace_name(c, dir, &r, fd);
+                placed += !error;
+                row_done(&r);
         }
+        repair_drop_replacement(c->tree, d->inode);
+        for (size_t i = 0; i < names->count; i++)
+                if (i < placed)
+                        note_new_file(c, names->dir[i], marks_name(names->dir[i]), rescan);
+                else
+                        manifest_found(c->manifest, names->dir[i], marks_name(names->dir[i]), d->inode,
+                                       d->ctime);
+        return error;
 }
 
 const char *repair_place(struct copy *c, const struct damage *d, int fd, struct marks *rescan)
 {
         manifest_begin(c->manifest);
         struct marks names = find_names(c->manifest, d);
-        const char *failure = names.count == 0 || names.whole ? CHANGED : NULL;
-        size_t placed = 0;
+        const char *failure = CHANGED;
+        struct row r;
 
-        for (size_t i = 0; i < names.count && !failure; i++) {
-                const char *dir = names.dir[i];
-                struct row r;
-
-                if (!manifest_get(c->manifest, dir, marks_name(dir), &r)) {
-                        failure = CHANGED;
-                        break;
-                }
-                if (i == 0)
-                        failure = r.ctime == d->ctime ? prepare(c, dir, &r, fd, names.count, rescan != NULL)
-                                                      : CHANGED;
-                int error = failure ? 0 : replace_name(c, dir, &r, fd);
-                if (error)
-                        failure = strerror(-error);
-                placed += !failure;
+        if (names.count > 0 && !names.whole &&
+            manifest_get(c->manifest, names.dir[0], marks_name(names.dir[0]), &r)) {
+                if (r.ctime == d->ctime)
+                        failure = prepare(c, names.dir[0], &r, fd, names.count, rescan != NULL);
                 row_done(&r);
         }
-        repair_drop_replacement(c->tree, d->inode);
-        note_ctime(c, &names, placed, fd, rescan);
+        int error = failure ? 0 : replace_names(c, d, &names, fd, rescan);
         marks_clear(&names);
         c->ahead |= manifest_commit(c->manifest) < 0;
-        return failure;
+        return error ? strerror(-error) : failure;
 }
 
 void repair_republish(struct look *l, const struct damage *d)

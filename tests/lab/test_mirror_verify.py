@@ -2,6 +2,7 @@
 import contextlib
 import glob
 import json
+import mmap
 import os
 import re
 import shutil
@@ -204,23 +205,30 @@ def test_a_wrong_checksum_in_the_manifest_destroys_neither_version(lab, cluster)
     s.sh("alpha", "touch nocow; chattr +C nocow; for f in a b c nocow; do echo of-a >$f; done")
     s.wait_replicated("alpha", time.monotonic())
 
-    def kept(node):
-        return s.sh(node, "find /mnt/.haven/www/aside -type f -printf '%f ' -exec cat {} ';' | sort").splitlines()
-
     misrecord(s, "alpha", "b", "of-b")
     misrecord(s, "alpha", "nocow", "of-n")
     assert findings(s, "--repair") == [("alpha", "b", "unrecorded", True), ("alpha", "nocow", "ambiguous", False)]
     assert s.sh("beta", "cat b nocow") == "of-b\nof-a\n"
     assert "nocow" in wait_problem(s.c, DIFFER, node="alpha")["cause"]
     assert s.mirror("alpha", "verify", WWW + "/a").returncode == 0
-    assert kept("beta") == ["b of-a"]
+    assert s.sh("beta", "cat /mnt/.haven/www/aside/*/*") == "of-a\n"
+
+    # btrfs refuses to read damaged data. A repair also works for hard links in a subvolume.
+    s.sh("alpha", "btrfs -q subvolume create sub; yes in-a-subvolume | head -c 300000 >sub/x; ln sub/x sub/y; sync -f .")
+    s.wait_replicated("alpha", time.monotonic())
+    with open(os.path.join(lab.directory, "alpha.img"), "r+b") as disk, mmap.mmap(disk.fileno(), 0) as image:
+        at = image.find(b"in-a-subvolume\n" * 1000)
+        image[at:at + 4] = b"ROT!"
+    assert findings(s, WWW + "/sub", "--repair") == [("alpha", "x", "unreadable", True), ("alpha", "y", "unreadable", True)]
+    assert s.sh("alpha", "ls -A sub; stat -c %h sub/x; yes in-a-subvolume | head -c 300000 | cmp - sub/y") == "x\ny\n2\n"
+    assert findings(s, WWW + "/sub") == []
 
     # After a switchover, only the replica has the right content.
     misrecord(s, "alpha", "c", "of-c")
     s.c.move_when_fit("site", "beta")
     assert findings(s, WWW + "/c") == [("alpha", "c", "unrecorded", False)]
     assert findings(s, WWW + "/c", "--repair") == [("alpha", "c", "unrecorded", True)]
-    assert "c of-c" in kept("alpha")
+    assert s.sh("alpha", "cat /mnt/.haven/www/aside/*/c") == "of-c\n"
 
 
 def test_touch_confirms_an_ambiguous_file(cluster):
