@@ -90,16 +90,23 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 	Default: 10M.
 
 *keep-deleted* = _TIME_
-	The time for which replicas keep deleted files. Range: 1s to 365d, or *off*. Default: 1d.
+	The time for which replicas keep deleted files, so that *haven mirror restore* can bring them back; see *COMMANDS*. Renamed files and
+	the old contents of overwritten files are not kept. Range: 1s to 365d, or *off*. Default: 1d.
 
 *keep-deleted-size* = _NUMBER_
-	The space, in bytes, that deleted files can use on each replica. Default: 1G.
+	The space, in bytes, that deleted files can use on each replica. The files that were deleted first are removed first, and a file that is
+	larger than the limit is not kept. Kept files are also removed while less than 5% of the file system's space (at most 8 GiB) or inodes
+	is free, and when replication needs the space. Default: 1G.
 
 *on-change* = _COMMAND_
-	A command that runs on a replica after the replica has received changes. Default: none.
+	A command that runs as root on each replica and receiver after it has applied changes, with the directory in *HAVEN_MIRROR* and the
+	server's name in *HAVEN_NODE*. Only one run is active at a time, and a run is killed after five minutes. A failed run is repeated after
+	10 seconds, and then at growing intervals of up to ten minutes. On a node, a failure raises the problem *mirror-on-change-failed*. On a
+	receiver, it appears in the log and in *systemctl status haven-mirror*. Default: none.
 
 *on-change-delay* = _TIME_
-	The time without further changes after which the *on-change* command runs. Range: 0s to 1h. Default: 2s.
+	The time without further changes after which the *on-change* command runs. If the changes never pause, the command runs after 15 times
+	this delay. Range: 0s to 1h. Default: 2s.
 
 *owners* = _KEYWORD_
 	Whether the owner and group of a file are replicated by *number* or by *name*. With *number*, files have the same IDs on all nodes,
@@ -230,6 +237,38 @@ GlusterFS traffic is not encrypted. Give the nodes a private network, and block 
 	Time allowed for the volume to stop. A stop that takes longer is treated as failed. When havend itself is stopped, all of its resources
 	are terminated after 90s, regardless of this timeout. If GlusterFS needs more than 90s to heal its replicas, run *haven standby* before
 	you stop havend. Range: 1s to 1h. Default: 1m.
+
+# COMMANDS
+
+Run *haven mirror* as root on any node of the mirror's group. _PATH_ is a mirrored directory, or a file or directory inside one. Without
+_PATH_, an operation applies to all mirrors. The exit status is 1 if the operation fails or a node does not answer, and 3 if this machine
+does not run the mirror. With *--json*, each line of output is one JSON object with the member *mirror*. If a file name is not printable
+UTF-8, *path* has a printable form, and *path_hex* has the exact bytes.
+
+*haven mirror list* [_PATH_...] [*--json*]
+	Lists the files that are not replicated, with the node and the reason. A file is *pending* if it will be replicated without
+	intervention, *failed* if an attempt has failed, and *skipped* if haven does not replicate files of its kind. The JSON members are
+	*state*, *node*, *path*, *reason* and *since* (seconds since 1970, or null).
+
+*haven mirror wait* [_PATH_...] [*--timeout* _DURATION_] [*--json*]
+	Waits until all nodes and receivers have on disk everything that was written to the mirror before the call. _PATH_ only selects the
+	mirror. The primary first scans the whole directory. The command fails after _DURATION_ (default: 5m), if a replica is disconnected for
+	10 seconds, or if the primary changes. It does not wait for skipped files or for the *on-change* command. The JSON members are *node*,
+	*current* and *text*.
+
+*haven mirror deleted* [_PATH_...] [*--since* _DURATION_] [*--json*]
+	Lists the deleted files that the nodes keep, with the time of the deletion, the size and the node. *--since* selects the files that were
+	deleted within _DURATION_. The JSON members are *path*, *type* (*file*, *directory* or *link*), *size*, *node* and *deleted* (seconds
+	since 1970).
+
+*haven mirror restore* _PATH_... [*--since* _DURATION_] [*--json*]
+	Restores the deleted files at and below _PATH_ on the primary, from whichever node keeps them. Files get back their owner, mode,
+	modification time and extended attributes. If a path was deleted several times, the latest version is restored. A file that exists is
+	never overwritten. The command fails if nothing was restored, if a file could not be restored, or if a node did not answer. The JSON
+	members are *path*, *node*, *state* (*restored*, *exists* or *failed*) and *reason*.
+
+*haven mirror verify* [_PATH_...] [*--repair*] [*--json*]
+	Compares the files of all nodes by checksum. *--repair* replaces damaged files. See *VERIFICATION*.
 
 # SWITCHOVER
 

@@ -224,20 +224,9 @@ takes two to four bytes).
 	Prints a configuration file for the server _NAME_, which is outside the cluster and receives copies of mirrored directories. See
 	*haven-mirror*(8).
 
-# MIRRORED DIRECTORIES
-
-Run *haven mirror* as root on any node of the mirror's group. _PATH_ is a mirrored directory, or a file or directory inside one. Without
-_PATH_, an operation applies to all mirrors. The exit status is 1 if the operation fails or a node does not answer, and 3 if this machine
-does not run the mirror. With *--json*, each line of output is one JSON object with the member *mirror*. If a file name is not printable
-UTF-8, *path* has a printable form, and *path_hex* has the exact bytes.
-
-*mirror* *list* [_PATH_...] [*--json*]
-	Lists the files that are not replicated, with the node and the reason. A file is *pending* if it will be replicated without
-	intervention, *failed* if an attempt has failed, and *skipped* if haven does not replicate files of its kind. The JSON members are
-	*state*, *node*, *path*, *reason* and *since* (seconds since 1970).
-
-*mirror* *verify* [_PATH_...] [*--repair*] [*--json*]
-	Compares the files of all nodes by checksum. *--repair* replaces damaged files. See *VERIFICATION* in *haven-mirror*(5).
+*mirror* *list*|*verify*|*wait*|*deleted*|*restore* [_PATH_...] [*--repair*] [*--timeout* _DURATION_] [*--since* _DURATION_] [*--json*]
+	Lists the files of a mirror that are not replicated, compares all copies by checksum, waits until all replicas are up to date, or lists
+	and restores deleted files. See *COMMANDS* in *haven-mirror*(5).
 
 # SWITCHOVER, FENCING AND MAINTENANCE
 

@@ -54,7 +54,7 @@ static const struct {
                  "print the mirror configuration for NAME, a non-cluster server that receives copies"},
         [OPTION_NO_WAIT] = {"no-wait", 0, NULL, "do not wait until the group has moved"},
         [OPTION_TIMEOUT] = {"timeout", 0, "DURATION",
-                            "how long to wait for the first check results (default 8s)"},
+                            "how long to wait (default: 8s for 'health', 5m for 'mirror wait')"},
         [OPTION_REPAIR] = {"repair", 0, NULL, "repair the copies that differ"},
         [OPTION_SINCE] = {"since", 0, "DURATION", "select only the files that were deleted within DURATION"},
 };

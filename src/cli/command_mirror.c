@@ -18,6 +18,9 @@ static const struct operation {
 } operations[] = {
         {"list", mirror_list, 0, false},
         {"verify", mirror_verify, BIT(OPTION_REPAIR), false},
+        {"wait", mirror_wait_for_replicas, BIT(OPTION_TIMEOUT), false},
+        {"deleted", mirror_deleted, BIT(OPTION_SINCE), false},
+        {"restore", mirror_restore, BIT(OPTION_SINCE), true},
 };
 
 /* Makes `given` absolute, and removes empty components, "." and "..". The file need not exist. */

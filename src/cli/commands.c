@@ -183,13 +183,19 @@ const struct command commands[] = {
          "  haven database rebuild shop-db db2\n"
          "  haven database adopt shop-db db1 --accept-loss\n",
          command_database},
-        {"mirror", "list|verify [PATH...]", 1, 1024, BIT(OPTION_JSON) | BIT(OPTION_REPAIR),
+        {"mirror", "list|verify|wait|deleted|restore [PATH...]", 1, 1024,
+         BIT(OPTION_JSON) | BIT(OPTION_REPAIR) | BIT(OPTION_TIMEOUT) | BIT(OPTION_SINCE),
          "inspect or maintain mirrored directories",
          "Runs an operation on a mirrored directory, or on a PATH inside one. Without PATH, the operation\n"
          "applies to all mirrors. Run the command as root on any node of the mirror's group.\n\n"
          "  list      Lists the files that are pending, failed or skipped, with the reason.\n"
-         "  verify    Compares the files of all nodes by checksum. With --repair, replaces damaged files.\n\n"
-         "  haven mirror list /srv/www\n",
+         "  verify    Compares the files of all nodes by checksum. With --repair, replaces damaged files.\n"
+         "  wait      Waits until all replicas have everything that was written before the call.\n"
+         "  deleted   Lists the deleted files that the nodes still keep.\n"
+         "  restore   Brings deleted files back on the primary. Existing files are not overwritten.\n\n"
+         "  haven mirror list /srv/www\n"
+         "  haven mirror wait /srv/www --timeout 2m\n"
+         "  haven mirror restore /srv/www/shop --since 1h\n",
          command_mirror},
         {"drill", "GROUP", 1, 1, BIT(OPTION_PORT), "test a failover and measure the outage",
          "Simulates a failure of the group on this node. The group must be running here. Measures how long\n"

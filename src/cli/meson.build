@@ -16,7 +16,7 @@ haven_sources = files('command_active.c', 'command_run.c', 'command_lock.c', 'ru
                       'command_order.c', 'command_password.c', 'command_prove.c', 'command_restart.c', 'command_status.c', 'command_try.c',
                       'command_version.c', 'command_watch.c', 'commands.c', 'complete.c', 'connection.c', 'join_guest.c', 'join_invite.c',
                       'join_pack.c',
-                      'command_mirror.c', 'mirror_list.c', 'mirror_run.c', 'mirror_verify.c',
+                      'command_mirror.c', 'mirror_deleted.c', 'mirror_list.c', 'mirror_run.c', 'mirror_verify.c', 'mirror_wait.c',
                       'join_start.c', 'join_take.c', 'lvs_text.c', 'main.c', 'offline_node.c',
                       'prove.c', '../data/mariadb/tables.c')
 # of src/main, `haven init` takes the state directory's files alone

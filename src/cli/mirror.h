@@ -34,6 +34,8 @@ bool mirror_request(struct mirror_run *run, int node, json_t *request, span sile
 void mirror_report_error(struct mirror_run *run, int node);
 /* Asks every node of the group. Returns all rows, each with the member "node", sorted by path. Failures have been reported. */
 json_t *mirror_collect(struct mirror_run *run, const char *operation);
+/* The same for a request with arguments. Takes over the reference to `request`. */
+json_t *mirror_collect_request(struct mirror_run *run, json_t *request);
 /* Prints a row as one line of JSON, with the member "mirror" and with an absolute "path". */
 void mirror_print_json(const struct mirror_run *run, const json_t *row);
 /* Prints the absolute path of a row. */
@@ -42,3 +44,6 @@ void mirror_print_path(const struct mirror_run *run, const json_t *row);
 /* The operations. */
 void mirror_list(struct mirror_run *run);
 void mirror_verify(struct mirror_run *run);
+void mirror_wait_for_replicas(struct mirror_run *run);
+void mirror_deleted(struct mirror_run *run);
+void mirror_restore(struct mirror_run *run);

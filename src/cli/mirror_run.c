@@ -152,7 +152,7 @@ static json_t *sort_rows(json_t *rows)
         return sorted;
 }
 
-json_t *mirror_collect(struct mirror_run *run, const char *operation)
+json_t *mirror_collect_request(struct mirror_run *run, json_t *request)
 {
         struct collection c = {.rows = json_array()};
 
@@ -160,11 +160,16 @@ json_t *mirror_collect(struct mirror_run *run, const char *operation)
                 int node = run->group->node[i];
 
                 c.node = run->config->node[node].name;
-                if (!mirror_request(run, node, json_pack("{s:s}", "operation", operation), SILENCE_LIMIT,
-                                    collect_row, &c))
+                if (!mirror_request(run, node, json_deep_copy(request), SILENCE_LIMIT, collect_row, &c))
                         mirror_report_error(run, node);
         }
+        json_decref(request);
         return sort_rows(c.rows);
+}
+
+json_t *mirror_collect(struct mirror_run *run, const char *operation)
+{
+        return mirror_collect_request(run, json_pack("{s:s}", "operation", operation));
 }
 
 static void absolute_path(const struct mirror_run *run, const json_t *row, char path[static PATH_SIZE])

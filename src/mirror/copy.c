@@ -5,6 +5,7 @@
 #include "mirror/backlog.h"
 #include "mirror/copy_move.h"
 #include "mirror/copy_round.h"
+#include "mirror/deletions.h"
 #include "mirror/foreign.h"
 
 #include <dirent.h>
@@ -99,12 +100,11 @@ void copy_follow(struct copy *c, bool again, bool on)
 
 void copy_sight(struct copy *c, uint64_t version)
 {
-        char file[COPY_FILE];
         struct held h;
 
         manifest_begin(c->manifest);
         while (manifest_held(c->manifest, version, &h)) {
-                unlinkat(c->tree->part[TREE_HELD], copy_file(h.number, file), 0);
+                deletions_release(c, &h);
                 manifest_release(c->manifest, h.number);
         }
         (void)manifest_commit(c->manifest);
@@ -248,6 +248,7 @@ static int leave_alone(struct copy *c, const struct wanted *w)
 
 static int do_directory(struct copy *c, const struct wanted *w, uint64_t told)
 {
+        c->unchanged += w->is.kind == ITEM_LEFT;
         if (w->is.kind == ITEM_LEFT)
                 return leave_alone(c, w);
         int error = dress_directory(c, w);
@@ -289,8 +290,10 @@ bool round_is_done(struct copy *c, const struct wanted *w)
         char path[ITEM_PATH];
         struct row r;
 
-        if (is_left_alone(c, w->dir))
+        if (is_left_alone(c, w->dir)) {
+                c->unchanged++;
                 return true;
+        }
         if (!manifest_get(c->manifest, w->dir, w->name, &r))
                 return false;
         bool own = is_own(c, w, &r), here = !own && item_equal(&r.is, &w->is);
@@ -304,6 +307,7 @@ bool round_is_done(struct copy *c, const struct wanted *w)
         if (here && r.is.kind == ITEM_DIRECTORY && item_path(w->dir, w->name, path))
                 marks_add(&c->touched, path);
         row_done(&r);
+        c->unchanged += own || here;
         return own || here;
 }
 
@@ -409,7 +413,7 @@ int copy_batch(struct copy *c, uint64_t told, uint64_t sight)
                                 sizeof(*r.piece))}; /* 4 MiB: not to be filled with zeros each time */
         int error = r.piece ? 0 : -ENOMEM;
 
-        c->done = c->unfinished = 0;
+        c->done = c->unfinished = c->unchanged = 0;
         c->full = false;
         c->last[0] = '\0';
         c->last_is_left = false;

@@ -73,6 +73,7 @@ struct copy {
         const struct exclude *exclude; /* may be NULL */
         const atomic_bool *stop;       /* may be NULL */
         struct copy_owner owner;
+        struct deletions *deletions; /* may be NULL */
 
         uint64_t line;     /* that is followed */
         uint64_t floor;    /* its first look ended there */
@@ -87,6 +88,7 @@ struct copy {
         char last[ITEM_PATH]; /* a directory, and whether it is in something of this machine's own */
         bool last_is_left;
         uint64_t done, unfinished; /* of the last batch */
+        uint64_t unchanged;        /* of those that are done, the entries that needed no change */
 
         /* copy_sync.c */
         bool owes;         /* the tree has more than is on the disk for certain; */

@@ -5,6 +5,7 @@
 #include "mirror/content.h"
 #include "mirror/copy_move.h"
 #include "mirror/crossing.h"
+#include "mirror/deletions.h"
 #include "mirror/foreign.h"
 #include "mirror/sqlitedb.h"
 
@@ -170,10 +171,10 @@ static bool remove_all(struct copy *c, int fd, const char *name, const char *pat
         for (size_t i = 0; i < rows.count; i++) {
                 const struct row *r = &rows.row[i];
                 bool fits = item_path(path, r->name, below);
-                if (fits && r->is.kind == ITEM_DIRECTORY)
-                        (void)remove_all(c, own, r->name, below, told);
-                else if (fits)
+                if (fits && r->is.kind != ITEM_DIRECTORY)
                         (void)remove_file(c, own, r->name, below, r, told);
+                else if (fits && remove_all(c, own, r->name, below, told))
+                        deletions_note_directory(c, below, &r->is);
                 manifest_forget(c->manifest, path, r->name);
         }
         rows_free(&rows);
@@ -202,6 +203,8 @@ static void put_away(struct copy *c, const char *file, uint64_t number, const ch
         if (S_ISDIR(after.st_mode)) {
                 if (!remove_all(c, at, file, path, told))
                         copy_keep_aside(c, TREE_SWAP, file, path);
+                else if (old && old->is.kind == ITEM_DIRECTORY)
+                        deletions_note_directory(c, path, &old->is);
                 return;
         }
         struct replaced r = {.known = is_as_known(old, before, &after) && !is_written(at, file)};
@@ -213,7 +216,12 @@ static void put_away(struct copy *c, const char *file, uint64_t number, const ch
                 r.stamp = old->stamp;
         }
         switch (judge_replaced(&c->past, c->line, &r)) {
-        case FATE_DROP: unlinkat(at, file, 0); return;
+        case FATE_DROP:
+                if (old && (!new || new->kind == ITEM_DIRECTORY))
+                        deletions_dispose(c, at, file, path, &old->is);
+                else
+                        unlinkat(at, file, 0);
+                return;
         case FATE_ASIDE: copy_keep_aside(c, TREE_SWAP, file, path); return;
         case FATE_HOLD: break;
         }
@@ -241,6 +249,7 @@ void copy_note(struct copy *c, const struct wanted *w, const struct placed *s)
                         .first = w->first};
 
         manifest_put(c->manifest, w->dir, &r);
+        deletions_note_arrival(c, w, s->inode);
 }
 
 static struct placed see(const struct copy *c, int fd, const char *name)
@@ -608,6 +617,8 @@ int copy_remove(struct copy *c, const struct wanted *w, uint64_t told)
                 error = remove_file(c, fd, w->name, path, &old, told);
         if (fd >= 0)
                 close(fd);
+        if (!error && old.is.kind == ITEM_DIRECTORY)
+                deletions_note_directory(c, path, &old.is);
         row_done(&old);
         if (error == -ENOENT || error == -ENOTDIR)
                 error = 0;

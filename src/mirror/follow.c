@@ -2,7 +2,9 @@
 #include "mirror/follow.h"
 
 #include "base/text.h"
+#include "mirror/deletions.h"
 #include "mirror/link_order.h"
+#include "mirror/on_change.h"
 #include "mirror/repair.h"
 
 #include <errno.h>
@@ -92,6 +94,10 @@ int follow_receive(struct follow *f, const struct wanted *w, int fd, int error)
 
 static int receive(void *user, const struct wanted *w, int fd)
 {
+        const struct follow *f = user;
+
+        if (w->is.size >= COPY_LARGE)
+                trash_make_room(f->m->trash, w->is.size);
         int error = fd < 0 ? -EIO : ftruncate(fd, (off_t)w->is.size) == -1 ? -errno : 0;
 
         return follow_receive(user, w, fd, error);
@@ -460,6 +466,14 @@ static void show_wanted(const struct follow *f)
         pthread_mutex_unlock(&m->lock);
 }
 
+static int apply_batch(struct follow *f, const struct say_told *told)
+{
+        on_change_begin_batch(f->m->on_change);
+        int error = copy_batch(&f->copy, told->version, told->sight);
+        on_change_end_batch(f->m->on_change, f->copy.done > f->copy.unchanged);
+        return error;
+}
+
 int follow_turn(struct follow *f)
 {
         struct stamp newest = lines_newest(&f->copy.mine);
@@ -487,7 +501,7 @@ int follow_turn(struct follow *f)
         error = error ? error : hear_news(f, &told);
         if (!error)
                 show_wanted(f);
-        error = error ? error : copy_batch(&f->copy, told.version, told.sight);
+        error = error ? error : apply_batch(f, &told);
         small_end(&f->copy.small);
         if (f->along)
                 along_clear(f->along);
@@ -504,6 +518,7 @@ int follow_turn(struct follow *f)
         if (f->copy.full && !manifest_has_room(f->m->manifest)) /* the tree's disk may have a lot */
                 text_format(f->copy.why, sizeof(f->copy.why), "%s: %s", f->m->manifest_path,
                             strerror(ENOSPC));
+        deletions_review(&f->copy);
         f->told = told.version;
         f->compares |= told.all;
         f->all = owners_review(&f->owners, f->m->manifest, told.all, f->compares && f->copy.unfinished == 0);
@@ -521,7 +536,8 @@ int follow_turn(struct follow *f)
         note_level(f);
         show(f);
         if (f->copy.full) { /* deletions may make room; contents are not to travel in vain all the time */
-                mirror_wait(f->m, FULL);
+                if (!trash_shrink(f->m->trash))
+                        mirror_wait(f->m, FULL);
                 return 0;
         }
         manifest_spare(f->m->manifest_path, true);
@@ -567,6 +583,7 @@ void follow_prepare(struct follow *f, struct mirror *m)
                                       .hash = m->hash,
                                       .exclude = &m->exclude,
                                       .stop = &m->stop,
+                                      .deletions = m->deletions,
                                       .number = (uint64_t)mirror_now_ms() << 20,
                                       .kept_aside = m->is.kept_aside,
                                       .owner = {.ask = ask_for,

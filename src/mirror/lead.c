@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "mirror/busy_problem.h"
 #include "mirror/copy.h"
+#include "mirror/lead_requests.h"
 #include "mirror/repair.h"
 #include "mirror/snapshot.h"
 #include "mirror/snapshot_look.h"
@@ -513,6 +514,7 @@ static bool go_on(struct lead *l)
                 return true;
         if (mirror_now_ms() >= l->whole_at && tree_is_there(&m->tree))
                 lead_look_whole(l);
+        lead_serve_requests(l);
         look_and_tell(l);
         lack_no_more(l);
         show(l);

@@ -6,8 +6,10 @@
 #include "mirror/attributes.h"
 #include "mirror/backlog.h"
 #include "mirror/content.h"
+#include "mirror/deletions.h"
 #include "mirror/door.h"
 #include "mirror/mirror.h"
+#include "mirror/on_change.h"
 #include "mirror/own_state.h"
 #include "mirror/problems.h"
 #include "mirror/receive.h"
@@ -606,7 +608,11 @@ static void set_up(void)
         take_owners();
         make_place();
         m->serve = serve_new(&serve);
-        if (!m->serve || !m->busy || m->bell == -1)
+        m->trash = trash_new(m->options.keep_deleted_ms, m->options.keep_deleted_size);
+        m->deletions = deletions_new(m->trash, m->options.keep_deleted_ms);
+        m->on_change = on_change_new(&self.settings);
+        if (!m->serve || !m->busy || m->bell == -1 || !m->trash || !m->deletions ||
+            (m->options.on_change[0] && !m->on_change))
                 give_up("%s: cannot start: out of memory or file descriptors", self.settings.path);
         open_doors();
         m->manifest_path = self.settings.manifest;
@@ -644,6 +650,8 @@ int main(int argc, char **argv)
                 bool news = read(self.m.bell, &rings, sizeof(rings)) > 0;
                 news |= take_orders();
                 step();
+                trash_attach(self.m.trash, &self.m.tree);
+                deletions_expire(self.m.deletions);
                 request_set_node(&(struct request_node){
                         .role = self.runs, .tree_is_open = self.m.tree.root != -1, .want = self.want});
                 if (news || mirror_now_ms() - self.said_at >= SAY_EVERY)

@@ -61,6 +61,7 @@ static const char *const text[QUESTIONS] = {
         [ROW_STAMP] =
                 "UPDATE entry SET line = ?, version = ?, born = ?, first = ? WHERE dir = ? AND name = ?",
         [ROW_ANY] = "SELECT 1 FROM entry LIMIT 1",
+        [ROW_COUNT] = "SELECT count(*) FROM entry WHERE kind = 2",
         [ROW_FOUND] = "UPDATE entry SET inode = ?, ctime = ?, missing = 0 WHERE dir = ? AND name = ?",
         [ROW_HASH] = "SELECT " ENTRY " FROM entry WHERE hash = ? AND kind = 2",
         [ROW_INODE] = "SELECT " ENTRY " FROM entry WHERE inode = ? AND kind = 2",

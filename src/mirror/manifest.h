@@ -97,6 +97,8 @@ void manifest_changes(struct manifest *m, struct stamp after, row_fn *on_row, vo
 void manifest_all(struct manifest *m, row_fn *on_row, void *user);
 /* Each combination of user, group and ACLs once. The other members of the item mean nothing. */
 void manifest_owners(struct manifest *m, bool (*on_item)(void *user, const struct item *is), void *user);
+/* The number of regular files. Takes time in proportion to that number. */
+uint64_t manifest_count_files(struct manifest *m);
 
 /* Gives a new stamp to all that `l` does not contain. */
 void manifest_restamp(struct manifest *m, const struct lines *l, struct stamp s);

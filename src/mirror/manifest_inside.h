@@ -19,6 +19,7 @@ enum question {
         ROW_FORGET,
         ROW_STAMP,
         ROW_ANY,
+        ROW_COUNT,
         ROW_FOUND,
         ROW_HASH,
         ROW_INODE,

@@ -177,6 +177,16 @@ void manifest_changes(struct manifest *m, struct stamp after, row_fn *on_row, vo
         each(m, ask(m, ROW_CHANGES, "ii", (int64_t)after.line, (int64_t)after.version), on_row, user);
 }
 
+uint64_t manifest_count_files(struct manifest *m)
+{
+        sqlite3_stmt *s = ask(m, ROW_COUNT, "");
+        uint64_t n = next(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
+
+        if (s)
+                sqlite3_reset(s);
+        return n;
+}
+
 void manifest_all(struct manifest *m, row_fn *on_row, void *user)
 {
         each(m, ask(m, ROW_ALL, ""), on_row, user);

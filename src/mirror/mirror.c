@@ -65,7 +65,7 @@ void mirror_wait(struct mirror *m, int ms)
                 if (poll(&p, 1, left < 50 ? (int)left : 50) > 0) {
                         gather(m);
                         return;
-                } else if (atomic_load(&m->finish)) {
+                } else if (atomic_load(&m->finish) || atomic_exchange(&m->wake, false)) {
                         return;
                 }
 }

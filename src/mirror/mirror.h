@@ -53,6 +53,9 @@ struct mirror {
         struct watch *watch; /* NULL: there are only looks */
         struct serve *serve;
         struct marks marks;
+        struct trash *trash; /* each of these three may be NULL */
+        struct deletions *deletions;
+        struct on_change *on_change;
         bool looked; /* as a whole, since the tree was opened */
         _Atomic uint64_t
                 opened; /* the newest timeline that this node began; 0: none, or another was followed since */
@@ -62,6 +65,7 @@ struct mirror {
         _Atomic uint32_t settle_ms;      /* or has had so much time for it */
         _Atomic int64_t loss_ms;         /* the setting */
         _Atomic int64_t scanned_ms;      /* when the primary's scans last made progress */
+        atomic_bool wake;                /* a request waits for the primary's thread (lead_requests.h) */
         atomic_bool connected;           /* the primary has accepted this replica */
         struct mirror_handover handover; /* written by the primary's thread; valid once that has ended */
 

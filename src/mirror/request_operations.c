@@ -2,9 +2,11 @@
 #include "mirror/request.h"
 
 #include "base/text.h"
+#include "mirror/deleted.h"
 #include "mirror/list.h"
 #include "mirror/repair.h"
 #include "mirror/verify.h"
+#include "mirror/wait.h"
 
 #include <string.h>
 
@@ -12,9 +14,10 @@ static const struct {
         const char *name;
         request_operation_fn *run;
 } operations[] = {
-        {"content", repair_serve_content},
-        {"list", list_serve},
-        {"verify", verify_serve},
+        {"content", repair_serve_content},  {"list", list_serve},
+        {"verify", verify_serve},           {"wait", wait_serve},
+        {"deleted", deleted_serve_list},    {"fetch-deleted", deleted_serve_fetch},
+        {"restore", deleted_serve_restore},
 };
 
 request_operation_fn *request_find_operation(const char *name)

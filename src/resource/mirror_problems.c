@@ -85,6 +85,10 @@ static const struct problem_type reported[] = {
          .severity = SEVERITY_WARNING,
          .remedy =
                  "if the deletion was a mistake, run 'haven mirror restore'; otherwise the problem ends by itself"},
+        {.code = "mirror-on-change-failed",
+         .severity = SEVERITY_WARNING,
+         .remedy =
+                 "correct the command of the mirror's on-change setting, or the cause of its failure; haven repeats the command until it succeeds"},
 };
 
 static void check_reported(const struct mirror_said *s, const struct problem_sink *to)

@@ -1,5 +1,6 @@
 test('mirror-talk', executable('test-mirror-talk', 'talk_test.c', dependencies: [mirror_talk, cmocka]))
 if sqlite.found() and zstd.found() and xxhash.found()
+  test('mirror-deleted', executable('test-mirror-deleted', 'deleted_test.c', dependencies: [mirror, cmocka]))
   test('mirror-holes', executable('test-mirror-holes', 'holes_test.c', dependencies: [mirror, cmocka]))
   test('mirror-judge', executable('test-mirror-judge', 'judge_test.c', dependencies: [mirror, cmocka]))
   foreach name : ['cost', 'scenarios', 'copies', 'left', 'anew', 'names', 'rebuild', 'screen', 'snapshot', 'lag']

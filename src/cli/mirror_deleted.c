@@ -1,0 +1,117 @@
+/* `haven mirror deleted` and `haven mirror restore`. */
+#include "cli/mirror.h"
+
+#include "base/ip.h"
+#include "base/text.h"
+
+#include <string.h>
+#include <time.h>
+
+static json_t *new_request(const struct mirror_run *run, const char *operation)
+{
+        span since = {0};
+
+        if (run->arguments->given[OPTION_SINCE])
+                (void)span_parse(run->arguments->value[OPTION_SINCE], &since);
+        return json_pack("{s:s, s:I}", "operation", operation, "since_ms",
+                         (json_int_t)((since.us + 999) / 1000));
+}
+
+static void print_deleted(const struct mirror_run *run, const json_t *row)
+{
+        time_t when = (time_t)cli_number(row, "deleted");
+        char date[32] = "";
+        struct tm tm;
+
+        if (localtime_r(&when, &tm))
+                strftime(date, sizeof(date), "%Y-%m-%d %H:%M:%S", &tm);
+        printf("%s  %12lld  %s  ", date, cli_number(row, "size"), cli_text(row, "node"));
+        mirror_print_path(run, row);
+        puts(strcmp(cli_text(row, "type"), "directory") == 0 ? "/" : "");
+}
+
+void mirror_deleted(struct mirror_run *run)
+{
+        json_t *rows = mirror_collect_request(run, new_request(run, "deleted")), *row;
+        bool as_json = run->arguments->given[OPTION_JSON];
+        size_t i;
+
+        json_array_foreach(rows, i, row)
+        {
+                if (as_json)
+                        mirror_print_json(run, row);
+                else
+                        print_deleted(run, row);
+        }
+        if (!as_json && json_array_size(rows) == 0 && run->status == CLI_DONE)
+                printf("%s: the nodes keep no matching deleted files\n", run->mirror->name);
+        json_decref(rows);
+}
+
+static json_t *list_nodes(const struct mirror_run *run)
+{
+        json_t *nodes = json_array();
+
+        for (size_t i = 0; i < run->group->node_count; i++) {
+                const struct config_node *node = &run->config->node[run->group->node[i]];
+                char address[IP_TEXT] = "-";
+
+                if (config_node_ip(node))
+                        ip_format(config_node_ip(node), address);
+                json_array_append_new(nodes, json_pack("{s:s, s:s}", "name", node->name, "address", address));
+        }
+        return nodes;
+}
+
+/* The rows are printed afterward, so that a pager cannot hold up the primary. */
+static void add_row(struct mirror_run *run, const json_t *row, void *user)
+{
+        json_array_append_new(user, json_deep_copy(row));
+}
+
+static size_t print_results(const struct mirror_run *run, const json_t *rows, const char *state)
+{
+        const json_t *row;
+        size_t i, count = 0;
+
+        json_array_foreach(rows, i, row)
+        {
+                if (strcmp(cli_text(row, "state"), state) != 0)
+                        continue;
+                count++;
+                if (run->arguments->given[OPTION_JSON]) {
+                        mirror_print_json(run, row);
+                        continue;
+                }
+                printf("%-8s  ", state);
+                mirror_print_path(run, row);
+                fputs(json_object_get(row, "reason") ? ": " : "", stdout);
+                text_print(stdout, cli_text(row, "reason"));
+                putchar('\n');
+        }
+        return count;
+}
+
+void mirror_restore(struct mirror_run *run)
+{
+        json_t *request = new_request(run, "restore"), *rows = json_array();
+
+        json_object_set_new(request, "nodes", list_nodes(run));
+        bool succeeded = mirror_request(run, MIRROR_PRIMARY, request, span_us(0), add_row, rows);
+        size_t restored = print_results(run, rows, "restored"), existing = print_results(run, rows, "exists"),
+               failed = print_results(run, rows, "failed");
+        json_decref(rows);
+        if (succeeded && failed > 0)
+                text_format(run->error, sizeof(run->error), "%zu file%s could not be restored", failed,
+                            failed > 1 ? "s" : "");
+        else if (succeeded && restored == 0)
+                text_format(
+                        run->error, sizeof(run->error), "nothing was restored at %s/%s: %s",
+                        run->mirror->name, run->path,
+                        existing
+                                ? "the name is in use, and haven does not overwrite files; move the current file away first"
+                                : "the nodes keep no matching deleted files; see 'haven mirror deleted'");
+        else if (succeeded)
+                return;
+        mirror_report_error(run, MIRROR_PRIMARY);
+}

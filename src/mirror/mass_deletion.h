@@ -1,0 +1,20 @@
+/* mass_deletion.h - decides whether a large part of a mirrored directory has been deleted. Pure. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define MASS_DELETION_WINDOW_MS 600000
+
+/* A zeroed struct has seen no deletion. */
+struct mass_deletion {
+        int64_t window_ms; /* the start of the current window; 0: there is none */
+        uint64_t peak;     /* the greatest number of files in that window */
+        uint64_t deleted;  /* in that window */
+        uint64_t lost;     /* by how many files deletions have reduced the directory */
+        uint64_t reported; /* `lost` at the time `raised_ms` */
+        int64_t raised_ms; /* when the mass deletion last grew; 0: there is none */
+};
+
+/* `deleted` files were deleted since the last call, and the directory has `files` files now. */
+void mass_deletion_count(struct mass_deletion *d, int64_t now_ms, uint64_t deleted, uint64_t files);

@@ -1,0 +1,256 @@
+/* A marker file beside the manifest exists while a run is owed, so that a restart of haven-mirror does not lose the run. */
+#include "mirror/on_change.h"
+
+#include "base/log.h"
+#include "base/text.h"
+#include "mirror/mirror.h"
+#include "mirror/problems.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define PROBLEM        "mirror-on-change-failed"
+#define POLL_MS        50
+#define TIMEOUT_MS     300000
+#define LONGEST_DELAYS 15 /* if changes never pause, the command runs after so many times the delay */
+#define RETRY_FIRST_MS 10000
+#define RETRY_LAST_MS  600000
+#define OUTPUT_SIZE    160
+
+struct on_change {
+        const struct mirror_settings *settings;
+        char marker[sizeof(((struct mirror_settings *)0)->manifest) + 16];
+        char command[MIRROR_COMMAND_BYTES], *argv[MIRROR_COMMAND_BYTES + 1];
+
+        pthread_mutex_t lock; /* of the rest */
+        pthread_cond_t news;
+        bool in_batch, overdue;
+        int64_t first_ms, last_ms; /* of the changes since the last run began; 0: there are none */
+        int64_t retry_ms;          /* when a failed run is repeated; 0: the last run has not failed */
+};
+
+/* --- one run --- */
+
+/* The last line that the command has printed. */
+struct output {
+        char line[OUTPUT_SIZE];
+        size_t used;
+        bool ended;
+};
+
+static void add_output(struct output *o, const char *bytes, size_t n)
+{
+        for (size_t i = 0; i < n; i++) {
+                bool separator = bytes[i] == '\n' || bytes[i] == '\r' || bytes[i] == '\0';
+
+                if (!separator && o->ended)
+                        o->used = 0;
+                o->ended = separator;
+                if (!separator && o->used < sizeof(o->line) - 1)
+                        o->line[o->used++] = bytes[i];
+        }
+        o->line[o->used] = '\0';
+}
+
+/* Runs in the child of a process with threads, so it makes only system calls. A failure of execve() is written to `failure`. */
+static _Noreturn void execute(char *const *argv, char *const *environment, int output, int failure)
+{
+        int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
+        sigset_t none;
+
+        sigemptyset(&none);
+        sigprocmask(SIG_SETMASK, &none, NULL);
+        signal(SIGPIPE, SIG_DFL);
+        signal(SIGIO, SIG_DFL);
+        prctl(PR_SET_PDEATHSIG, SIGTERM);
+        setsid();
+        umask(022);
+        if (dup2(null, STDIN_FILENO) != -1 && dup2(output, STDOUT_FILENO) != -1 &&
+            dup2(output, STDERR_FILENO) != -1 && chdir("/") == 0)
+                execve(argv[0], argv, environment);
+        int error = errno;
+        _exit(write(failure, &error, sizeof(error)) == -1 ? 126 : 127);
+}
+
+/* The process ID, or a negative errno. */
+static pid_t spawn(const struct on_change *o, int output)
+{
+        char path[] = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+             lang[] = "LANG=C.UTF-8";
+        char mirror[sizeof(o->settings->path) + 16], node[sizeof(o->settings->node) + 16];
+        char *environment[] = {path, lang, mirror, node, NULL};
+        int failure[2], error = 0;
+
+        text_format(mirror, sizeof(mirror), "HAVEN_MIRROR=%s", o->settings->path);
+        text_format(node, sizeof(node), "HAVEN_NODE=%s", o->settings->node);
+        if (pipe2(failure, O_CLOEXEC) == -1)
+                return -errno;
+        pid_t pid = fork();
+        if (pid == 0)
+                execute(o->argv, environment, output, failure[1]);
+        if (pid == -1)
+                error = errno;
+        close(failure[1]);
+        if (pid > 0 && read(failure[0], &error, sizeof(error)) > 0)
+                waitpid(pid, NULL, 0);
+        close(failure[0]);
+        return error ? -error : pid;
+}
+
+/* Does not wait for the end of the output, because a daemon that the command has started may hold the pipe. False: timeout. */
+static bool await_exit(pid_t pid, int fd, struct output *output, int *ret_status)
+{
+        struct pollfd p = {.fd = fd, .events = POLLIN};
+        char bytes[65536];
+
+        for (int64_t until = mirror_now_ms() + TIMEOUT_MS; mirror_now_ms() < until;) {
+                bool exited = waitpid(pid, ret_status, WNOHANG) != 0;
+                ssize_t n = poll(&p, 1, exited ? 0 : POLL_MS) > 0 ? read(fd, bytes, sizeof(bytes)) : -1;
+
+                if (n > 0)
+                        add_output(output, bytes, (size_t)n);
+                if (n == 0)
+                        p.fd = -1;
+                if (exited)
+                        return true;
+        }
+        kill(-pid, SIGKILL);
+        waitpid(pid, NULL, 0);
+        return false;
+}
+
+static bool run_command(const struct on_change *o, char *why, size_t size)
+{
+        struct output output = {0};
+        int ends[2], status = -1;
+        size_t n = 0;
+
+        if (pipe2(ends, O_CLOEXEC) == -1) {
+                text_format(why, size, "cannot be started: %s", strerror(errno));
+                return false;
+        }
+        pid_t pid = spawn(o, ends[1]);
+        close(ends[1]);
+        if (pid < 0)
+                n = text_format(why, size, "cannot be started: %s", strerror(-pid));
+        else if (!await_exit(pid, ends[0], &output, &status))
+                n = text_format(why, size, "was killed after %d minutes", TIMEOUT_MS / 60000);
+        else if (WIFSIGNALED(status))
+                n = text_format(why, size, "was terminated by signal %d", WTERMSIG(status));
+        else if (status != 0)
+                n = text_format(why, size, "failed with exit status %d", WEXITSTATUS(status));
+        close(ends[0]);
+        if (n > 0 && output.used > 0)
+                text_format(why + n, size - n, ": %s", text_clean(output.line));
+        return n == 0;
+}
+
+/* --- when to run --- */
+
+static bool is_due(const struct on_change *o, int64_t now)
+{
+        if (o->overdue || o->in_batch)
+                return o->overdue;
+        return o->first_ms ? now - o->last_ms >= o->settings->options.on_change_delay_ms : now >= o->retry_ms;
+}
+
+static void await_run(struct on_change *o)
+{
+        pthread_mutex_lock(&o->lock);
+        while (!o->first_ms && !o->retry_ms)
+                pthread_cond_wait(&o->news, &o->lock);
+        while (!is_due(o, mirror_now_ms())) {
+                pthread_mutex_unlock(&o->lock);
+                usleep(POLL_MS * 1000);
+                pthread_mutex_lock(&o->lock);
+        }
+        o->first_ms = o->retry_ms = 0;
+        o->overdue = false;
+        pthread_mutex_unlock(&o->lock);
+}
+
+static void *run_when_due(void *user)
+{
+        struct on_change *o = user;
+        char why[OUTPUT_SIZE + 64];
+
+        for (int64_t pause = 0;;) {
+                await_run(o);
+                bool succeeded = run_command(o, why, sizeof(why));
+                if (succeeded) {
+                        pause = 0;
+                        mirror_problem_clear(PROBLEM);
+                } else {
+                        pause = !pause                      ? RETRY_FIRST_MS
+                                : 2 * pause < RETRY_LAST_MS ? 2 * pause
+                                                            : RETRY_LAST_MS;
+                        log_warning("%s: the on-change command %s %s", o->settings->path, o->argv[0], why);
+                        mirror_problem_set(PROBLEM, "the on-change command %s", why);
+                }
+                pthread_mutex_lock(&o->lock);
+                o->retry_ms = succeeded ? 0 : mirror_now_ms() + pause;
+                if (succeeded && !o->first_ms)
+                        unlink(o->marker);
+                pthread_mutex_unlock(&o->lock);
+        }
+        return NULL;
+}
+
+void on_change_begin_batch(struct on_change *o)
+{
+        if (!o)
+                return;
+        pthread_mutex_lock(&o->lock);
+        o->in_batch = true;
+        pthread_mutex_unlock(&o->lock);
+}
+
+void on_change_end_batch(struct on_change *o, bool changed)
+{
+        int64_t now = mirror_now_ms();
+
+        if (!o)
+                return;
+        pthread_mutex_lock(&o->lock);
+        o->in_batch = false;
+        if (changed && !o->first_ms) {
+                (void)mknod(o->marker, S_IFREG | 0600, 0);
+                o->first_ms = now;
+                pthread_cond_signal(&o->news);
+        }
+        if (changed)
+                o->last_ms = now;
+        o->overdue |=
+                o->first_ms && now - o->first_ms >= LONGEST_DELAYS * o->settings->options.on_change_delay_ms;
+        pthread_mutex_unlock(&o->lock);
+}
+
+struct on_change *on_change_new(const struct mirror_settings *settings)
+{
+        struct on_change *o = settings->options.on_change[0] ? calloc(1, sizeof(*o)) : NULL;
+        pthread_t thread;
+        size_t count = 0;
+
+        if (!o)
+                return NULL;
+        o->settings = settings;
+        text_format(o->marker, sizeof(o->marker), "%s-changed", settings->manifest);
+        text_copy(o->command, sizeof(o->command), settings->options.on_change);
+        for (char *rest = o->command; rest && *rest;)
+                o->argv[count++] = strsep(&rest, "\n");
+        if (access(o->marker, F_OK) == 0)
+                o->first_ms = o->last_ms = mirror_now_ms();
+        pthread_mutex_init(&o->lock, NULL);
+        pthread_cond_init(&o->news, NULL);
+        if (pthread_create(&thread, NULL, run_when_due, o) == 0 && pthread_detach(thread) == 0)
+                return o;
+        free(o);
+        return NULL;
+}

@@ -1,0 +1,244 @@
+/* The primary asks every node which deleted files it keeps, chooses one version of each path, and fetches those that do not exist.
+ *
+ * The reply has a row for each such path, with "path", "node", "state" (restored, exists or failed) and, after a failure, "reason". */
+#include "mirror/deleted.h"
+
+#include "base/log.h"
+#include "base/text.h"
+#include "mirror/restore_entry.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define BATCH_BYTES 8000 /* of the IDs in one request, which may grow fourfold as JSON */
+#define ID_OVERHEAD 8
+
+struct candidate {
+        char *id;
+        const char *path; /* the end of `id` */
+        size_t node;      /* index into the argument "nodes" */
+        bool directory;
+        int64_t deleted_ns, mtime, inode;
+        const struct candidate *link; /* an earlier one that is the same file, or NULL */
+        bool restored;
+};
+
+struct restore {
+        struct mirror_request *request;
+        const json_t *nodes;
+        struct tree tree;
+        struct candidate *candidate;
+        size_t count, capacity, restored;
+};
+
+static const char *node_member(const struct restore *s, size_t node, const char *key)
+{
+        const char *text = json_string_value(json_object_get(json_array_get(s->nodes, node), key));
+
+        return text ? text : "";
+}
+
+static bool add_candidate(struct restore *s, size_t node, const json_t *row)
+{
+        const char *type = json_string_value(json_object_get(row, "type"));
+        char id[ITEM_PATH], dir[ITEM_PATH];
+
+        if (!request_get_name(row, "id", id, sizeof(id)) || !type || !strchr(id, '/'))
+                return false;
+        size_t offset = strcspn(id, "/") + 1;
+        const char *name = item_split(id + offset, dir);
+        if (!item_place_is_good(dir, name) || tree_passes_over(dir, name))
+                return false;
+        if (s->count == s->capacity) {
+                struct candidate *larger = reallocarray(s->candidate, 2 * s->capacity + 64, sizeof(*larger));
+
+                if (!larger)
+                        return false;
+                s->candidate = larger;
+                s->capacity = 2 * s->capacity + 64;
+        }
+        char *copy = strdup(id);
+        if (copy)
+                s->candidate[s->count++] = (struct candidate){
+                        .id = copy,
+                        .path = copy + offset,
+                        .node = node,
+                        .directory = strcmp(type, "directory") == 0,
+                        .deleted_ns = json_integer_value(json_object_get(row, "deleted_ns")),
+                        .mtime = json_integer_value(json_object_get(row, "mtime")),
+                        .inode = json_integer_value(json_object_get(row, "inode"))};
+        return copy != NULL;
+}
+
+/* The other nodes' files are restored even if one node does not answer, but the operation fails. */
+static void ask_node(struct restore *s, size_t node)
+{
+        struct mirror_request *r = s->request;
+        json_t *arguments = json_pack("{s:s, s:b, s:O*}", "operation", "deleted", "restore", true, "since_ms",
+                                      json_object_get(r->arguments, "since_ms"));
+        char why[REQUEST_ERROR];
+        struct wire *call = request_call_open(r->m, node_member(s, node, "address"),
+                                              request_set_name(arguments, "path", r->path), why);
+        bool complete = true;
+
+        for (json_t *row; call && (row = request_call_next(call, r, why)); json_decref(row))
+                complete &= add_candidate(s, node, row);
+        if (why[0] || !complete)
+                request_fail(r, "files that only %s keeps were not restored: %s",
+                             node_member(s, node, "name"), why[0] ? why : "its list could not be processed");
+        wire_close(call);
+        json_decref(arguments);
+}
+
+/* By path, then by node, with each node's latest deletion first. A directory sorts before its entries. */
+static int compare_candidates(const void *a, const void *b)
+{
+        const struct candidate *x = a, *y = b;
+        int order = strcmp(x->path, y->path);
+
+        if (order || x->node != y->node)
+                return order ? order : x->node < y->node ? -1 : 1;
+        return x->deleted_ns != y->deleted_ns ? (x->deleted_ns < y->deleted_ns ? 1 : -1)
+                                              : strcmp(y->id, x->id);
+}
+
+/* A node that was offline deletes its outdated version later than the others, so between nodes the modification time decides. */
+static void choose(struct restore *s)
+{
+        size_t kept = 0, node = 0;
+
+        if (s->count > 0)
+                qsort(s->candidate, s->count, sizeof(*s->candidate), compare_candidates);
+        for (size_t i = 0; i < s->count; i++) {
+                struct candidate c = s->candidate[i], *best = kept ? &s->candidate[kept - 1] : NULL;
+
+                if (!best || strcmp(best->path, c.path) != 0) {
+                        s->candidate[kept++] = c;
+                } else if (c.node != node && c.mtime > best->mtime) {
+                        free(best->id);
+                        *best = c;
+                } else {
+                        free(c.id);
+                }
+                node = c.node;
+        }
+        s->count = kept;
+}
+
+static void find_links(struct restore *s)
+{
+        json_t *first = json_object();
+        char key[48];
+
+        for (size_t i = 0; i < s->count; i++) {
+                struct candidate *c = &s->candidate[i];
+
+                if (!c->inode)
+                        continue;
+                text_format(key, sizeof(key), "%zu %lld %lld", c->node, (long long)c->inode,
+                            (long long)c->mtime);
+                const json_t *index = json_object_get(first, key);
+                if (index)
+                        c->link = &s->candidate[json_integer_value(index)];
+                else
+                        json_object_set_new(first, key, json_integer((json_int_t)i));
+        }
+        json_decref(first);
+}
+
+static void report(struct restore *s, struct candidate *c, int error)
+{
+        if (error == -EEXIST && c->directory)
+                return;
+        c->restored = !error;
+        s->restored += !error;
+        json_t *row = json_pack("{s:s, s:s, s:s*}", "node", node_member(s, c->node, "name"), "state",
+                                !error             ? "restored"
+                                : error == -EEXIST ? "exists"
+                                                   : "failed",
+                                "reason", error && error != -EEXIST ? strerror(-error) : NULL);
+        request_reply(s->request, request_set_name(row, "path", c->path));
+}
+
+static bool may_continue(struct restore *s)
+{
+        struct request_node now;
+
+        request_get_node(&now);
+        if (now.role != MIRROR_LEAD || now.want.goal != MIRROR_LEAD || !tree_is_there(&s->tree))
+                return request_fail(s->request, "the primary has stopped; run the command again");
+        return !request_is_cancelled(s->request);
+}
+
+/* Fetches the candidates from `first` on that are to come from the same node. Returns the index after the last one. */
+static size_t fetch_batch(struct restore *s, size_t first)
+{
+        struct candidate *c = s->candidate;
+        struct owners owners = {.by_name = s->request->settings->options.owners == MIRROR_OWNERS_NAME};
+        json_t *entries = json_array();
+        size_t end = first, bytes = 0;
+        char why[REQUEST_ERROR];
+
+        do {
+                json_array_append_new(entries, request_set_name(json_object(), "id", c[end].id));
+                bytes += strlen(c[end++].id) + ID_OVERHEAD;
+        } while (end < s->count && bytes + strlen(c[end].id) < BATCH_BYTES && c[end].node == c[first].node &&
+                 !c[end].link && !restore_exists(&s->tree, c[end].path));
+        json_t *arguments = json_pack("{s:s, s:o}", "operation", "fetch-deleted", "entries", entries);
+        struct wire *call =
+                request_call_open(s->request->m, node_member(s, c[first].node, "address"), arguments, why);
+        int error = call ? 0 : -ENOTCONN;
+        for (size_t i = first; i < end && may_continue(s); i++) {
+                if (error != -ENOTCONN)
+                        error = restore_receive(s->request->m, &s->tree, call, &owners, c[i].path);
+                report(s, &c[i], error);
+        }
+        wire_close(call);
+        owners_clear(&owners);
+        json_decref(arguments);
+        return end;
+}
+
+static void restore_all(struct restore *s)
+{
+        for (size_t i = 0; i < s->count && may_continue(s);) {
+                struct candidate *c = &s->candidate[i];
+
+                if (restore_exists(&s->tree, c->path))
+                        report(s, c, -EEXIST);
+                else if (c->link && c->link->restored &&
+                         restore_link(s->request->m, &s->tree, c->link->path, c->path) == 0)
+                        report(s, c, 0);
+                else
+                        i = fetch_batch(s, i) - 1;
+                i++;
+        }
+}
+
+void deleted_serve_restore(struct mirror_request *r)
+{
+        struct restore s = {.request = r, .nodes = json_object_get(r->arguments, "nodes")};
+        bool any = false;
+
+        if (r->node.role != MIRROR_LEAD) {
+                request_fail(r, "no node is the primary; see 'haven status'");
+                return;
+        }
+        if (!request_open_tree(r, &s.tree))
+                return;
+        for (size_t node = 0; node < json_array_size(s.nodes); node++)
+                ask_node(&s, node);
+        choose(&s);
+        find_links(&s);
+        for (size_t i = 0; i < s.count; i++)
+                any |= request_path_is_below(s.candidate[i].path, r->path);
+        if (any)
+                restore_all(&s);
+        if (s.restored > 0)
+                log_info("%s: restored %zu deleted files and directories", r->settings->path, s.restored);
+        for (size_t i = 0; i < s.count; i++)
+                free(s.candidate[i].id);
+        free(s.candidate);
+        tree_close(&s.tree);
+}

@@ -1,0 +1,190 @@
+#include "mirror/restore_entry.h"
+
+#include "base/text.h"
+#include "mirror/copy.h"
+#include "mirror/deleted.h"
+#include "mirror/lead_requests.h"
+#include "mirror/say.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#define NS 1000000000LL
+
+bool restore_exists(const struct tree *tree, const char *path)
+{
+        char dir[ITEM_PATH];
+        const char *name = item_split(path, dir);
+        int at = tree_directory(tree, dir);
+        bool exists = at >= 0 && faccessat(at, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+
+        if (at >= 0)
+                close(at);
+        return exists;
+}
+
+static int make_directory(int at, const char *name, const struct item *is)
+{
+        if (mkdirat(at, name, 0700) == -1)
+                return -errno;
+        int fd = openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        int error = fd == -1 ? -errno : copy_dress(fd, is);
+        if (fd != -1)
+                close(fd);
+        return error;
+}
+
+/* A missing directory of which no node has a record gets the owner and mode of the directory above it. */
+static int open_directory(struct mirror *m, const struct tree *tree, const char *dir)
+{
+        char above[ITEM_PATH], name[ITEM_NAME];
+        int fd = tree_directory(tree, dir);
+        struct stat st;
+
+        if (fd != -ENOENT)
+                return fd;
+        fd = tree_directory(tree, "");
+        for (size_t used = 0, n; dir[used] && fd >= 0; used += n + (dir[used + n] == '/')) {
+                n = strcspn(dir + used, "/");
+                text_format(above, sizeof(above), "%.*s", (int)(used ? used - 1 : 0), dir);
+                text_format(name, sizeof(name), "%.*s", (int)n, dir + used);
+                if (fstat(fd, &st) == 0 &&
+                    make_directory(fd, name,
+                                   &(struct item){.mode = st.st_mode & 07777,
+                                                  .uid = st.st_uid,
+                                                  .gid = st.st_gid,
+                                                  .mtime = item_time(&st.st_mtim)}) == 0)
+                        lead_request_scan(m, above, name);
+                int below = tree_directory(&(struct tree){.root = fd}, name);
+                close(fd);
+                fd = below;
+        }
+        return fd;
+}
+
+/* The owner of the directory could replace the link meanwhile, so it is changed through a descriptor. */
+static int make_link(int at, const char *name, const struct item *is)
+{
+        int64_t rest = (is->mtime % NS + NS) % NS;
+        struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
+                                    {.tv_sec = (is->mtime - rest) / NS, .tv_nsec = rest}};
+        char target[ITEM_PATH];
+        struct stat st;
+
+        memcpy(target, is->extra, is->extra_size);
+        target[is->extra_size] = '\0';
+        if (symlinkat(target, at, name) == -1)
+                return -errno;
+        int fd = openat(at, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        if (fd == -1)
+                return -errno;
+        int error = fstat(fd, &st) == -1 || !S_ISLNK(st.st_mode)              ? -EEXIST
+                    : fchownat(fd, "", is->uid, is->gid, AT_EMPTY_PATH) == -1 ? -errno
+                                                                              : 0;
+        close(fd);
+        if (!error)
+                (void)utimensat(at, name, times, AT_SYMLINK_NOFOLLOW);
+        return error;
+}
+
+/* The file appears only when it is complete and on disk. */
+static int publish_file(int fd, int at, const char *name, const struct item *is)
+{
+        int error = copy_dress(fd, is);
+
+        return error ? error : fsync(fd) == -1 || linkat(fd, "", at, name, AT_EMPTY_PATH) == -1 ? -errno : 0;
+}
+
+/* Returns the tag of the first message that does not name an owner, or 0 if the connection is lost. */
+static uint8_t receive_owners(struct wire *call, struct owners *owners, struct reader *ret_message)
+{
+        uint8_t tag;
+
+        while (wire_next(call, &tag, ret_message) == 0) {
+                if (tag != SAY_OWNER)
+                        return tag;
+                owners_hear(owners, ret_message);
+        }
+        return 0;
+}
+
+/* Reads up to the end of the entry, even after an `error`. */
+static int receive_content(struct wire *call, int fd, int error)
+{
+        struct reader message;
+        uint8_t tag = 0;
+
+        while (wire_next(call, &tag, &message) == 0 && tag == DELETED_BYTES) {
+                uint64_t offset = get_u64(&message);
+                size_t n = reader_left(&message);
+
+                error = error ? error : copy_write(fd, get_bytes(&message, n), n, offset);
+                tag = 0;
+        }
+        return tag != DELETED_DONE ? -ENOTCONN : error ? error : -(int)get_u32(&message);
+}
+
+static int receive_entry(struct wire *call, int at, const char *name, const struct item *is)
+{
+        int error = at < 0 ? at : 0, fd = -1;
+
+        if (!error && is->kind == ITEM_FILE) {
+                fd = openat(at, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+                error = fd == -1 || ftruncate(fd, (off_t)is->size) == -1 ? -errno : 0;
+        }
+        error = receive_content(call, fd, error);
+        if (!error)
+                error = is->kind == ITEM_FILE   ? publish_file(fd, at, name, is)
+                        : is->kind == ITEM_LINK ? make_link(at, name, is)
+                                                : make_directory(at, name, is);
+        if (fd != -1)
+                close(fd);
+        return error;
+}
+
+int restore_receive(struct mirror *m, const struct tree *tree, struct wire *call, struct owners *owners,
+                    const char *path)
+{
+        char dir[ITEM_PATH];
+        const char *name = item_split(path, dir);
+        struct reader message;
+        struct item is;
+        uint8_t tag = receive_owners(call, owners, &message);
+
+        if (tag != DELETED_ITEM && tag != DELETED_DONE)
+                return -ENOTCONN;
+        if (tag == DELETED_DONE)
+                return -(int)get_u32(&message);
+        item_get(&message, &is);
+        owners_translate(owners, &is);
+        int at = message.failed       ? -EBADMSG
+                 : owners->unresolved ? -EAGAIN
+                                      : open_directory(m, tree, dir),
+            error = receive_entry(call, at, name, &is);
+        if (at >= 0) {
+                lead_request_scan(m, dir, name);
+                close(at);
+        }
+        item_done(&is);
+        return error;
+}
+
+int restore_link(struct mirror *m, const struct tree *tree, const char *existing, const char *path)
+{
+        char from_dir[ITEM_PATH], dir[ITEM_PATH];
+        const char *from_name = item_split(existing, from_dir), *name = item_split(path, dir);
+        int from = tree_directory(tree, from_dir), at = open_directory(m, tree, dir);
+        int error = from < 0 ? from : at < 0 ? at : linkat(from, from_name, at, name, 0) == -1 ? -errno : 0;
+
+        if (!error) {
+                lead_request_scan(m, from_dir, from_name);
+                lead_request_scan(m, dir, name);
+        }
+        if (from >= 0)
+                close(from);
+        if (at >= 0)
+                close(at);
+        return error;
+}

@@ -1,0 +1,8 @@
+/* wait.h - the operation `wait`, on the primary: ends when every replica has all changes that were made before the request.
+ *
+ * The argument "timeout_ms" limits the wait. The reply has one row for each replica, with "node", "current" and "text". */
+#pragma once
+
+#include "mirror/request.h"
+
+void wait_serve(struct mirror_request *r);

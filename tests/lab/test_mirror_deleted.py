@@ -1,0 +1,91 @@
+"""Replicas keep deleted files, and haven mirror restore brings them back."""
+from lab import health, wait_for
+
+from mirror_site import PATIENCE, WWW, Site
+
+SHOP = r"""
+mkdir -p shop/img/empty; for i in $(seq 60); do echo picture $i >shop/img/$i; done
+echo secret >shop/config; touch shop/lock; ln -s img/1 shop/logo; echo name >$(printf 'shop/caf\351')
+echo both >shop/one; ln shop/one shop/two; head -c 1M /dev/urandom >shop/video; truncate -s 20M shop/video
+chown -hR 1234:2345 shop; chmod 2750 shop/img; chmod 4710 shop/config
+python3 -c "import os; os.setxattr('shop/config', 'user.note', b'a'); os.setxattr('shop/img', 'user.note', b'b')"
+"""
+DESCRIBE = """
+find shop -printf '%p %y %m %U %G %l\\n' -type f -printf '%p %n %s %T@\\n' | sort | cat -v
+python3 -c "import os; print(os.getxattr('shop/config', 'user.note'), os.getxattr('shop/img', 'user.note'))"
+"""
+
+
+def deleted(s, node="alpha", *words):
+    s.mirror(node, "wait")
+    return sorted(row["path"][len(WWW) + 1:] for row in s.mirror_rows(node, "deleted", *words))
+
+
+def test_a_deleted_directory_is_restored_with_its_attributes(cluster):
+    s = Site(cluster)
+    s.sh("alpha", SHOP)
+    s.mirror("alpha", "wait")
+    files, description = s.files("alpha"), s.sh("alpha", DESCRIBE)
+
+    s.sh("alpha", "mv shop store; echo new >new; mv new index.html")
+    assert deleted(s) == []
+    s.sh("alpha", "mv store shop; echo page >index.html")
+    assert deleted(s) == []
+    assert not health.problems(s.c["alpha"].status(), "mirror-mass-deletion")
+
+    s.sh("alpha", "rm -r shop")
+    problem = health.wait_problem(s.c, "mirror-mass-deletion", node="beta")
+    assert "files were deleted" in problem["cause"]
+    assert deleted(s, "alpha", WWW + "/shop/config") == ["shop/config"]
+
+    # A single file brings back the directories above it, and is not overwritten later.
+    s.mirror("beta", "restore", WWW + "/shop/img/7")
+    assert s.sh("alpha", "stat -c '%a %u' shop/img; ls shop/img").split() == ["2750", "1234", "7"]
+    assert s.mirror("beta", "restore", WWW + "/shop/img/7", check=False).returncode == 1
+    assert s.mirror("beta", "restore", WWW + "/never", check=False).returncode == 1
+    rows = s.mirror_rows("alpha", "restore", WWW)
+    assert [row["path"] for row in rows if row["state"] != "restored"] == [WWW + "/shop/img/7"]
+    assert s.wait_alike("alpha") == files
+    s.mirror("alpha", "wait")
+    assert s.sh("alpha", DESCRIBE) == s.sh("beta", DESCRIBE) == description
+    health.wait_cleared(s.c, "mirror-mass-deletion")
+
+    # The latest deletion wins, and the node that keeps it may have become the primary.
+    s.sh("alpha", "echo newer >shop/config")
+    s.mirror("alpha", "wait")
+    s.sh("alpha", "rm shop/config shop/two")
+    assert deleted(s, "alpha", WWW + "/shop/config") == ["shop/config"] * 2
+    assert s.sh("beta", "stat -c %h shop/one") == "1\n"
+    s.c.move_when_fit("site", "beta")
+    s.c.wait_group("site", "beta", timeout=PATIENCE)
+    s.mirror("alpha", "restore", WWW + "/shop")
+    s.wait_alike("beta")
+    assert s.sh("alpha", "cat shop/config shop/two") == "newer\nboth\n"
+
+
+def test_kept_files_stay_within_their_limits(cluster):
+    s = Site(cluster, settings="keep-deleted-size = 5M  loss = 10m")
+    s.sh("alpha", "for f in a b c; do head -c 2M /dev/urandom >$f; done; head -c 6M /dev/urandom >large")
+    s.mirror("alpha", "wait")
+    for name, kept in (("a", ["a"]), ("b", ["a", "b"]), ("c", ["b", "c"]), ("large", ["b", "c"])):
+        s.sh("alpha", "rm " + name)
+        assert deleted(s) == kept
+
+    # The kept files give way when the disk fills up, and replication continues.
+    s.sh("beta", "fallocate -l $(($(stat -f -c '%a * %S' /mnt) - 1000000)) /mnt/filler")
+    s.sh("alpha", "head -c 3M /dev/urandom >upload")
+    wait_for(lambda: deleted(s) == [], PATIENCE, "the kept files are gone")
+    assert s.files("beta") == s.files("alpha")
+
+
+def test_kept_files_expire(cluster):
+    s = Site(cluster, settings="keep-deleted = 10s")
+    s.sh("alpha", "mkdir d; echo text >d/file")
+    s.mirror("alpha", "wait")
+    s.sh("alpha", "rm -r d")
+
+    def kept():
+        return s.sh("beta", "find /mnt/.haven/www -path '*/deleted/*'")
+
+    wait_for(lambda: "d/file" in kept(), PATIENCE, "the file is kept", 0.2)
+    wait_for(lambda: not kept(), PATIENCE, kept, 0.5)
