@@ -36,6 +36,7 @@ class Subject:
     name = title = ""
     packages: list = []
     programs: tuple = ()  # that count for its memory
+    waits_for_close = False  # it notices a write only when the file is closed
 
     def __init__(self, lab, images):
         """`images`: of the disks of alpha and beta."""
@@ -92,6 +93,7 @@ class Lsyncd(Subject):
     packages = ["lsyncd", "rsync"]
     programs = ("lsyncd", "rsync")
     delay = "delay = 0, "
+    waits_for_close = True
 
     def start(self):
         settings = LSYNCD % (self.beta.address["front"], self.delay)

@@ -22,7 +22,8 @@ files only on that node. Every other node of the group is a replica and writes t
 primary fails, a replica takes over with its copy of the files. Neither a shared disk nor fencing is required. If a former primary changes
 files after the failover, the changed files are set aside (quarantined) when that node returns (see *QUARANTINED FILES*).
 
-Each file is replaced atomically on a replica. Permissions, owners, timestamps, links, ACLs and user extended attributes are replicated with
+Each file is replaced atomically on a replica, except that appends and changes of attributes are applied in place. Renaming a file or
+directory copies no content. Permissions, owners, timestamps, links, ACLs and user extended attributes are replicated with
 the file. Changes that span several files are not applied atomically, so a mirror cannot replicate a database other than SQLite. For these, see
 *haven-databases*(5).
 
@@ -53,8 +54,9 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 	have missed a change, and also counts the replicas as lagging. If the kernel cannot notify haven of changed files, haven finds changes
 	only by scanning the directory. The time since the last full scan then counts as replication lag. haven replicates a continuously
 	growing file, such as a log, at intervals and not after every write. The interval is ten times as long as haven last needed to read the
-	file, and at least one second. A large log file takes longer to read, and therefore increases the replication lag. Rotate logs before
-	they reach a few hundred megabytes, or increase the *loss* setting.
+	file, and at least one second. If a server keeps its log open for appending, haven usually reads only the new part. A log that is
+	opened for each write is read completely, which increases the replication lag. Rotate such logs before they reach a gigabyte, or
+	increase the *loss* setting.
 
 	While a program is still writing a new file of one megabyte or more, the replicas do not immediately count as lagging for lack of that
 	file. The missing file begins to add to the lag when the program closes it, or after ten seconds, whichever comes first.

@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "mirror/backlog.h"
 #include "mirror/foreign.h"
+#include "mirror/growth.h"
 #include "mirror/holes.h"
 #include "mirror/snapshot_look.h"
 
@@ -68,13 +69,10 @@ static bool is_fresh(int64_t ctime)
 }
 
 /* 0, or a negative errno; -ECANCELED: told to stop. It may be shorter than `size` by now. */
-static int hash_file(struct look *l, int fd, uint64_t size, uint8_t hash[static MIRROR_HASH],
-                     uint64_t *ret_read)
+static int hash_from(struct look *l, int fd, uint64_t at, uint64_t size, uint64_t *ret_end)
 {
         static _Thread_local uint8_t buffer[1 << 17];
-        uint64_t at = 0;
 
-        hash_begin(l->hash);
         while (at < size) {
                 size_t want = size - at < sizeof(buffer) ? (size_t)(size - at) : sizeof(buffer);
                 ssize_t n = pread(fd, buffer, want, (off_t)at);
@@ -95,9 +93,25 @@ static int hash_file(struct look *l, int fd, uint64_t size, uint8_t hash[static 
                 if (l->stop && atomic_load(l->stop))
                         return -ECANCELED;
         }
-        hash_end(l->hash, hash);
-        *ret_read = at;
+        *ret_end = at;
         return 0;
+}
+
+static int hash_file(struct look *l, int fd, uint64_t size, uint8_t hash[static MIRROR_HASH],
+                     uint64_t *ret_read)
+{
+        hash_begin(l->hash);
+        int error = hash_from(l, fd, 0, size, ret_read);
+        hash_end(l->hash, hash);
+        return error;
+}
+
+int content_hash_more(struct look *l, int fd, uint64_t from, uint64_t to)
+{
+        uint64_t end = 0;
+        int error = hash_from(l, fd, from, to, &end);
+
+        return error ? error : end == to ? 0 : -ESTALE;
 }
 
 int content_hash(struct look *l, int fd, uint64_t size, uint8_t hash[static MIRROR_HASH])
@@ -199,6 +213,26 @@ static enum content_read read_calm(struct look *l, int fd, uint64_t seen, struct
         return CONTENT_READ;
 }
 
+/* M25: a file that has only grown need not be at rest. False: it has to be read like any other. */
+static bool read_grown(struct look *l, int fd, const char *dir, const char *name, uint64_t seen,
+                       struct item *i, int64_t *ret_ctime)
+{
+        struct stat before, after;
+
+        if (tree_stat(l->tree, fd, "", &before) == -1 || before.st_ino != seen || before.st_size < WORTH)
+                return false;
+        int64_t ctime = item_time(&before.st_ctim);
+        bool closed = find_writer(fd) == WRITER_NONE, fresh = is_fresh(ctime) && (!closed || !tells_apart);
+        if (fresh && !busy_note(l->busy, dir, name, now_ns(CLOCK_MONOTONIC), 0))
+                return false; /* the writer may be about to finish */
+        if (!growth_read(l, fd, dir, name, &before, i->hash))
+                return false;
+        take(&before, i);
+        *ret_ctime =
+                closed && !fresh && fstat(fd, &after) == 0 && item_time(&after.st_ctim) == ctime ? ctime : 0;
+        return true;
+}
+
 void content_fetch(int fd, const char *name)
 {
         struct stat st;
@@ -273,11 +307,13 @@ enum content_read content_in_place(struct look *l, int file, const char *dir, co
                                    struct item *ret_item, int64_t *ret_ctime)
 {
         int64_t now = now_ns(CLOCK_MONOTONIC);
-        enum content_read r = is_half(l, file, dir, name, now)
+        bool grown = read_grown(l, file, dir, name, seen, ret_item, ret_ctime);
+        enum content_read r = grown ? CONTENT_READ
+                              : is_half(l, file, dir, name, now)
                                       ? CONTENT_PARTIAL
                                       : read_calm(l, file, seen, ret_item, ret_ctime);
         int64_t took = now_ns(CLOCK_MONOTONIC) - now;
-        if (r == CONTENT_READ && *ret_ctime == 0 && took > LARGE)
+        if (r == CONTENT_READ && *ret_ctime == 0 && (grown || took > LARGE))
                 busy_took(l->busy, dir, name, now + took, took);
         else if (r == CONTENT_READ)
                 busy_calm(l->busy, dir, name);

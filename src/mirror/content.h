@@ -22,6 +22,9 @@ int64_t content_rest(void);
 /* Whether somebody has it open for writing, or mapped so; false where nobody can know. */
 bool content_is_written(int fd);
 
+/* Adds that range of the file to `l->hash`. 0 or a negative errno. */
+int content_hash_more(struct look *l, int fd, uint64_t from, uint64_t to);
+
 /* Has the disk fetch the beginning of a file that is read soon. */
 void content_fetch(int fd, const char *name);
 

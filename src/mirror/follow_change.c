@@ -10,7 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define ASKED   16        /* parts under way */
+#define ASKED   16 /* parts under way */
+#define SHIFTED 8  /* if more than this fraction of the blocks differs, the content may have been shifted */
 #define LARGEST (4 << 20) /* bytes of one part */
 
 /* Pieces of the older file, to be found by their hashes: an open table, at most half full. */
@@ -102,7 +103,8 @@ struct cutting {
         struct follow *f;
         const struct wanted *w;
         struct pieces old;
-        size_t count, room; /* pieces of the new one, in order */
+        struct chunk *block; /* of the older file, in order; NULL: it is cut by content */
+        size_t count, room;  /* pieces of the new one, in order */
         struct chunk *chunk;
         uint64_t size; /* of these together */
         bool heard;    /* there are no more */
@@ -141,10 +143,14 @@ static void hear(struct cutting *k)
                 end(k, -ENOTCONN);
         else if (tag == SAY_GOT)
                 end(k, get_u8(&r) != 0 || k->size != k->w->is.size ? -ESTALE : 0);
-        while (!k->heard && tag == SAY_CHUNK && reader_left(&r) >= SAY_CHUNK_SIZE) {
+        while (!k->heard && (tag == SAY_CHUNK || tag == SAY_SUM) &&
+               reader_left(&r) >= (tag == SAY_SUM ? MIRROR_HASH : SAY_CHUNK_SIZE)) {
                 const uint8_t *hash = get_bytes(&r, MIRROR_HASH);
-                uint32_t size = get_u32(&r);
-                if (size == 0 || size > k->w->is.size - k->size)
+                uint64_t left = k->w->is.size - k->size;
+                uint32_t size = tag == SAY_CHUNK   ? get_u32(&r)
+                                : left < SAY_PIECE ? (uint32_t)left
+                                                   : SAY_PIECE;
+                if (size == 0 || size > left)
                         end(k, -ENOTCONN);
                 else if (!k->error)
                         k->error = keep(k, hash, size);
@@ -159,6 +165,8 @@ static bool on_older(void *user, const struct chunk *c)
 
         while (!k->heard && wire_wait(k->f->wire, 0))
                 hear(k);
+        if (k->block)
+                k->block[c->offset / SAY_PIECE] = *c;
         return k->error != -ENOTCONN && note(&k->old, c);
 }
 
@@ -169,6 +177,8 @@ static int compare(const struct cutting *k, bool cloned, struct parts *ret_parts
 
         for (size_t i = 0; i < k->count && !error; i++) {
                 const struct chunk *new = &k->chunk[i], *old = k->old.room ? find(&k->old, new->hash) : NULL;
+                if (k->block && memcmp(k->block[new->offset / SAY_PIECE].hash, new->hash, MIRROR_HASH) == 0)
+                        old = &k->block[new->offset / SAY_PIECE]; /* rather than an equal block elsewhere */
                 uint64_t from = !old || old->size != new->size ? ASK : old->zero ? ZERO : old->offset;
                 bool there = from == ZERO ? !cloned : cloned && from == new->offset;
                 if (!there)
@@ -193,17 +203,16 @@ static int clear(int fd, const struct part *p)
         return 0;
 }
 
-static int copy_part(int from, int fd, const struct part *p)
+static int copy_part(int from, int fd, const struct part *p, uint64_t *out)
 {
         loff_t in = (loff_t)p->from, at = (loff_t)p->offset;
-        uint64_t out = p->offset;
 
         while ((uint64_t)at < p->end) {
                 uint64_t left = p->end - (uint64_t)at;
                 ssize_t n = copy_file_range(from, &in, fd, &at, left < COPY_PIECE ? left : COPY_PIECE, 0);
                 if (n <= 0)
                         return n == 0 ? -ESTALE : -errno;
-                copy_write_out(fd, (uint64_t)at, &out);
+                copy_write_out(fd, (uint64_t)at, out);
         }
         return 0;
 }
@@ -213,12 +222,13 @@ static int carry_out(struct follow *f, const struct wanted *w, int from, int fd,
                      const struct parts *p)
 {
         size_t asked = 0, open = 0;
+        uint64_t out = 0;
         int error = 0;
 
         for (size_t i = 0; i < p->count && !error; i++)
                 if (p->part[i].from != ASK)
                         error = p->part[i].from == ZERO ? clear(fd, &p->part[i])
-                                                        : copy_part(from, fd, &p->part[i]);
+                                                        : copy_part(from, fd, &p->part[i], &out);
         for (size_t i = 0; i < p->count && error != -ENOTCONN; i++) {
                 const struct part *part = &p->part[i];
                 if (part->from != ASK)
@@ -237,27 +247,57 @@ static int carry_out(struct follow *f, const struct wanted *w, int from, int fd,
         return error;
 }
 
-int follow_change(void *user, const struct wanted *w, int from, uint64_t size, int fd, bool cloned)
+/* Compares fixed blocks (SAY_SUMS) or pieces that are cut by content (SAY_CHUNKS). */
+static int find_parts(struct follow *f, const struct wanted *w, enum say request, int from, uint64_t size,
+                      bool cloned, struct parts *ret_parts)
 {
-        struct follow *f = user;
         struct cutting k = {.f = f, .w = w};
-        struct parts parts = {0};
+        struct mirror *m = f->m;
 
-        if (!f->cuts)
-                return -ENOENT;
-        (void)follow_ask(f, SAY_CHUNKS, w, 0, w->is.size);
+        if (request == SAY_SUMS)
+                k.block = calloc((size_t)(size / SAY_PIECE) + 1, sizeof(*k.block));
+        (void)follow_ask(f, request, w, 0, w->is.size);
         (void)wire_flush(f->wire);
-        bool known = chunk_file(from, size, f->m->hash, &f->m->stop, on_older, &k);
+        bool known = request == SAY_SUMS
+                             ? chunk_blocks(from, size, SAY_PIECE, m->hash, &m->stop, on_older, &k)
+                             : chunk_file(from, size, m->hash, &m->stop, on_older, &k);
         while (!k.heard)
                 hear(&k);
         /* one that cannot be read here is replaced as a whole */
         int error = k.error ? k.error : known ? 0 : -ENOENT;
+        ret_parts->count = 0;
         if (!error)
-                error = compare(&k, cloned, &parts);
-        if (!error)
-                error = carry_out(f, w, from, fd, cloned, &parts);
+                error = compare(&k, cloned, ret_parts);
+        free(k.block);
         free(k.old.chunk);
         free(k.chunk);
+        return error;
+}
+
+static uint64_t missing_bytes(const struct parts *p)
+{
+        uint64_t bytes = 0;
+
+        for (size_t i = 0; i < p->count; i++)
+                bytes += p->part[i].from == ASK ? p->part[i].end - p->part[i].offset : 0;
+        return bytes;
+}
+
+int follow_change(void *user, const struct wanted *w, int from, uint64_t size, int fd, bool cloned)
+{
+        struct follow *f = user;
+        struct parts parts = {0};
+        struct stat st;
+
+        if (!f->cuts)
+                return -ENOENT;
+        /* a file that keeps its size was probably overwritten in place; but blocks would read all holes of a sparse file */
+        bool blocks = size == w->is.size && fstat(from, &st) == 0 && (uint64_t)st.st_blocks * 512 >= size / 2;
+        int error = blocks ? find_parts(f, w, SAY_SUMS, from, size, cloned, &parts) : 0;
+        if (!error && (!blocks || missing_bytes(&parts) > size / SHIFTED))
+                error = find_parts(f, w, SAY_CHUNKS, from, size, cloned, &parts);
+        if (!error)
+                error = carry_out(f, w, from, fd, cloned, &parts);
         free(parts.part);
         return error;
 }

@@ -7,6 +7,10 @@
 
 #define KEPT 2048 /* states of 576 bytes */
 
+/* On x86, the library may have this variant, which uses the widest vector instructions of the processor. */
+extern XXH_errorcode XXH3_128bits_update_dispatch(XXH3_state_t *state, const void *bytes, size_t n)
+        __attribute__((weak));
+
 struct kept_state {
         uint8_t hash[MIRROR_HASH];
         uint64_t used; /* when it was stored, by `clock` */
@@ -58,7 +62,10 @@ void hash_begin(struct hash *h)
 
 void hash_add(struct hash *h, const void *bytes, size_t n)
 {
-        XXH3_128bits_update(h->state, bytes, n);
+        if (XXH3_128bits_update_dispatch)
+                XXH3_128bits_update_dispatch(h->state, bytes, n);
+        else
+                XXH3_128bits_update(h->state, bytes, n);
 }
 
 void hash_add_zeros(struct hash *h, uint64_t n)

@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "mirror/busy_problem.h"
 #include "mirror/copy.h"
+#include "mirror/growth.h"
 #include "mirror/lead_requests.h"
 #include "mirror/repair.h"
 #include "mirror/snapshot.h"
@@ -426,6 +427,7 @@ void lead_end(struct lead *l)
         marks_move(&l->look.again, &m->marks); /* for whoever looks next */
         marks_move(&l->look.resting, &m->marks);
         pending_clear(&l->look.pending);
+        growth_forget();
         snapshots_clear(l->look.snapshots);
         busy_problem_clear(&l->busy_until);
         m->looked = l->begun && m->watch && l->whole_at != 0;

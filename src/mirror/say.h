@@ -21,7 +21,7 @@ enum say {
         SAY_GET,  /* a file, so many bytes of it */
         SAY_BYTES,
         SAY_GOT,   /* the end of it; 0: whole */
-        SAY_SUMS,  /* as CHUNKS, by receivers of 0.1.0: the hash of each SAY_PIECE */
+        SAY_SUMS,  /* as CHUNKS, for fixed blocks: the hash of each SAY_PIECE */
         SAY_SUM,   /* some of them, in order; GOT ends them */
         SAY_PART,  /* as GET, from an offset on */
         SAY_ALONG, /* the whole content of the file whose ENTRY was the last, unasked */

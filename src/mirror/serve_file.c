@@ -72,6 +72,7 @@ static bool send_sums(const struct serve_sender *c, int fd, uint64_t size)
                 if (count < SAY_AT_ONCE && at + n < size)
                         continue;
                 say_sum(c->wire, sums, count);
+                *c->active_ms = mirror_now_ms();
                 count = 0;
                 if (wire_flush(c->wire) || at + n == size) {
                         hash_free(hash);

@@ -3,6 +3,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "mirror/appenders.h"
 #include "mirror/manifest_inside.h"
 
 #include <fcntl.h>
@@ -85,6 +86,57 @@ static void an_append_writes_only_the_new_bytes(void **state)
         assert_in_range(replicate("echo line >>a/log; chmod 600 a/log").written, 0, OVERHEAD);
         sh(1, "test $(stat -c %i a/log) = $(cat ../inode); test -z \"$(ls -A ../.haven/tree/new)\"");
         replicate("echo rewritten >a/log");
+}
+
+/* What the primary reads to publish one more line. */
+static uint64_t read_for_line(int log)
+{
+        assert_int_equal(write(log, "line\n", 5), 5);
+        busy_wake(p.node[0].m.busy);
+        struct cost before = cost_since((struct cost){0});
+        look_into("a");
+        uint64_t bytes = cost_since(before).read;
+        follow();
+        expect_same(1);
+        return bytes;
+}
+
+static void the_primary_reads_only_what_was_appended(void **state)
+{
+        char path[300];
+
+        begin_with("head -c 4M /dev/urandom >a/log");
+        text_format(path, sizeof(path), "%s/a/log", p.node[0].path);
+        int log = open(path, O_WRONLY | O_APPEND | O_CLOEXEC), watch = appenders_watch(log);
+        assert_in_range(read_for_line(log), 4 * MIB, 5 * MIB);
+        bool observed = watch != -1 && appenders_only(watch, log);
+        close(watch);
+        for (int i = 0; observed && i < 2; i++)
+                assert_in_range(read_for_line(log), 0, MIB / 4);
+
+        sh(0, "echo x | dd of=a/log seek=99 conv=notrunc status=none"); /* by a process that is gone */
+        read_for_line(log);
+        read_for_line(log);
+        int other = open(path, O_WRONLY | O_CLOEXEC); /* by the same process */
+        assert_int_equal(pwrite(other, "changed", 7, 1000), 7);
+        read_for_line(log);
+        close(other);
+        read_for_line(log);
+        read_for_line(log);
+        assert_int_equal(ftruncate(log, 0), 0); /* through the same descriptor */
+        assert_int_equal(ftruncate(log, 5 * MIB), 0);
+        read_for_line(log);
+        close(log);
+        if (!observed)
+                skip();
+}
+
+static void changed_blocks_and_shifted_content_arrive(void **state)
+{
+        begin_with("head -c 3000000 /dev/urandom >a/image");
+        replicate("for at in 0 3000 5859; do echo x | dd of=a/image seek=$at conv=notrunc status=none; done");
+        replicate("dd if=/dev/zero of=a/image bs=64K seek=3 count=2 conv=notrunc status=none");
+        replicate("(echo x; head -c 2999998 a/image) >new; mv new a/image");
 }
 
 static void a_file_that_has_not_only_grown_is_replaced(void **state)
@@ -279,6 +331,8 @@ int main(int argc, char **argv)
 {
         const struct CMUnitTest tests[] = {
                 TEST(an_append_writes_only_the_new_bytes),
+                TEST(the_primary_reads_only_what_was_appended),
+                TEST(changed_blocks_and_shifted_content_arrive),
                 TEST(a_file_that_has_not_only_grown_is_replaced),
                 TEST(a_longer_file_that_is_renamed_into_place_is_not_appended),
                 TEST(a_backup_by_hard_link_is_not_changed),

@@ -1,0 +1,135 @@
+#include "mirror/growth.h"
+
+#include "mirror/appenders.h"
+#include "mirror/content.h"
+#include "mirror/mirror.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#define LEAST      (1 << 20) /* bytes */
+#define LOGS       32        /* that are observed; each takes a fanotify group */
+#define TRUSTED_MS 300000    /* after which a log is read completely again */
+#define ENDING     256       /* bytes */
+
+static struct log {
+        int watch;
+        dev_t device;
+        uint64_t inode;
+        uint8_t hash[MIRROR_HASH]; /* of the content that was read last, */
+        uint8_t ending[ENDING];    /* and its last bytes, which reveal a truncation */
+        int64_t read_ms;           /* when the file was last read completely */
+} logs[LOGS];
+static size_t log_count;
+
+static void forget(struct log *g)
+{
+        close(g->watch);
+        *g = logs[--log_count];
+}
+
+void growth_forget(void)
+{
+        while (log_count > 0)
+                forget(logs);
+}
+
+/* NULL: the file cannot be observed. */
+static struct log *observe(int file, const struct stat *st)
+{
+        int64_t now = mirror_now_ms();
+
+        for (size_t i = log_count; i-- > 0;)
+                if (now - logs[i].read_ms > TRUSTED_MS)
+                        forget(&logs[i]);
+        for (size_t i = 0; i < log_count; i++)
+                if (logs[i].device == st->st_dev && logs[i].inode == st->st_ino)
+                        return &logs[i];
+        int watch = log_count < LOGS && content_is_written(file) ? appenders_watch(file) : -1;
+        if (watch == -1)
+                return NULL;
+        logs[log_count] =
+                (struct log){.watch = watch, .device = st->st_dev, .inode = st->st_ino, .read_ms = now};
+        return &logs[log_count++];
+}
+
+static bool read_ending(int file, uint64_t size, uint8_t ret_bytes[static ENDING])
+{
+        return pread(file, ret_bytes, ENDING, (off_t)(size - ENDING)) == ENDING;
+}
+
+static bool hash_range(struct look *l, int file, uint64_t from, uint64_t to,
+                       uint8_t ret_hash[static MIRROR_HASH])
+{
+        bool whole = content_hash_more(l, file, from, to) == 0;
+
+        hash_end(l->hash, ret_hash);
+        return whole;
+}
+
+static bool read_new_part(struct look *l, int file, const struct log *g, const struct item *old,
+                          uint64_t size, uint8_t ret_hash[static MIRROR_HASH])
+{
+        uint8_t ending[ENDING];
+        bool hashed = !l->awaited && memcmp(g->hash, old->hash, MIRROR_HASH) == 0 &&
+                      hash_resume(l->hash, old->hash) && hash_range(l, file, old->size, size, ret_hash) &&
+                      read_ending(file, old->size, ending) && memcmp(ending, g->ending, ENDING) == 0;
+
+        /* last, so that it covers what was just read; and always, so that the events before a complete read are consumed */
+        return appenders_only(g->watch, file) && hashed;
+}
+
+/* The old part has not changed if it still has its hash. The new part is compared before and after. */
+static bool read_all(struct look *l, int file, const struct item *old, uint64_t size,
+                     uint8_t ret_hash[static MIRROR_HASH])
+{
+        uint8_t before[MIRROR_HASH], after[MIRROR_HASH], beginning[MIRROR_HASH];
+
+        hash_begin(l->hash);
+        if (!hash_range(l, file, old->size, size, before))
+                return false;
+        hash_begin(l->hash);
+        if (!hash_range(l, file, 0, old->size, beginning) || memcmp(beginning, old->hash, MIRROR_HASH) != 0 ||
+            !hash_range(l, file, old->size, size, ret_hash))
+                return false;
+        hash_keep(l->hash, old->hash);
+        hash_begin(l->hash);
+        return hash_range(l, file, old->size, size, after) && memcmp(before, after, MIRROR_HASH) == 0;
+}
+
+static bool read_grown(struct look *l, int file, const struct stat *st, const struct item *old,
+                       uint8_t ret_hash[static MIRROR_HASH])
+{
+        uint64_t size = (uint64_t)st->st_size;
+        struct log *g = observe(file, st);
+        uint8_t ending[ENDING];
+        bool known = read_ending(file, size, ending);
+        bool appended = known && g && read_new_part(l, file, g, old, size, ret_hash);
+
+        if (appended)
+                hash_keep(l->hash, old->hash);
+        known = appended || (known && read_all(l, file, old, size, ret_hash));
+        if (g && !known)
+                forget(g);
+        if (!g || !known)
+                return known;
+        memcpy(g->hash, ret_hash, MIRROR_HASH);
+        memcpy(g->ending, ending, ENDING);
+        if (!appended)
+                g->read_ms = mirror_now_ms();
+        return true;
+}
+
+bool growth_read(struct look *l, int file, const char *dir, const char *name, const struct stat *st,
+                 uint8_t ret_hash[static MIRROR_HASH])
+{
+        uint64_t size = (uint64_t)st->st_size;
+        struct row old;
+
+        if (!l->line || size < LEAST || st->st_nlink != 1 || !manifest_get(l->manifest, dir, name, &old))
+                return false;
+        bool read = old.is.kind == ITEM_FILE && old.inode == st->st_ino && old.is.size < size &&
+                    old.is.size >= size / 2 && read_grown(l, file, st, &old.is, ret_hash);
+        row_done(&old);
+        return read;
+}
