@@ -536,7 +536,7 @@ int follow_turn(struct follow *f)
         note_level(f);
         show(f);
         if (f->copy.full) { /* deletions may make room; contents are not to travel in vain all the time */
-                if (!trash_shrink(f->m->trash))
+                if (!manifest_has_room(f->m->manifest) || !trash_shrink(f->m->trash))
                         mirror_wait(f->m, FULL);
                 return 0;
         }

@@ -331,7 +331,7 @@ static void *accept_clients(void *user)
 void request_listen(struct mirror *m, const struct mirror_settings *settings)
 {
         bool is_node = m->node_count == 0;
-        int error = -EADDRINUSE;
+        int error = 0;
 
         server.m = m;
         server.settings = settings;

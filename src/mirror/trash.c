@@ -180,7 +180,15 @@ static bool remove_one(struct trash *t, int64_t until_ns, int64_t limit, uint64_
 
 void trash_make_room(struct trash *t, uint64_t bytes)
 {
-        while (t && remove_one(t, -1, INT64_MAX, bytes))
+        struct statvfs fs;
+
+        if (!t)
+                return;
+        pthread_mutex_lock(&t->lock);
+        bool can_fit = t->dir != -1 && fstatvfs(t->dir, &fs) == 0 &&
+                       (uint64_t)fs.f_bfree * fs.f_frsize + (uint64_t)t->used >= bytes;
+        pthread_mutex_unlock(&t->lock);
+        while (can_fit && remove_one(t, -1, INT64_MAX, bytes))
                 ;
 }
 

@@ -25,7 +25,8 @@ bool trash_keep(struct trash *t, const struct tree *tree, int at, const char *fi
                 bool copy);
 void trash_keep_directory(struct trash *t, const struct tree *tree, const char *path, const struct item *is);
 
-/* Removes kept files until `bytes` more fit on the file system. `t` may be NULL. */
+/* Removes kept files until `bytes` more fit on the file system. Removes nothing if they cannot fit at all, as with a large
+ * sparse file. `t` may be NULL. */
 void trash_make_room(struct trash *t, uint64_t bytes);
 /* A write has failed for lack of space: removes at least half of the kept files. False: none were left. `t` may be NULL. */
 bool trash_shrink(struct trash *t);

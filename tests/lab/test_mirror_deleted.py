@@ -71,11 +71,30 @@ def test_kept_files_stay_within_their_limits(cluster):
         s.sh("alpha", "rm " + name)
         assert deleted(s) == kept
 
+    # A sparse file that is larger than the disk needs no space.
+    s.sh("alpha", "head -c 1M /dev/urandom >../sparse; truncate -s 1G ../sparse; mv ../sparse .")
+    assert deleted(s) == ["b", "c"]
+    s.sh("alpha", "truncate -s 0 sparse")
+    assert deleted(s) == ["b", "c"]
+
     # The kept files give way when the disk fills up, and replication continues.
     s.sh("beta", "fallocate -l $(($(stat -f -c '%a * %S' /mnt) - 1000000)) /mnt/filler")
     s.sh("alpha", "head -c 3M /dev/urandom >upload")
     wait_for(lambda: deleted(s) == [], PATIENCE, "the kept files are gone")
     assert s.files("beta") == s.files("alpha")
+
+
+def test_restore_translates_owners_by_name(cluster):
+    s = Site(cluster, settings="owners = name")
+    for node, number in (("alpha", 5001), ("beta", 5002)):
+        s.sh(node, "for f in passwd group; do cp /etc/$f /mnt/$f; mount --bind /mnt/$f /etc/$f; done\n"
+             "echo shop:x:{0}:{0}::/:/bin/false >>/mnt/passwd; echo shop:x:{0}: >>/mnt/group".format(number))
+    s.sh("alpha", "chown shop:shop index.html")
+    wait_for(lambda: s.sh("beta", "stat -c %u:%g index.html || true") == "5002:5002\n", PATIENCE, s.texts, 0.2)
+    s.sh("alpha", "rm index.html")
+    assert deleted(s) == ["index.html"]
+    s.mirror("alpha", "restore", WWW + "/index.html", "--since", "1h")
+    assert s.sh("alpha", "stat -c %u:%g index.html") == "5001:5001\n"
 
 
 def test_kept_files_expire(cluster):
