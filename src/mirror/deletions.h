@@ -1,4 +1,4 @@
-/* deletions.h - what a replica does with the files that the primary has deleted.
+/* deletions.h - what a replica does with the files that the primary has deleted (M30).
  *
  * A name that disappears is a deletion unless the same file has just arrived under another name. Deleted files go to the trash, and a
  * mass deletion is reported as a problem. Except for deletions_expire(), these functions belong to the replica's thread. They do nothing

@@ -1,4 +1,4 @@
-/* wait.h - the operation `wait`, on the primary: ends when every replica has all changes that were made before the request.
+/* wait.h - the operation `wait`, on the primary: ends when every replica has all changes that were made before the request (M31).
  *
  * The argument "timeout_ms" limits the wait. The reply has one row for each replica, with "node", "current" and "text". */
 #pragma once
