@@ -43,7 +43,11 @@ static struct drbd_plan take(const struct drbd_state *s, const struct drbd_wish 
                                ? do_it(DRBD_CONNECT)
                                : wait_for(
                                          "waiting for the other node to connect, or for the cluster to mark that node as out of date");
-        return do_it(s->disk < DRBD_CONSISTENT ? DRBD_PRIMARY_CHOSEN : DRBD_PRIMARY);
+        if (s->disk >= DRBD_CONSISTENT)
+                return do_it(DRBD_PRIMARY);
+        /* A forced promotion changes the disk state and the data generation. During a handshake, the nodes would compare
+         * different versions of them, and both could become the source of the resynchronization. */
+        return do_it(s->link == DRBD_SEEKING ? DRBD_CUT : DRBD_PRIMARY_CHOSEN);
 }
 
 /* What waits for the other copy fails without a disk. That is taken away by force, or it would wait, too: but DRBD ends

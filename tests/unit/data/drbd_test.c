@@ -190,7 +190,17 @@ static void test_plans(void **state)
                 {{ON, .disk = DRBD_INCONSISTENT, .fresh = true},
                  {LEADS, .alone = true, .chosen = true},
                  DRBD_PRIMARY_CHOSEN},
-                /* the one that is written */
+                /* a forced promotion never coincides with a handshake */
+                {{ON, .disk = DRBD_INCONSISTENT, .fresh = true, .link = DRBD_SEEKING},
+                 {LEADS, .alone = true, .chosen = true},
+                 DRBD_CUT},
+                {{ON, .disk = DRBD_OUTDATED, .link = DRBD_SEEKING},
+                 {LEADS, .alone = true, .chosen = true},
+                 DRBD_CUT},
+                {{ON, .disk = DRBD_INCONSISTENT, .fresh = true, .link = DRBD_LINKED},
+                 {LEADS, .alone = true, .chosen = true},
+                 DRBD_PRIMARY_CHOSEN},
+                /* the primary */
                 {{TOGETHER, .primary = true}, {LEADS}, DRBD_REST},
                 {{TOGETHER, .primary = true}, {LEADS, .alone = true}, DRBD_REST},
                 {{TOGETHER, .primary = true}, {LEADS, .alone = true, .dropped = true}, DRBD_CUT},
