@@ -29,7 +29,7 @@ while True:
         said = s.recv(99).decode()
     except OSError:
         said = "none"
-    with open("/tmp/said", "w") as f:
+    with open("/run/said", "w") as f:
         f.write(said)
     time.sleep(0.3)
 """
@@ -49,7 +49,7 @@ virtual=203.0.113.100:80
 \tscheduler=rr
 \tpersistent=600
 """
-CLUSTER = """cluster c { key = /tmp/key  heartbeat = 300ms  dead = 5s }
+CLUSTER = """cluster c { key = /run/key  heartbeat = 300ms  dead = 5s }
 node alpha { address = %s }
 group lb { nodes = alpha
     director front {
@@ -66,11 +66,11 @@ class World:
         alpha.run("ip netns add out && ip link add out0 type veth peer name eth0 netns out && ip addr add 203.0.113.1/24 dev out0 && "
                   "ip addr add %s/32 dev out0 && ip link set out0 up && ip -n out addr add 203.0.113.7/24 dev eth0 && "
                   "ip -n out link set eth0 up && ip -n farm route add default via 192.0.2.254 && sysctl -qw net.ipv4.ip_forward=1" % VIP)
-        self.write("/tmp/words", WORDS)
-        self.write("/tmp/sender", SENDER)
+        self.write("/run/words", WORDS)
+        self.write("/run/sender", SENDER)
         for server in ("192.0.2.11", "192.0.2.12"):
-            alpha.run("setsid ip netns exec farm python3 /tmp/words %s >/dev/null 2>&1 </dev/null &" % server)
-        alpha.run("setsid ip netns exec out python3 /tmp/sender %s >/dev/null 2>&1 </dev/null &" % VIP)
+            alpha.run("setsid ip netns exec farm python3 /run/words %s >/dev/null 2>&1 </dev/null &" % server)
+        alpha.run("setsid ip netns exec out python3 /run/sender %s >/dev/null 2>&1 </dev/null &" % VIP)
 
     def write(self, path, text):
         self.alpha.run("cat >%s <<'END'\n%s\nEND" % (path, text))
@@ -81,7 +81,7 @@ class World:
         return found.group() if found else "none"
 
     def word(self):
-        return self.alpha.run("cat /tmp/said", check=False).stdout
+        return self.alpha.run("cat /run/said", check=False).stdout
 
     def settings(self):
         return self.alpha.run("cd /proc/sys/net/ipv4/vs && cat expire_nodest_conn expire_quiescent_template").stdout.split()
@@ -117,8 +117,8 @@ def test_clients_leave_a_server_that_is_dead_or_drained(world):
     standin = os.path.join(os.environ["HAVEN_BUILD"], "src/main/haven-ldirectord")
     assert world.settings() == ["0", "0"]
     for quiescent in ("no", "yes"):
-        world.write("/tmp/www.cf", FILE % quiescent)
-        alpha.run("cd / && %s /tmp/www.cf start" % standin)
+        world.write("/run/www.cf", FILE % quiescent)
+        alpha.run("cd / && %s /run/www.cf start" % standin)
         assert world.settings() == ["1", "1"]
         for ask, name in ((world.word, "one port by UDP"), (world.page, "a persistent client")):
             server = world.wait(ask, both, name)
@@ -127,20 +127,20 @@ def test_clients_leave_a_server_that_is_dead_or_drained(world):
             assert other != server
             world.leave(server, gone=False)
             wait_for(lambda s=server: re.search(r"%s:80 +Masq +1 " % re.escape(s), world.table()), 30, world.table)
-        alpha.run("cd / && %s /tmp/www.cf stop" % standin)
+        alpha.run("cd / && %s /run/www.cf stop" % standin)
         wait_for(lambda: VIP not in alpha.run("ipvsadm -Ln").stdout, 30, world.table)
     # somebody wants it otherwise, and is heard
-    alpha.run("sysctl -qw net.ipv4.vs.expire_nodest_conn=0 && cd / && %s /tmp/www.cf start" % standin)
+    alpha.run("sysctl -qw net.ipv4.vs.expire_nodest_conn=0 && cd / && %s /run/www.cf start" % standin)
     assert world.settings() == ["0", "1"]
-    alpha.run("cd / && %s /tmp/www.cf stop" % standin)
+    alpha.run("cd / && %s /run/www.cf stop" % standin)
     wait_for(lambda: VIP not in alpha.run("ipvsadm -Ln").stdout, 30, world.table)
 
     # a persistent client of havend's director goes elsewhere when its server is drained
-    world.write("/tmp/h.conf", CLUSTER % alpha.address["front"])
-    alpha.run("cd /tmp && %s keygen key && mkdir -p state run && %s init -n alpha --state-dir /tmp/state"
+    world.write("/run/h.conf", CLUSTER % alpha.address["front"])
+    alpha.run("cd /run && %s keygen key && mkdir -p state hv && %s init -n alpha --state-dir /run/state"
               % (haven_program(), haven_program()))
-    alpha.serve("havend", havend_program() + " -c /tmp/h.conf -n alpha -f --run-dir /tmp/run --state-dir /tmp/state")
+    alpha.serve("havend", havend_program() + " -c /run/h.conf -n alpha -f --run-dir /run/hv --state-dir /run/state")
     server = world.wait(world.page, both, "it is served")
     assert world.settings() == ["1", "1"], "another one that uses IPVS, with a run directory of its own"
-    alpha.run("%s -s /tmp/run/haven.sock drain %s" % (haven_program(), server))
+    alpha.run("%s -s /run/hv/haven.sock drain %s" % (haven_program(), server))
     world.wait(world.page, [s for s in both if s != server], "%s is drained" % server)

@@ -158,12 +158,12 @@ class Farm:
     def start_haven(self, name):
         g = self.directors[name]
         g.wait()
-        g.run("sysctl -qw net.ipv4.ip_forward=1; mkdir -p /tmp/run")
-        g.serve("havend", "%s -c %s -n %s -f --run-dir /tmp/run --state-dir %s" % (
+        g.run("sysctl -qw net.ipv4.ip_forward=1; mkdir -p /run/hv")
+        g.serve("havend", "%s -c %s -n %s -f --run-dir /run/hv --state-dir %s" % (
             havend_program(), self.cluster.config_path(name), name, self.cluster[name].state_dir), append=False)
 
     def haven(self, name, words, check=True):
-        return self.directors[name].run("%s -s /tmp/run/haven.sock %s" % (haven_program(), words), check=check).stdout
+        return self.directors[name].run("%s -s /run/hv/haven.sock %s" % (haven_program(), words), check=check).stdout
 
     def group(self, name):
         text = self.haven(name, "status --json", check=False)

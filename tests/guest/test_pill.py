@@ -51,10 +51,10 @@ class Trio:
         self.alpha.wait()
         # under the name that it has on the host
         self.alpha.run("ln -sfn /dev/ubda %s" % self.path)
-        self.alpha.run("mkdir -p /tmp/run")
+        self.alpha.run("mkdir -p /run/hv")
         if prepare:
             self.alpha.run(prepare)
-        self.alpha.serve("havend", "%s -c %s -n alpha -f --run-dir /tmp/run --state-dir %s" % (
+        self.alpha.serve("havend", "%s -c %s -n alpha -f --run-dir /run/hv --state-dir %s" % (
             havend_program(), self.c.config_path("alpha"), self.c["alpha"].state_dir), append=False)
 
     def log(self):

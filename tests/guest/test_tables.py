@@ -106,14 +106,14 @@ def test_what_is_imported_wants_the_table_that_is_there(lab, guest):
 
     def both_are_in_the_table():
         wait_for(lambda: len(alpha.run("ipvsadm -Sn").stdout.splitlines()) == 3 and " -w 0" not in alpha.run("ipvsadm -Sn").stdout, 60,
-                 lambda: "both servers are used: " + alpha.run("ipvsadm -Sn; cat /tmp/old.log", check=False).stdout, 0.5)
+                 lambda: "both servers are used: " + alpha.run("ipvsadm -Sn; cat /run/old.log", check=False).stdout, 0.5)
 
     path = write("keepalived.conf", KEEPALIVED)
-    alpha.run("setsid keepalived -n -l -D -p /tmp/old.pid -f %s >/tmp/old.log 2>&1 &" % path)
+    alpha.run("setsid keepalived -n -l -D -p /run/old.pid -f %s >/run/old.log 2>&1 &" % path)
     both_are_in_the_table()
     wait_for(lambda: VIP in alpha.run("ip -br addr").stdout, 60, "keepalived has the address", 0.5)
     wants_what_is_there("keepalived", "$(hostname)=", path)
-    alpha.run("kill $(cat /tmp/old.pid); while pidof keepalived; do sleep 0.2; done")
+    alpha.run("kill $(cat /run/old.pid); while pidof keepalived; do sleep 0.2; done")
 
     path = write("ldirectord.cf", LDIRECTORD)
     alpha.run("ip addr add %s/24 dev front; ldirectord %s start" % (VIP, path), timeout=180)

@@ -51,8 +51,8 @@ class Trio:
     def start_alpha(self):
         node = self.c["alpha"]
         # what the others have in common with it is on the host; sockets are its own kernel's
-        self.alpha.run("mkdir -p /tmp/run")
-        self.alpha.serve("havend", "%s -c %s -n alpha -f --run-dir /tmp/run --state-dir %s" % (
+        self.alpha.run("mkdir -p /run/hv")
+        self.alpha.serve("havend", "%s -c %s -n alpha -f --run-dir /run/hv --state-dir %s" % (
             havend_program(), self.c.config_path("alpha"), node.state_dir), append=False)
 
     def log(self):
