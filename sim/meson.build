@@ -7,6 +7,7 @@ sim_sources = files(
   'scenarios_replaced.c',
   'scenarios_replicas.c',
   'stage_copies.c',
+  'scenarios_dependents.c',
   'scenarios_disk.c',
   'scenarios_etcd.c',
   'scenarios_documents.c',
@@ -75,6 +76,7 @@ schedules = {
   'random-fence': ['--seeds', plain ? '1:2000' : '1:40', '--arbiter', 'fence', '--nodes', '2'],
   'random-copies': ['--seeds', plain ? '1:1000' : '1:40', '--copies', '--arbiter', 'fence', '--nodes', '2'],
   'random-replicas': ['--seeds', plain ? '1:300' : '1:20', '--replicas', '--nodes', '3'],
+  'random-dependents': ['--seeds', plain ? '1:300' : '1:20', '--dependents', '--arbiter', 'all'],
   'jitter': ['--seeds', plain ? '1:100' : '1:8', '--arbiter', 'all', '--nodes', '2:4', '--jitter'],
 }
 foreach name, arguments : schedules

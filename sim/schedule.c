@@ -118,6 +118,10 @@ static struct world_config make_config(const struct schedule_options *o, uint64_
         c.locks = kind / 41 % 4 == 0;
         if (c.copies) /* the only current copy may be where another has the room */
                 c.words &= WORDS_WITH | WORDS_AFTER;
+        if (o->dependents && c.everywhere)
+                c.instances = (uint8_t)(1 + kind / 59 % 2);
+        else if (o->dependents && c.groups == 3)
+                c.words |= WORDS_AFTER | WORDS_RESTART;
         if (c.copies && c.arbiter && c.arbiter->kind == CLUSTER_ARBITER_WEAK)
                 c.arbiter = NULL; /* it has no vote beside an odd number, but while members change */
         return c;
@@ -461,8 +465,10 @@ static int64_t takeover(struct schedule *s, uint8_t group)
 static void rejoin_everywhere(struct schedule *s, unsigned were_off)
 {
         uint8_t g = owned_groups(s);
+        unsigned limit = s->c.instances, stayed = s->c.nodes - were_off;
+        unsigned missing = !limit || limit >= s->c.nodes ? were_off : limit > stayed ? limit - stayed : 0;
 
-        if (world_moves(s->w, g) != were_off || world_unheld(s->w, g).us)
+        if (world_moves(s->w, g) != missing || world_unheld(s->w, g).us)
                 found(s, VIOLATION_MOVED,
                       "group%u, which runs everywhere, was started %u times when %u came back", g,
                       world_moves(s->w, g), were_off);

@@ -272,14 +272,19 @@ static bool lists_itself(const struct world *w, const struct machine *m, uint8_t
 /* On each that is up and in the list, and on no other. */
 static bool settled_everywhere(const struct world *w, uint8_t g)
 {
+        int listed = 0, running = 0, limit = w->config.instances;
+
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 const struct machine *m = &w->machine[i];
                 const struct held *h = &m->held[g];
-                if (m->powered &&
-                    (!m->core_up || h->starting || h->stopping || h->exclusive != lists_itself(w, m, g)))
+                if (!m->powered)
+                        continue;
+                if (!m->core_up || h->starting || h->stopping || (h->exclusive && !lists_itself(w, m, g)))
                         return false;
+                listed += lists_itself(w, m, g);
+                running += h->exclusive;
         }
-        return true;
+        return running == (limit && limit < listed ? limit : listed);
 }
 
 static bool settled(const struct world *w)

@@ -53,16 +53,20 @@ struct world_config {
         unsigned words;         /* of the three groups, how they stand to each other: WORDS_... */
         bool locks;             /* a program on each node may take a lock */
         bool everywhere;   /* the last group runs on all nodes; then there are two or more, and no words */
-        bool unforgiving;  /* failures are remembered until cleared */
-        uint64_t founders; /* bit i: node i is there from the start; 0: all */
-        bool story;        /* keep what nodes tell, for world_story() */
-        FILE *trace;       /* NULL: none */
+        uint8_t instances; /* of that group; 0: no limit */
+        enum cluster_on_failure on_failure; /* of group0 */
+        bool fences_after_stop_failure;     /* of group0 */
+        bool unforgiving;                   /* failures are remembered until cleared */
+        uint64_t founders;                  /* bit i: node i is there from the start; 0: all */
+        bool story;                         /* keep what nodes tell, for world_story() */
+        FILE *trace;                        /* NULL: none */
 };
 
-#define WORDS_WITH  1U /* group1 goes with group0 */
-#define WORDS_APART 2U /* group2 keeps apart from group0 */
-#define WORDS_AFTER 4U /* group1 starts after group0 */
-#define WORDS_ROOM  8U /* a node carries two of them */
+#define WORDS_WITH    1U  /* group1 goes with group0 */
+#define WORDS_APART   2U  /* group2 keeps apart from group0 */
+#define WORDS_AFTER   4U  /* group1 starts after group0 */
+#define WORDS_ROOM    8U  /* a node carries two of them */
+#define WORDS_RESTART 16U /* with WORDS_AFTER: group1 restarts with group0 */
 
 enum violation {
         VIOLATION_TWO_OWNERS,  /* I1 */
@@ -138,6 +142,8 @@ struct trouble {
 };
 void world_trouble(struct world *w, uint8_t node, struct trouble trouble);
 void world_break_group(struct world *w, uint8_t node, uint8_t group);
+/* The node restarts the group's resources by itself. The world runs for `length` meanwhile. */
+void world_restart_in_place(struct world *w, uint8_t node, uint8_t group, span length);
 void world_unfit(struct world *w, uint8_t node, uint8_t group, bool unfit);
 /* A carrier, an interface or an address of the node's own is missing: what is started there waits for it. */
 void world_unable(struct world *w, uint8_t node, uint8_t group, bool unable);
@@ -230,6 +236,7 @@ span world_gate_closed(const struct world *w, uint8_t group); /* total time in w
 span world_both_held(const struct world *w, uint8_t group);   /* total time in which two did */
 span world_both_longest(const struct world *w);               /* the longest single one, of any group */
 uint32_t world_moves(const struct world *w, uint8_t group);   /* changes of holder; everywhere: starts */
+uint32_t world_starts(const struct world *w, uint8_t group);  /* on any node */
 uint32_t world_said_most(const struct world *w); /* messages of one node to one peer in one second, at most */
 uint64_t world_steps(const struct world *w);     /* of all brains */
 void world_reset_figures(struct world *w);

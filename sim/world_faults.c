@@ -160,6 +160,25 @@ void world_break_group(struct world *w, uint8_t node, uint8_t group)
                                              .text = "broken"});
 }
 
+static void tell_restarting(struct world *w, struct machine *m, uint8_t group, bool restarting)
+{
+        int index = m->core_up && !m->paused ? machine_group(w, m, group) : -1;
+
+        if (index >= 0)
+                machine_step(w, m,
+                             &(struct cluster_event){.kind = CLUSTER_EV_RESTARTING,
+                                                     .group = (uint8_t)index,
+                                                     .yes = restarting});
+}
+
+void world_restart_in_place(struct world *w, uint8_t node, uint8_t group, span length)
+{
+        tell_restarting(w, &w->machine[node], group, true);
+        world_run(w, length);
+        w->started[group] = w->now;
+        tell_restarting(w, &w->machine[node], group, false);
+}
+
 void world_unfit(struct world *w, uint8_t node, uint8_t group, bool unfit)
 {
         w->machine[node].unfit[group] = unfit;

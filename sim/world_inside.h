@@ -178,7 +178,9 @@ struct world {
         int64_t accounted;
         int64_t unheld[WORLD_GROUPS], both[WORLD_GROUPS], closed[WORLD_GROUPS];
         int64_t both_since[WORLD_GROUPS], both_longest;
-        int64_t gone[HELD_MAX]; /* when a holder last ceased to be one */
+        uint32_t starts[HELD_MAX];
+        int64_t started[HELD_MAX]; /* when it was last started or restarted */
+        int64_t gone[HELD_MAX];    /* when a holder last ceased to be one */
         uint32_t moves[HELD_MAX];
         uint8_t last_holder[HELD_MAX];
         struct commit commit[COMMITS_MAX];

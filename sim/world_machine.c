@@ -56,6 +56,10 @@ static void make_group(const struct world_config *c, uint32_t file, uint8_t g, s
                 group->apart = 5 & ~(1U << g);
         if (c->words & WORDS_AFTER && g == 1)
                 group->after = 1;
+        group->restart_with = c->words & WORDS_RESTART ? group->after : 0;
+        group->instances = group->everywhere ? c->instances : 0;
+        group->on_failure = g == 0 ? c->on_failure : CLUSTER_ON_FAILURE_MOVE;
+        group->fences_after_stop_failure = g == 0 && c->fences_after_stop_failure;
 }
 
 /* What a release of haven says of itself and understands: one place, for rolling upgrades. */
@@ -323,6 +327,8 @@ static void start_group(struct world *w, struct machine *m, const struct cluster
                 return;
         }
         world_check_order(w, m, a->group);
+        w->starts[a->group]++;
+        w->started[a->group] = w->now;
         h->starting = true;
         h->everywhere = machine_settings(w, m)->group[a->group].everywhere;
         machine_set_exclusive(w, m, a->group, true);

@@ -238,7 +238,7 @@ bool world_keeps_company(const struct world *w)
                 if ((words & WORDS_APART && holds_two(m, 0, 2)) || (words & WORDS_ROOM && load > 2))
                         return false;
         }
-        return true;
+        return !(words & WORDS_RESTART) || weak(w) || w->started[1] >= w->started[0];
 }
 
 void machine_set_exclusive(struct world *w, struct machine *m, uint8_t g, bool held)
@@ -486,6 +486,11 @@ uint32_t world_moves(const struct world *w, uint8_t group)
         return w->moves[group];
 }
 
+uint32_t world_starts(const struct world *w, uint8_t group)
+{
+        return w->starts[group];
+}
+
 uint32_t world_said_most(const struct world *w)
 {
         return w->said_most;
@@ -503,6 +508,7 @@ void world_reset_figures(struct world *w)
         memset(w->both, 0, sizeof(w->both));
         memset(w->closed, 0, sizeof(w->closed));
         memset(w->moves, 0, sizeof(w->moves));
+        memset(w->starts, 0, sizeof(w->starts));
 }
 
 uint32_t world_admitted(const struct world *w)

@@ -8,16 +8,20 @@ static bool started_on(const struct cluster *c, uint8_t node, uint8_t g)
         return peer_present(c, node) && hold_on(c, node, g).state == HOLD_STARTED;
 }
 
-/* Started anywhere; of what runs everywhere it is this node's that counts, unless it has none or it failed.
- */
-static bool is_started(const struct cluster *c, uint8_t g)
+bool after_uses_local(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
         const struct assignment *a = assigned(c, g);
         uint8_t self = c->settings->self;
 
-        if (group->everywhere && lists(group, self) && !(a && a->failed & 1ULL << self))
-                return started_on(c, self, g);
+        return group->everywhere && !group->instances && lists(group, self) &&
+               !(a && a->failed & 1ULL << self);
+}
+
+static bool is_started(const struct cluster *c, uint8_t g)
+{
+        if (after_uses_local(c, g))
+                return started_on(c, c->settings->self, g);
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (started_on(c, i, g))
                         return true;
@@ -28,7 +32,8 @@ const struct cluster_group *waits_for(const struct cluster *c, uint8_t g)
 {
         for (uint64_t after = c->settings->group[g].after; after; after &= after - 1) {
                 uint8_t first = (uint8_t)__builtin_ctzll(after);
-                if (!is_started(c, first))
+                if (!is_started(c, first) ||
+                    (c->settings->group[g].restart_with & 1ULL << first && !restart_with_ready(c, first)))
                         return &c->settings->group[first];
         }
         return NULL;

@@ -130,6 +130,11 @@ struct peer {
 
 enum role { ROLE_FOLLOWER, ROLE_CANDIDATE, ROLE_LEADER };
 
+/* Digests of the groups that a group restarts with, and of the epochs in which they run. */
+struct providers {
+        uint64_t groups, epochs;
+};
+
 /* One group on this node. */
 struct tenure {
         enum hold_state hold;
@@ -146,9 +151,12 @@ struct tenure {
         instant retry;        /* STUCK: when the stop is tried again */
         const char *stop_why; /* STOPPING; NULL: to clean up */
         bool conflict; /* for the status only: the last attempt to start, on any node, found an address in use */
-        char failure[NOTE_TEXT]; /* the cause of the last failure */
-        char lacks[160];         /* unfit: why, */
-        bool files;              /* and that it is for files */
+        char failure[NOTE_TEXT];    /* the cause of the last failure */
+        char lacks[160];            /* unfit: why, */
+        bool files;                 /* and that it is for files */
+        bool restarting;            /* as CLUSTER_EV_RESTARTING said */
+        bool announces_restart;     /* the other nodes are being told of that restart */
+        struct providers providers; /* at its start */
 };
 
 /* The copy of one group's data that this node has; and what its engine does with the others', if it leads. */
@@ -540,6 +548,8 @@ enum order_error lock_take_away(struct cluster *c, uint8_t g);
 /* Whether it may be given a lock that it asks for. */
 bool may_have_locks(const struct cluster *c, uint8_t node);
 enum place fitness(const struct cluster *c, uint8_t g, uint8_t node);
+/* Whether one of the groups in the mask `company` has failed on the node. */
+bool company_failed(const struct cluster *c, uint64_t company, uint8_t node);
 bool peer_present(const struct cluster *c, uint8_t node);
 void placement_ask(const struct cluster *c, struct placement_query *ret_query);
 
@@ -548,6 +558,37 @@ void placement_ask(const struct cluster *c, struct placement_query *ret_query);
 const struct cluster_group *waits_for(const struct cluster *c, uint8_t g);
 /* Whether any group that comes after it is still held: on this node, or on any that we hear. */
 bool dependents_hold(const struct cluster *c, uint8_t g, bool here);
+
+/* Whether dependents on this node use the local instance of a group that runs everywhere, and not just any instance. */
+bool after_uses_local(const struct cluster *c, uint8_t g);
+
+/* restart_with.c */
+/* Whether the provider has started and is not about to stop. */
+bool restart_with_ready(const struct cluster *c, uint8_t provider);
+struct providers restart_with_providers(const struct cluster *c, uint8_t g);
+/* Why this node must stop the running group so that it restarts, or NULL. */
+const char *restart_with_reason(struct cluster *c, uint8_t g);
+/* Whether a planned stop of the provider must wait for a dependent. */
+bool restart_with_delays_stop(const struct cluster *c, uint8_t provider);
+void restart_with_announce(struct cluster *c, uint8_t provider);
+
+/* instances.c */
+/* Whether the limit lets this node keep or start its instance. */
+bool instances_allow(const struct cluster *c, uint8_t g);
+
+/* on_failure.c */
+/* The leader has learned that the group has failed while running on the node. */
+void on_failure_blame(struct cluster *c, uint8_t g, uint8_t node);
+/* Whether the failed group stays on its owner until an operator acts. */
+bool on_failure_blocks(const struct cluster *c, uint8_t g, const struct assignment *a);
+/* Restarts such a group. */
+void on_failure_unblock(struct cluster *c, uint8_t g);
+/* Whether the groups of `unit` must not be moved now for that reason. */
+bool on_failure_holds(const struct cluster *c, uint64_t unit, enum placement_reason why);
+/* Why a node that is online must be fenced, or NULL. */
+const char *on_failure_fence_reason(const struct cluster *c, uint8_t node);
+/* The leader resigns if it is such a node. */
+void on_failure_resign(struct cluster *c);
 
 /* everywhere.c */
 /* Whether it has no owner any more, and nobody is left who may still hold it. */
@@ -624,6 +665,8 @@ void tenure_adopt(struct cluster *c);
 struct tenure tenure_unknown(void);
 void tenure_start(struct cluster *c, uint8_t g, struct epoch epoch);
 void tenure_stop(struct cluster *c, uint8_t g, const char *why);
+/* Stops the started group if its setting `restart-with` requires a restart. */
+void tenure_follow_providers(struct cluster *c, uint8_t g);
 /* Given what nobody here wants any more: it is over before it begins (rule 12). */
 void tenure_forgo(struct cluster *c, uint8_t g);
 /* Given what our file says runs everywhere: we do not start it, and say so. */

@@ -33,6 +33,15 @@
 
 enum cluster_failback { FAILBACK_AT_ONCE, FAILBACK_NEVER, FAILBACK_LATER };
 
+/* What the leader does about a group that has failed while running, after any local restarts (on_failure.c). */
+enum cluster_on_failure {
+        CLUSTER_ON_FAILURE_MOVE,
+        CLUSTER_ON_FAILURE_STOP,
+        CLUSTER_ON_FAILURE_BLOCK,
+        CLUSTER_ON_FAILURE_FENCE,
+        CLUSTER_ON_FAILURE_STANDBY,
+};
+
 struct cluster_group {
         char name[CLUSTER_NAME];
         uint32_t id; /* text_id(name) */
@@ -55,11 +64,16 @@ struct cluster_group {
         uint64_t asynchronous;   /* bit i: the engine never waits for node i (K9) */
         uint64_t never_promoted; /* bit i: only an operator promotes node i (K10); includes `asynchronous` */
         bool strict;             /* no write is acknowledged without a replica (K11) */
+        enum cluster_on_failure on_failure;
+        bool fences_after_stop_failure;
+        uint8_t instances; /* with `everywhere`: it runs on at most this many nodes (instances.c); 0: on all */
         /* bit i: group i of the settings. Each the same seen from both sides, but for `after`. */
         uint64_t with;    /* all that are joined to it, itself too or not; never one that runs everywhere */
         uint64_t apart;   /* never on one node with it */
         uint64_t after;   /* they start before it, and stop after it */
         uint64_t company; /* run everywhere, and it goes only where they have not failed */
+        uint64_t
+                restart_with; /* a subset of `after`: it is restarted when they restart or move (restart_with.c) */
 };
 
 enum cluster_arbiter { CLUSTER_ARBITER_ABSENT, CLUSTER_ARBITER_WEAK, CLUSTER_ARBITER_STRONG };
@@ -159,12 +173,13 @@ enum cluster_event_kind {
         CLUSTER_EV_RELEASED,     /* all that is exclusive is gone; the warm part may still stop */
         CLUSTER_EV_STOPPED,
         CLUSTER_EV_STOP_FAILED,
-        CLUSTER_EV_FAILED,   /* started, broke, cannot be mended in place */
-        CLUSTER_EV_FIT,      /* `yes`: this node can serve the group; else others are better for it, or it is
+        CLUSTER_EV_FAILED, /* started, broke, cannot be mended in place */
+        CLUSTER_EV_FIT,    /* `yes`: this node can serve the group; else others are better for it, or it is
                                 `unable` */
-        CLUSTER_EV_ARBITER,  /* answer to todo.question */
-        CLUSTER_EV_ORDER,    /* from an operator on this node */
-        CLUSTER_EV_LEAVE,    /* give everything away, then end */
+        CLUSTER_EV_RESTARTING, /* `yes`: this node is restarting resources of the started group */
+        CLUSTER_EV_ARBITER,    /* answer to todo.question */
+        CLUSTER_EV_ORDER,      /* from an operator on this node */
+        CLUSTER_EV_LEAVE,      /* give everything away, then end */
         CLUSTER_EV_FENCED,   /* the end of ACTION_FENCE: `yes`: node is off, a query of its power confirmed it
                               */
         CLUSTER_EV_PENALTY,  /* `penalty`: by so much this node is less preferred by all groups */
@@ -379,6 +394,10 @@ enum link_state cluster_link(const struct cluster *c, uint8_t node, uint8_t link
 enum group_state cluster_group(const struct cluster *c, uint8_t group, instant now, char *text, size_t size);
 /* Of a group that runs everywhere: its state on that node. */
 enum group_state cluster_group_on(const struct cluster *c, uint8_t group, uint8_t node, instant now);
+/* Whether a group with the setting `instances` has enough of them without this idle node. */
+bool cluster_is_spare(const struct cluster *c, uint8_t group, uint8_t node);
+/* What CLUSTER_EV_RESTARTING last said. */
+bool cluster_restarting(const struct cluster *c, uint8_t group);
 /* What the engine of a group with copies is to do on this node, leading or not. To be read after each step;
  * what differs is passed on to the engine whole. */
 struct cluster_copies {

@@ -35,11 +35,12 @@ void everywhere_govern(struct cluster *c, uint8_t g)
 
         forgive(c, g, a);
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
-                if (fitness(c, g, i) != PLACE_FIT)
+                enum place p = fitness(c, g, i);
+                if (p != PLACE_FIT && p != PLACE_UNFIT)
                         continue;
                 struct hold h = hold_on(c, i, g);
                 if (h.state == HOLD_FAILED)
-                        blame(c, g, i, "failed while running on");
+                        on_failure_blame(c, g, i);
                 else if (h.start_failed && h.state == HOLD_NONE && epoch_compare(h.sealed, a->epoch) >= 0)
                         blame(c, g, i, "failed to start on");
                 else
@@ -109,7 +110,8 @@ static bool wanted_here(const struct cluster *c, uint8_t g, const struct assignm
 
         return a->spread == GROUP_EVERYWHERE && lists(group, self) && !c->leaving &&
                !c->state.document.member[self].standby && !(a->failed & 1ULL << self) &&
-               !(placement_stopped(c->settings, &c->state.document) & 1ULL << g);
+               !(placement_stopped(c->settings, &c->state.document) & 1ULL << g) &&
+               !company_failed(c, group->company, self) && instances_allow(c, g);
 }
 
 /* Who comes after it stops before it: all of them when it is stopped, else those of this node. What is broken
@@ -140,6 +142,8 @@ void everywhere_settle(struct cluster *c, uint8_t g)
         case HOLD_FAILED:
                 if (!wanted && may_stop(c, g, a))
                         tenure_stop(c, g, "the group should no longer run on this node");
+                else
+                        tenure_follow_providers(c, g);
                 return;
         case HOLD_STUCK: tenure_stop_again(c, g); return;
         case HOLD_WARM: /* it was to be the one, by the file of before */

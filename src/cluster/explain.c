@@ -82,6 +82,10 @@ static void explain_company(const struct cluster *c, const struct placement_quer
                 append(text, size, "; %s is not started", waits_for(c, g)->name);
         if (group->after)
                 append(text, size, "\n");
+        if (group->restart_with) {
+                append_names(c, group->restart_with, "restarts with: ", text, size);
+                append(text, size, "\n");
+        }
 }
 
 static void explain_owner(const struct cluster *c, const struct assignment *a, char *text, size_t size)
@@ -115,7 +119,9 @@ void cluster_explain(const struct cluster *c, uint8_t group, instant now, char *
                 explain_node(c, &q, p, group, node, text, size);
                 append(text, size, "%s\n", a && a->owner == node ? " (owner)" : "");
         }
-        if (p[group].why == PLACEMENT_EVERYWHERE)
+        if (p[group].why == PLACEMENT_EVERYWHERE && wanted->instances)
+                append(text, size, "placement: %u of its nodes (setting 'instances')\n", wanted->instances);
+        else if (p[group].why == PLACEMENT_EVERYWHERE)
                 append(text, size, "placement: all of its nodes (the group runs everywhere)\n");
         else
                 append(text, size, "placement: %s (%s)\n",

@@ -296,10 +296,12 @@ static void set_fencing(struct cluster *c, uint8_t node, bool on)
 static void begin(struct cluster *c, uint8_t node)
 {
         struct fencing *f = &c->peer[node].fencing;
+        const char *failure = on_failure_fence_reason(c, node);
 
         note(c, NOTE_FENCE, CODE_FENCE_STARTED, node_name(c, node), "fencing the node: %s",
-             f->ordered
-                     ? "requested by an operator"
+             f->ordered ? "requested by an operator"
+             : failure
+                     ? failure
                      : "the node is unreachable and might still be using data that another node must take over");
         f->running = true;
         f->tries += !f->ordered && f->failures != 1; /* the second try is one with the first */
@@ -343,7 +345,7 @@ void fencing_settle(struct cluster *c)
                 notice_alive(c, i);
                 if (f->running)
                         continue;
-                if (!f->ordered && !wants_off(c, i)) {
+                if (!f->ordered && !wants_off(c, i) && (fenced(c, i) || !on_failure_fence_reason(c, i))) {
                         set_fencing(c, i, false); /* what the leader before us had begun */
                         f->due = INSTANT_LONG_AGO;
                         f->failures = 0;

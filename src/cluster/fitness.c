@@ -37,7 +37,7 @@ static bool failed(const struct assignment *a, uint8_t node)
         return a && a->failed & 1ULL << node;
 }
 
-static bool company_failed(const struct cluster *c, uint64_t company, uint8_t node)
+bool company_failed(const struct cluster *c, uint64_t company, uint8_t node)
 {
         for (; company; company &= company - 1) {
                 uint32_t id = c->settings->group[__builtin_ctzll(company)].id;
@@ -59,6 +59,8 @@ static enum place place_of(const struct cluster *c, uint8_t g, const struct assi
                 return PLACE_UNKNOWN;
         if (failed(a, node))
                 return PLACE_FAILED;
+        if (group->on_failure == CLUSTER_ON_FAILURE_STOP && !group->everywhere && a && a->failed)
+                return PLACE_STOPPED;
         if (company_failed(c, group->company, node))
                 return PLACE_COMPANY;
         if (c->care[g].refused_node == node && instant_before(c->now, c->care[g].refused_until))

@@ -281,7 +281,7 @@ static void judge_owner(struct cluster *c, uint8_t g, const struct assignment *a
         if (h.state == HOLD_STARTED && epoch_equal(h.epoch, a->epoch))
                 c->care[g].refusals = 0;
         if (h.state == HOLD_FAILED && epoch_equal(h.epoch, a->epoch) && !blamed)
-                blame(c, g, a->owner, "failed while running on");
+                on_failure_blame(c, g, a->owner);
         if (!hold_is_released(&h, a->epoch) || !epoch_equal(h.sealed, a->epoch))
                 return;
         if (copy_on(c, a->owner, g).ended)
@@ -559,6 +559,8 @@ static void place_unit(struct cluster *c, const struct placement_query *q, uint6
 
         if (wait_for_able(c, q, p))
                 return;
+        if (on_failure_holds(c, unit, p->why))
+                return;
         for (; unit; unit &= unit - 1)
                 place_group(c, q, (uint8_t)__builtin_ctzll(unit), p, now);
 }
@@ -631,4 +633,6 @@ void govern(struct cluster *c)
         if (!c->state.document.maintenance)
                 govern_groups(c);
         locks_govern(c); /* in maintenance, too: programs go on */
+        if (!c->edited)
+                on_failure_resign(c);
 }

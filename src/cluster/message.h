@@ -94,8 +94,8 @@ struct hold {
         struct epoch sealed; /* the highest epoch sealed: never started again */
         bool unfit;          /* others are better for it now; of a lock: nobody there asks for it */
         bool refused;        /* the epoch `sealed` was not started: somebody else answers for its address */
-        bool start_failed; /* the epoch `sealed` ended because it did not start or broke: counts as a failure
-                            */
+        bool start_failed; /* the epoch `sealed` ended because it did not start or broke: counts as a failure.
+                              With HOLD_STARTED: the group is restarting on that node (restart_with.c) */
 };
 
 /* An operator's order on its way to the leader. */

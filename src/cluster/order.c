@@ -113,6 +113,7 @@ static enum order_error apply_group(struct cluster *c, const struct order *o)
         default: /* ORDER_CLEAR */
                 a->failed = 0;
                 wish(c, (uint8_t)g, NODE_NONE);
+                on_failure_unblock(c, (uint8_t)g);
                 if (c->settings->group[g].everywhere)
                         everywhere_renew(c, (uint8_t)g);
                 c->care[g].refused_until = INSTANT_LONG_AGO;

@@ -20,6 +20,7 @@ enum place {
         PLACE_NO_VOTE,   /* lost its state and is not readmitted yet */
         PLACE_UNKNOWN,   /* its configuration does not have the group */
         PLACE_FAILED,    /* the group failed there; `clear` forgives */
+        PLACE_STOPPED,   /* the group failed on another node, and has `on-failure = stop` */
         PLACE_COMPANY,   /* a group that runs everywhere, and that this one goes with, failed there */
         PLACE_ELSEWHERE, /* not in its list: asked of a group that goes with another */
         PLACE_REFUSED,   /* somebody else answers for its address; tried again soon */

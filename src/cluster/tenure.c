@@ -87,7 +87,7 @@ struct hold tenure_hold(const struct cluster *c, uint8_t g)
                              .epoch = t->epoch,
                              .sealed = t->sealed,
                              .unfit = t->unfit,
-                             .start_failed = t->start_failed,
+                             .start_failed = t->hold == HOLD_STARTED ? t->announces_restart : t->start_failed,
                              .refused = t->refused};
 }
 
@@ -267,6 +267,7 @@ static void start(struct cluster *c, uint8_t g, const struct assignment *a)
         bool handed_over = (t->hold == HOLD_WARM || a->from != NODE_NONE) && a->debt_count == 0;
         c->care[g].blocked_told = false;
         t->start_failed = t->refused = t->ended = t->adopted = false;
+        t->providers = restart_with_providers(c, g);
         set_hold(c, g, HOLD_STARTING);
         copies_begin(c, g);
         /* but for a handover, whose old owner said that it let go, the network is asked first: a stranger may
@@ -281,6 +282,7 @@ void tenure_start(struct cluster *c, uint8_t g, struct epoch epoch)
         assert(epoch_compare(epoch, t->sealed) > 0); /* rule 12 */
         t->epoch = epoch;
         t->start_failed = t->refused = t->adopted = false;
+        t->providers = restart_with_providers(c, g);
         set_hold(c, g, HOLD_STARTING);
         act(c, ACTION_START, g, epoch, false);
 }
@@ -297,14 +299,22 @@ static bool taker_is_ready(const struct cluster *c, const struct assignment *a, 
                epoch_equal(h->epoch, a->epoch);
 }
 
-/* Those who come after it and leave this node with it stop before it. */
+/* Groups that start after this one stop before it, if they leave this node with it or restart with it. */
 static bool dependents_go_too(const struct cluster *c, uint8_t g)
 {
         for (uint8_t o = 0; o < c->settings->group_count; o++)
                 if (c->settings->group[o].after & 1ULL << g && tenure_hold(c, o).state >= HOLD_STARTING &&
                     !claim_of(c, &c->state.document, o).owner && !c->settings->group[o].everywhere)
                         return true;
-        return false;
+        return restart_with_delays_stop(c, g);
+}
+
+void tenure_follow_providers(struct cluster *c, uint8_t g)
+{
+        const char *why = c->tenure[g].hold == HOLD_FAILED ? NULL : restart_with_reason(c, g);
+
+        if (why)
+                tenure_stop(c, g, why);
 }
 
 static const char MOVING_AWAY[] = "the group is moving to another node";
@@ -325,6 +335,8 @@ static void settle_held(struct cluster *c, uint8_t g, const struct assignment *a
                 tenure_stop(c, g,
                             a->owner == NODE_NONE ? "the cluster leader told this node to stop the group"
                                                   : MOVING_AWAY);
+        else
+                tenure_follow_providers(c, g);
 }
 
 void tenure_seal_unheld(struct cluster *c, uint8_t g, const struct assignment *a)
@@ -456,6 +468,7 @@ void tenure_settle(struct cluster *c)
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 if (is_lock(c, g))
                         lock_settle(c, g);
+                restart_with_announce(c, g);
                 if (c->settings->group[g].everywhere)
                         everywhere_settle(c, g);
                 else
@@ -616,6 +629,10 @@ void tenure_event(struct cluster *c, const struct cluster_event *event)
                 end(c, g);
                 break;
         case CLUSTER_EV_STOP_FAILED: on_stop_failed(c, g, text); break;
+        case CLUSTER_EV_RESTARTING:
+                t->restarting = event->yes;
+                restart_with_announce(c, g);
+                break;
         case CLUSTER_EV_FIT: on_fit(c, g, event, text); break;
         default: break;
         }

@@ -290,6 +290,13 @@ static enum group_state ownerless(const struct cluster *c, uint8_t g, const stru
                            "no eligible node has capacity for it; see 'haven explain %s'", name);
                 return GROUP_STOPPED;
         }
+        if (a->failed && c->settings->group[g].on_failure == CLUSTER_ON_FAILURE_STOP) {
+                set_reason(
+                        r, CODE_MARKED_FAILED,
+                        "failed on %s and stays stopped (setting 'on-failure = stop'); fix the cause, then run 'haven clear %s'",
+                        node_name(c, (uint8_t)__builtin_ctzll(a->failed)), name);
+                return GROUP_FAILED;
+        }
         if (a->failed) {
                 set_reason(r, CODE_MARKED_FAILED,
                            "failed on every node that could run it; fix the cause, then run 'haven clear "
@@ -338,7 +345,7 @@ static void name_nodes(const struct cluster *c, uint8_t g, enum group_state stat
         for (uint8_t i = 0; i < group->node_count; i++) {
                 uint8_t node = group->node[i];
                 if (!present(c, node, now) || c->state.document.member[node].standby ||
-                    cluster_group_on(c, g, node, now) != state)
+                    cluster_group_on(c, g, node, now) != state || cluster_is_spare(c, g, node))
                         continue;
                 if (first && (text[0] || state != GROUP_STARTED))
                         append(text, size, "%s%s ", text[0] ? "; " : "", group_state_name(state));
@@ -442,6 +449,11 @@ static enum group_state owned(const struct cluster *c, uint8_t g, const struct a
                            UNNAMED_ADVICE);
                 return GROUP_BLOCKED;
         }
+        if (on_failure_blocks(c, g, a))
+                set_reason(
+                        r, CODE_MARKED_FAILED,
+                        "failed on %s and is left as it is (setting 'on-failure = block'); fix the cause, then run 'haven clear %s' to restart it",
+                        node_name(c, a->owner), c->settings->group[g].name);
         if (current && h.state == HOLD_FAILED)
                 return GROUP_FAILED;
         if (current && h.state == HOLD_STOPPING)

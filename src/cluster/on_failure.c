@@ -1,0 +1,120 @@
+/* The leader's part of the settings `on-failure` and `on-stop-failure`: what follows when a group has failed on a node.
+ *
+ * Every decision follows from the state that the node keeps reporting, so a new leader continues where the last one stopped. */
+#include "cluster/brain.h"
+#include "cluster/fence_limit.h"
+
+static bool has_failed_on(const struct cluster *c, uint8_t g, uint8_t node)
+{
+        return peer_present(c, node) && hold_on(c, node, g).state == HOLD_FAILED;
+}
+
+/* If the cleanup at havend's start fails (no epoch), fencing would only repeat it at every boot. */
+static bool is_stuck_on(const struct cluster *c, uint8_t g, uint8_t node)
+{
+        struct hold h = hold_on(c, node, g);
+
+        return peer_present(c, node) && h.state == HOLD_STUCK && !epoch_none(h.epoch);
+}
+
+/* Whether another node would keep serving without `node`. */
+static bool has_other_node(const struct cluster *c, uint8_t node)
+{
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (i != node && may_have_locks(c, i) && !c->state.document.member[i].standby)
+                        return true;
+        return false;
+}
+
+/* Fencing must not cost the quorum. A weak arbiter and the arbiter `fence` vote in place of the fenced node. */
+static bool can_fence(const struct cluster *c, uint8_t node)
+{
+        uint64_t left = 0;
+
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                left |= i != node && may_have_locks(c, i) ? 1ULL << i : 0;
+        int votes = __builtin_popcountll(left) + (arbiter_kind(c) != CLUSTER_ARBITER_ABSENT);
+        return c->settings->fenceable & 1ULL << node && has_other_node(c, node) &&
+               votes >= votes_needed(c, voters_all(c));
+}
+
+const char *on_failure_fence_reason(const struct cluster *c, uint8_t node)
+{
+        for (uint8_t g = 0; !c->state.document.maintenance && g < c->settings->group_count; g++) {
+                const struct cluster_group *group = &c->settings->group[g];
+                if (group->fences_after_stop_failure && is_stuck_on(c, g, node) && can_fence(c, node))
+                        return "a group could not be stopped there (setting 'on-stop-failure = fence')";
+                if (group->on_failure == CLUSTER_ON_FAILURE_FENCE && has_failed_on(c, g, node) &&
+                    can_fence(c, node))
+                        return "a group has failed there (setting 'on-failure = fence')";
+        }
+        return NULL;
+}
+
+bool on_failure_blocks(const struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        return c->settings->group[g].on_failure == CLUSTER_ON_FAILURE_BLOCK && a->owner != NODE_NONE &&
+               has_failed_on(c, g, a->owner) && epoch_equal(hold_on(c, a->owner, g).epoch, a->epoch);
+}
+
+/* If fencing keeps failing, the group is stopped and moved in the ordinary way. */
+static bool waits_for_fencing(const struct cluster *c, uint8_t g, uint8_t node)
+{
+        return c->settings->group[g].on_failure == CLUSTER_ON_FAILURE_FENCE && has_failed_on(c, g, node) &&
+               can_fence(c, node) && c->peer[node].fencing.failures < 2 &&
+               (c->peer[node].fencing.running || fenced(c, node) ||
+                !cluster_fence_limit_reached(c, node, c->now));
+}
+
+bool on_failure_holds(const struct cluster *c, uint64_t unit, enum placement_reason why)
+{
+        for (; unit; unit &= unit - 1) {
+                uint8_t g = (uint8_t)__builtin_ctzll(unit);
+                const struct assignment *a = assigned(c, g);
+                if (c->settings->group[g].on_failure == CLUSTER_ON_FAILURE_MOVE || a->owner == NODE_NONE)
+                        continue;
+                enum place p = fitness(c, g, a->owner);
+                bool by_operator = why == PLACEMENT_WANTED || why == PLACEMENT_DISABLED ||
+                                   why == PLACEMENT_HALTED || p == PLACE_STANDBY || p == PLACE_LEAVING;
+                if ((on_failure_blocks(c, g, a) && !by_operator) || waits_for_fencing(c, g, a->owner))
+                        return true;
+        }
+        return false;
+}
+
+void on_failure_blame(struct cluster *c, uint8_t g, uint8_t node)
+{
+        const struct cluster_group *group = &c->settings->group[g];
+        struct member *m = &c->state.document.member[node];
+
+        if (group->on_failure == CLUSTER_ON_FAILURE_BLOCK)
+                return;
+        blame(c, g, node, "failed while running on");
+        if (group->on_failure != CLUSTER_ON_FAILURE_STANDBY || m->standby || !has_other_node(c, node))
+                return;
+        m->standby = true;
+        m->standby_left = SPAN_ZERO;
+        note(c, NOTE_ORDER, CODE_STANDBY_STARTED, node_name(c, node),
+             "put in standby, because group %s has failed there (setting 'on-failure = standby'); 'haven online %s' ends the standby",
+             group->name, node_name(c, node));
+}
+
+/* A move from the owner to itself: the owner stops the failed instance before it starts the new assignment (rule 11). */
+void on_failure_unblock(struct cluster *c, uint8_t g)
+{
+        struct assignment *a = document_group(&c->state.document, c->settings->group[g].id);
+
+        if (!on_failure_blocks(c, g, a) || a->from != NODE_NONE)
+                return;
+        a->from = a->owner;
+        a->from_epoch = a->epoch;
+        a->epoch = next_epoch(c);
+}
+
+void on_failure_resign(struct cluster *c)
+{
+        if (!on_failure_fence_reason(c, c->settings->self))
+                return;
+        step_down(c, "this node must be fenced after a failure, and a leader cannot fence itself");
+        c->resigned = true;
+}

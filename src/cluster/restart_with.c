@@ -1,0 +1,174 @@
+/* The setting `restart-with`: a group is restarted when a group that it depends on restarts or moves.
+ *
+ * This file calls the first group the dependent, and the second its provider. The dependent's node stops the dependent. The
+ * leader then assigns it again, and it starts when its providers have started. No safety rule depends on this file. A node that
+ * merely cannot hear a provider's node stops nothing. */
+#include "cluster/brain.h"
+
+/* The node and the assignment under which a provider with a single owner serves. */
+struct service {
+        uint8_t node; /* NODE_NONE: it has no owner */
+        struct epoch epoch;
+        bool moving; /* its previous owner is about to stop it */
+};
+
+static bool is_restarting(const struct hold *h)
+{
+        return h->state == HOLD_STARTED && h->start_failed;
+}
+
+/* The target of a switchover may still decline, so the old owner serves until the target is ready. A target that this node
+ * cannot hear counts as ready; otherwise the old owner would wait for this node's dependents forever. */
+static struct service service_of(const struct cluster *c, uint8_t provider)
+{
+        const struct assignment *a =
+                document_group_at(&c->committed, c->settings->group[provider].id, provider);
+
+        if (!a || a->owner == NODE_NONE)
+                return (struct service){.node = NODE_NONE};
+        if (a->from == NODE_NONE || a->from == a->owner)
+                return (struct service){.node = a->owner, .epoch = a->epoch};
+        struct hold target = hold_on(c, a->owner, provider);
+        bool current = epoch_equal(target.epoch, a->epoch);
+        if (current && target.state >= HOLD_STARTING)
+                return (struct service){.node = a->owner, .epoch = a->epoch};
+        return (struct service){.node = a->from,
+                                .epoch = a->from_epoch,
+                                .moving =
+                                        !peer_present(c, a->owner) || (current && target.state == HOLD_WARM)};
+}
+
+/* Whether the node reports that its instance is down or restarting. A new haven-core reports HOLD_STARTING for a group that
+ * has kept running, so that state proves nothing. */
+static bool is_down_on(const struct cluster *c, uint8_t node, uint8_t provider)
+{
+        struct hold h = hold_on(c, node, provider);
+
+        if (!peer_present(c, node) || (!is_self(c, node) && !c->facts[provider][node].knows))
+                return false;
+        return is_restarting(&h) || (h.state != HOLD_STARTING && h.state != HOLD_STARTED);
+}
+
+static bool is_down(const struct cluster *c, uint8_t provider)
+{
+        const struct cluster_group *group = &c->settings->group[provider];
+
+        if (!group->everywhere) {
+                struct service s = service_of(c, provider);
+                return s.node == NODE_NONE || is_down_on(c, s.node, provider);
+        }
+        if (after_uses_local(c, provider))
+                return is_down_on(c, c->settings->self, provider);
+        for (uint8_t i = 0; i < group->node_count; i++)
+                if (peer_present(c, group->node[i]) && !is_down_on(c, group->node[i], provider))
+                        return false;
+        return cluster_has_lease(c, c->now); /* without a quorum, an instance may be running unheard */
+}
+
+bool restart_with_ready(const struct cluster *c, uint8_t provider)
+{
+        if (is_down(c, provider))
+                return false;
+        if (c->settings->group[provider].everywhere)
+                return true;
+        struct service s = service_of(c, provider);
+        return !s.moving && peer_holds(c, s.node, provider, s.epoch) &&
+               hold_on(c, s.node, provider).state == HOLD_STARTED;
+}
+
+static uint64_t mix(uint64_t digest, uint64_t value)
+{
+        return (digest ^ value) * 1099511628211ULL + 1;
+}
+
+struct providers restart_with_providers(const struct cluster *c, uint8_t g)
+{
+        struct providers p = {0};
+
+        for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
+                uint8_t provider = (uint8_t)__builtin_ctzll(left);
+                if (c->settings->group[provider].everywhere)
+                        continue;
+                struct service s = service_of(c, provider);
+                if (s.node == NODE_NONE)
+                        return (struct providers){0};
+                p.groups = mix(p.groups, c->settings->group[provider].id);
+                p.epochs = mix(p.epochs, (uint64_t)s.epoch.term << 32 | s.epoch.n);
+        }
+        return p;
+}
+
+static bool is_moving_away(const struct cluster *c, uint8_t g)
+{
+        const struct assignment *a = assigned(c, g);
+
+        return a && a->from != NODE_NONE && is_self(c, a->from);
+}
+
+const char *restart_with_reason(struct cluster *c, uint8_t g)
+{
+        struct providers *known = &c->tenure[g].providers;
+
+        /* A new haven-core does not know at first which version of the replicated state is committed. */
+        if (!c->settings->group[g].restart_with || c->state.document.maintenance ||
+            c->committed.version.n == 0)
+                return NULL;
+        for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
+                uint8_t provider = (uint8_t)__builtin_ctzll(left);
+                if (is_down(c, provider))
+                        return "a group that it depends on has stopped or is restarting (setting 'restart-with')";
+                /* A dependent that is moving too keeps serving until its own target is ready. */
+                if (!c->settings->group[provider].everywhere && service_of(c, provider).moving &&
+                    !is_moving_away(c, g))
+                        return "a group that it depends on is moving to another node (setting 'restart-with')";
+        }
+        struct providers now = restart_with_providers(c, g);
+        if (now.groups !=
+            known->groups) /* a reload has changed the setting, or this haven-core has adopted the group */
+                *known = now;
+        return now.epochs == known->epochs
+                       ? NULL
+                       : "a group that it depends on has restarted (setting 'restart-with')";
+}
+
+/* Whether a dependent is in one of the `states` (a mask). Nodes with another configuration might lack the setting. */
+static bool has_dependent_in(const struct cluster *c, uint8_t provider, unsigned states)
+{
+        for (uint8_t g = 0; !c->state.document.maintenance && g < c->settings->group_count; g++) {
+                if (!(c->settings->group[g].restart_with & 1ULL << provider))
+                        continue;
+                for (uint8_t i = 0; i < c->settings->node_count; i++)
+                        if (peer_present(c, i) && !cluster_config_differs(c, i) &&
+                            states & 1U << hold_on(c, i, g).state)
+                                return true;
+        }
+        return false;
+}
+
+bool restart_with_delays_stop(const struct cluster *c, uint8_t provider)
+{
+        const struct assignment *a = assigned(c, provider);
+
+        /* After a split brain, the owner is already running the provider, and the dependents keep using that instance. */
+        if (a->owner != NODE_NONE && hold_on(c, a->owner, provider).state >= HOLD_STARTING)
+                return false;
+        return has_dependent_in(c, provider, 1U << HOLD_STARTING | 1U << HOLD_STARTED | 1U << HOLD_STOPPING);
+}
+
+/* A restart can be over before a heartbeat gets through, so the node reports it until the dependents have begun to stop. */
+void restart_with_announce(struct cluster *c, uint8_t provider)
+{
+        struct tenure *t = &c->tenure[provider];
+        bool announces =
+                t->hold == HOLD_STARTED &&
+                (t->restarting || (t->announces_restart && !c->settings->group[provider].everywhere &&
+                                   has_dependent_in(c, provider, 1U << HOLD_STARTING | 1U << HOLD_STARTED)));
+
+        c->changed |= announces != t->announces_restart;
+        t->announces_restart = announces;
+}
+
+bool cluster_restarting(const struct cluster *c, uint8_t group)
+{
+        return c->tenure[group].restarting;
+}
