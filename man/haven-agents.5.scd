@@ -66,7 +66,7 @@ the parameters against the agent's metadata.
 # SPLIT BRAIN PROTECTION
 
 Some agents manage data that two nodes must never write at the same time. A group that contains such an agent gets the setting *exclusive =
-data* by default, so that the group never runs on two nodes at once (see *haven.conf*(5)). An explicit *exclusive* setting in the group
+data* by default, so that the group never runs on two nodes at once (see *haven-groups*(5)). An explicit *exclusive* setting in the group
 overrides this default. The default also does not apply to a group that runs on all of its nodes at once (*everywhere = yes*). The agents
 that haven recognizes as managing data are linbit:drbd and the following heartbeat:\* agents:
 

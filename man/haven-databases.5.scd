@@ -351,7 +351,7 @@ reports *data-connection-refused*. Enlarge the replacement disk, and restart hav
 ## Read replicas
 
 To take read-only load off the primary, define a separate group with its own virtual IP and the settings *reads* and *lag* (see
-*EXAMPLES* and *haven.conf*(5)). The *reads* setting names the database's group. This read-only group runs on a node with a suitable
+*EXAMPLES* and *haven-groups*(5)). The *reads* setting names the database's group. This read-only group runs on a node with a suitable
 replica: one that is replicating, and whose lag does not exceed the *lag* setting. If no replica is replicating within the *lag* limit, the
 read-only group runs on the primary. haven moves the read-only group automatically when a replica stops replicating, exceeds the *lag*
 limit, or catches up again. If no replica is replicating within the *lag* limit and there is no primary either, the read-only group stays on

@@ -236,7 +236,11 @@ share no cable and no switch are recommended. A node can have at most 8 links of
 
 *capacity* = _NUMBER_
 	Limits how many groups this node runs: the sum of the *load* settings of the groups on the node cannot exceed this value. 0 means no
-	limit. See *CAPACITY AND PLACEMENT*. Range: 0 to 1000000. Default: 0.
+	limit. See *haven-groups*(5). Range: 0 to 1000000. Default: 0.
+
+*attributes* = _LIST_
+	Properties of the node as _NAME_=_VALUE_, for example *attributes = {"site=east", "memory=32"}*. Groups select nodes by these attributes
+	with their *require* and *prefer* settings. At most 32 attributes. Default: none.
 
 # QUORUM AND SPLIT BRAIN
 
@@ -354,109 +358,8 @@ the quorum tiebreaker of a two-node cluster. See *haven-fencing*(5) for these se
 
 ## group
 
-A *group* _NAME_ section contains resources and health checks. The resources run together on one node. They are started in the order listed
-and stopped in reverse order. There can be at most 64 groups, each with up to 32 resources and 8 checks.
-
-*nodes* = _LIST_
-	Nodes that are allowed to run the group, in order of preference. Required.
-
-*preference* = _LIST_
-	One score for each node in the *nodes* setting, in the same order. The group runs on the node with the highest score. While a health
-	check in a *node* section is down, the check's *penalty* setting is subtracted from the score of that node. When a node regains the
-	highest score, the *failback* setting controls when the group moves back to it. If *preference* is not set, all scores are 0, and the
-	group prefers the nodes in the order of the *nodes* list. Range: 0 to 10000 each. Default: none.
-
-*failback* = *auto*|*manual*|*"after* _TIME_*"*
-	Whether the group returns to a preferred node that has recovered: immediately (*auto*), never automatically (*manual*), or after the node
-	has been healthy for _TIME_. Default: auto.
-
-*restart* = *"*_NUMBER_ *in* _TIME_*"*
-	Number of times within _TIME_ that a failed resource is restarted on the same node before the group fails over. Range: 0 to 100 times.
-	Default: 3 in 5m.
-
-*forgive* = _TIME_
-	After the group has failed on a node, that node is not eligible to run the group for this long. With 0s, the node stays ineligible until
-	you run *haven clear*. Range: 0s to 8760h. Default: 0s.
-
-*exclusive* = *address*|*data*
-	Specifies what must never be active on two nodes at once: only the group's addresses, or also its access to data. Use *address* if it is
-	harmless for the group's services to run on two nodes briefly. Use *data* if running on two nodes is harmful, as with a database or a
-	disk. If a node stops responding while it runs a group with *exclusive = data*, the group does not start elsewhere immediately. The node
-	must first be powered off by a fence device, reset by its watchdog, or declared off with *haven confirm-off* (see *haven-fencing*(5)).
-
-	haven rejects *exclusive = data* if a network partition could cause the group to run on two nodes. That risk exists with an even number of
-	nodes and *arbiter ping* or *arbiter none*. To use *exclusive = data* there, either define *fence* devices for all nodes of the group or
-	set *accept-split = yes*. Default: address.
-
-*accept-split* = *yes*|*no*
-	With *yes*, haven allows *exclusive = data* even if a network partition could cause the group to run on two nodes at once (split brain).
-	Default: no.
-
-*on-stop-failure* = *block*|*reset*
-	Action to take if the group cannot be stopped. With *block*, the group stays on its node and is not started elsewhere, and the stop is
-	retried. With *reset*, the node resets itself so that the group can start elsewhere. The node asks the kernel for an immediate reset. If
-	that request fails, the watchdog resets the node. The reset also interrupts everything else that runs on the node. Default: block.
-
-*load* = _NUMBER_
-	How much of a node's capacity (the *capacity* setting) the group uses while it runs there. *load* and *capacity* must use the same unit,
-	which you can choose freely: for example CPU cores, gigabytes or percent of a machine. Range: 0 to 65535. Default: 1.
-
-*priority* = _NUMBER_
-	When the nodes do not have enough capacity for all groups, groups with a higher priority are placed first. See *CAPACITY AND PLACEMENT*.
-	Range: 0 to 1000. Default: 0.
-
-*with* = _LIST_
-	Groups that must run on the same node as this group (colocation). Groups that are linked by *with* settings always move together. If
-	group B has *with = A* and A has no *with* setting, A determines where both run: haven follows A's *nodes* and *failback* settings, and
-	any *haven move* of A. If one of the linked groups fails on a node, they all leave that node. A group that you have stopped with
-	*haven stop* is ignored when haven places the groups linked to it.
-
-	If group B has *with = A* and A runs on all nodes (*everywhere = yes*), haven places B only on nodes where A has not failed.
-	Default: none.
-
-*apart* = _LIST_
-	Groups that must never run on the same node as this group (anti-colocation), even if one of them then cannot run at all. It is enough to
-	write the setting in one of the two groups. Default: none.
-
-*after* = _LIST_
-	Groups that must be running, on any node, before this group starts. If group B has *after = A* and A runs on all nodes
-	(*everywhere = yes*), B waits until A is running on the node where B is to start. Groups stop in the opposite order: if B has
-	*after = A*, *haven stop A* stops B first.
-
-	This setting controls only the order in which groups start and stop. Group B with *after = A* keeps running if A fails and restarts on
-	another node. However, if *haven reload* restarts resources of A while B runs on the same node, haven stops B first and starts B again
-	afterward (see *reload* in *haven*(8)). Default: none.
-
-*everywhere* = *yes*|*no*
-	With *yes*, the group runs on all nodes in its *nodes* list at the same time, except nodes that are in standby. The group then runs even
-	without quorum. It cannot contain a virtual IP or any other resource that must be active on only one node. Use this setting for services
-	that each node needs locally. You can also use it to keep a service running on the standby nodes, ready for the failover of another
-	group. For example, if the group _proxy_ runs everywhere, write *with = proxy* in the group that contains the virtual IP.
-
-	To change this setting, run *haven stop* for the group, *haven reload* on all nodes, and then *haven start*. After you change *everywhere*
-	to *no*, the group starts only when every node has reported that it no longer runs any resource of the group. If the group waits for a node
-	that is permanently unavailable, remove the node from the configuration files and then declare it off with *haven confirm-off*. Do not
-	boot the removed node with its old configuration file: that file still says *everywhere = yes*, so the node would start the group too.
-	Default: no.
-
-*notify* = _COMMAND_
-	Command that a node runs, as root, when its own state for this group changes, for example from BACKUP to MASTER. This applies to every
-	node in the group's *nodes* list. As with keepalived's notify scripts, four arguments are appended: the word INSTANCE, the group name,
-	the new state, and the node's score from the *preference* setting. The state is MASTER, BACKUP, FAULT (the node is not eligible to run
-	the group) or STOP (havend is shutting down). haven does not wait for the command to finish. If the state changes several times in quick
-	succession, the last call always reports the current state. After haven-core restarts, the *notify* command might run again although the
-	state is unchanged. The active node also runs the command again with MASTER whenever another node comes back online or stops the group.
-	After a split brain, this repeated MASTER call lets your script undo whatever the script did on the other node. Default: none.
-
-*reads* = _NAME_
-	Places this group on the node of a database replica, for example to provide a virtual IP for read-only queries. _NAME_ is another group,
-	which contains the database (see *haven-databases*(5)). haven places this group on a node that has a readable replica of that database.
-	If no readable replica is available, this group runs on the node of the primary. Default: none.
-
-*lag* = _TIME_
-	For a group with the *reads* setting, the maximum replication lag that is acceptable. The group does not use a replica that lags by more
-	than this time. If the replica on one of the group's nodes is delayed on purpose (the database's *delay* setting), *lag* must be longer
-	than that delay. Range: 5s to 1h. Default: 10s.
+A *group* _NAME_ section contains resources and health checks that run together on one node and fail over together. See *haven-groups*(5)
+for its settings, which determine where the group runs, how it depends on other groups, and what happens when it fails.
 
 # RESOURCES: VIRTUAL IPS AND SERVICES
 
@@ -628,19 +531,6 @@ In a group, *check* _KIND_ defines a health check that verifies the service on t
 _NAME_ lists machines to monitor, inside or outside the cluster, and *alert* _KIND_ defines who is notified of events; see
 *haven-alerts*(7). *web* { } makes every node answer HTTP requests from load balancers and monitoring systems; see *haven-web*(5).
 
-# CAPACITY AND PLACEMENT
-
-The sum of the *load* settings of the groups on a node never exceeds the node's *capacity* setting, regardless of which failures occur.
-haven chooses nodes for all groups in one pass, starting with the group that has the highest *priority*. Among groups of equal priority,
-haven first places those that are already running on a node that is allowed to run them. Any remaining tie is decided by the alphabetical
-order of the group names. A running group stays on its node unless its *failback* setting returns it to a preferred node. A group that needs
-a new node goes to the first node in its *nodes* list that is eligible and has enough free capacity.
-
-If no node has enough free capacity for a group, the group displaces groups of lower priority. If that does not free enough capacity, the
-group remains in the state *stopped*, and *haven explain* shows why each node cannot run it. A group never displaces a group of equal
-priority. A failback or a *haven move* never displaces any group. *haven prove* shows in advance where each group goes if one or two nodes
-fail.
-
 # LIMITS
 
 A configuration that exceeds one of the following limits is rejected, and the error message names the line:
@@ -687,4 +577,4 @@ _/etc/haven/haven.conf_, _/etc/haven/key_
 # SEE ALSO
 
 *haven-agents*(5), *haven-alerts*(7), *haven*(8), *havend*(8), *haven-checks*(7), *haven-databases*(5), *haven-director*(5),
-*haven-fencing*(5), *haven-filesystem*(5), *haven-mirror*(5), *haven-postgresql*(5), *haven-protocol-checks*(7)
+*haven-fencing*(5), *haven-filesystem*(5), *haven-groups*(5), *haven-mirror*(5), *haven-postgresql*(5), *haven-protocol-checks*(7)

@@ -149,6 +149,10 @@ static void print_group(const struct config *c, const struct config_group *g)
                 if (!config_copy(g) || !config_replica_on(config_copy(g), node).never_promote)
                         printf("%s%s", shown++ ? g->everywhere ? ", " : ", then " : "", node);
         }
+        if (g->instances) {
+                printf("; runs on %d of these nodes at the same time\n", g->instances);
+                return;
+        }
         if (g->everywhere) {
                 printf("; runs on all of these nodes at the same time\n");
                 return;

@@ -1,6 +1,7 @@
 #include "config/build.h"
 
 #include "base/text.h"
+#include "config/attributes.h"
 #include "config/build_inside.h"
 #include "config/ocf.h"
 #include "config/strict.h"
@@ -351,6 +352,15 @@ static void put_copy_first(struct config_group *g)
         g->resource[0] = copy;
 }
 
+/* `restart-with` implies `after`. */
+static void start_after_providers(struct config_group *g)
+{
+        char already_listed[128];
+
+        for (char *const *name = g->restart_with; name && *name; name++)
+                (void)list_add_once(&g->after, *name, SIZE_MAX, already_listed, sizeof(already_listed));
+}
+
 static void build_group(struct tree *t, const struct entry *e, struct config *c)
 {
         struct config_group *g = &c->group[c->group_count];
@@ -366,6 +376,8 @@ static void build_group(struct tree *t, const struct entry *e, struct config *c)
         take_name(t, e, g->name, sizeof(g->name));
         g->id = text_id(g->name);
         set_words(t, e, "group", NULL, &to);
+        attributes_apply(t, e, c, g);
+        start_after_providers(g);
         g->resource = memory_new(e->child_count + 1, sizeof(*g->resource));
         build_checks(t, e, &g->check, &g->check_count, c);
         for (size_t i = 0; i < e->child_count && !tree_is_full(t); i++) {

@@ -1,5 +1,6 @@
 /* build_settings.c - stores the settings and the name of one section, and reports unknown keywords. */
 #include "base/text.h"
+#include "config/attributes.h"
 #include "config/build_inside.h"
 #include "config/characters.h"
 #include "config/ocf.h"
@@ -179,7 +180,8 @@ void set_words(struct tree *t, const struct entry *section, const char *name, co
                         set_entries(t, w, to, section);
                 else if (e)
                         set_entry(t, w, to, e);
-                else if (w->required && !t->cut_short)
+                else if (w->required && !t->cut_short &&
+                         !(strcmp(w->name, "nodes") == 0 && attributes_select_nodes(section)))
                         tree_mistake(t, section->place, "%s: the required setting '%s' is missing (%s)",
                                      called(section, what, sizeof(what)), w->name, w->help);
         }

@@ -314,6 +314,9 @@ void config_free(struct config *c)
                 command_free(group->with);
                 command_free(group->apart);
                 command_free(group->after);
+                command_free(group->restart_with);
+                command_free(group->require);
+                command_free(group->prefer);
         }
         for (size_t i = 0; c->fence && i < c->fence_count; i++) {
                 command_free(c->fence[i].option);
@@ -334,6 +337,7 @@ void config_free(struct config *c)
                 for (size_t k = 0; c->node[i].check && k < c->node[i].check_count; k++)
                         check_done(&c->node[i].check[k]);
                 free(c->node[i].check);
+                command_free(c->node[i].attributes);
         }
         free(c->node);
         command_free(c->file);

@@ -47,7 +47,8 @@ struct config_node {
         char name[NAME_SIZE]; /* "": not in the file any more; keeps its number by config_arrange() */
         uint32_t id;          /* text_id(name), also of who is gone */
         struct config_place place;
-        int capacity; /* of load; 0: without limit */
+        int capacity;      /* of load; 0: without limit */
+        char **attributes; /* NAME=VALUE, NULL-terminated; NULL: none */
         size_t address_count;
         struct ip address[LINKS_MAX]; /* the i-th addresses of all nodes together are a link */
         char address_text[LINKS_MAX][IP_TEXT];
@@ -244,7 +245,18 @@ struct config_fence {
         bool confirm; /* off is believed only once a status query says so too */
 };
 
-enum stop_failure { STOP_FAILURE_BLOCK, STOP_FAILURE_RESET };
+enum stop_failure { STOP_FAILURE_BLOCK, STOP_FAILURE_RESET, STOP_FAILURE_FENCE };
+
+/* Only ON_FAILURE_RESTART restarts a failed resource on its node. */
+enum failure_action {
+        ON_FAILURE_RESTART,
+        ON_FAILURE_MOVE,
+        ON_FAILURE_STOP,
+        ON_FAILURE_BLOCK,
+        ON_FAILURE_IGNORE,
+        ON_FAILURE_FENCE,
+        ON_FAILURE_STANDBY,
+};
 
 enum failback_kind { FAILBACK_AUTO, FAILBACK_MANUAL, FAILBACK_AFTER };
 enum exclusive_kind { EXCLUSIVE_ADDRESS, EXCLUSIVE_DATA };
@@ -264,14 +276,18 @@ struct config_group {
         span forgive_after;  /* 0: a node marked failed stays so until `haven clear` */
         enum exclusive_kind exclusive;
         bool accept_split;
+        enum failure_action on_failure;
         enum stop_failure on_stop_failure;
-        int load;        /* what it takes of its node's capacity */
-        int priority;    /* who gets room first where it is scarce */
-        bool everywhere; /* runs on all its nodes at once */
+        char **require, **prefer; /* conditions on node attributes; `node` already reflects them */
+        int load;                 /* what it takes of its node's capacity */
+        int priority;             /* who gets room first where it is scarce */
+        bool everywhere;          /* runs on all its nodes at once */
+        int instances;            /* or on this many of them; 0: no limit */
         /* names of other groups, NULL-terminated; NULL: none */
         char **with;           /* on the same node as these */
         char **apart;          /* never on one node with these */
         char **after;          /* starts after these, and stops before them */
+        char **restart_with;   /* restarts when these restart or move; they are also in `after` */
         char reads[NAME_SIZE]; /* the group whose database it reads; "": none */
         span lag;              /* by how much a copy may be behind for that */
         char **notify;         /* called on each node when its part in the group changes; NULL: nobody is */

@@ -1,6 +1,7 @@
 #include "config/judge_company.h"
 
 #include "base/text.h"
+#include "config/judge_failure.h"
 #include "config/judge_reading.h"
 #include "config/judge_room.h"
 #include "config/settings.h"
@@ -52,6 +53,22 @@ void judge_names(struct tree *t, const struct config *c, const struct config_gro
                              word, *names, meant ? "; did you mean " : "", meant ? meant : "",
                              meant ? "?" : "");
         }
+}
+
+static bool is_among(char *const *names, const char *name)
+{
+        for (; names && *names; names++)
+                if (strcmp(*names, name) == 0)
+                        return true;
+        return false;
+}
+
+/* `after` also contains the names of `restart-with`. */
+static void judge_after_names(struct tree *t, const struct config *c, const struct config_group *g)
+{
+        for (char *const *name = g->after; name && *name; name++)
+                judge_names(t, c, g, is_among(g->restart_with, *name) ? "restart-with" : "after",
+                            (char *const[]){*name, NULL});
 }
 
 /* --- with and apart --- */
@@ -184,7 +201,7 @@ static void judge_everywhere(struct tree *t, const struct config *c, const struc
                              "whereas everywhere = yes runs it on all of its nodes; remove one of the two "
                              "settings",
                              group->name);
-        if (s->group[g].follows || s->group[g].company)
+        if (s->group[g].follows)
                 tree_mistake(
                         t, judge_place(t, group, "with"),
                         "group %s runs on all of its nodes (everywhere = yes), so it cannot follow group %s to one node; remove its 'with' setting, and set with = {%s} in group %s instead",
@@ -207,12 +224,14 @@ void judge_company(struct tree *t, const struct config *c)
                         const struct config_group *group = &c->group[g];
                         judge_names(t, c, group, "with", group->with);
                         judge_names(t, c, group, "apart", group->apart);
-                        judge_names(t, c, group, "after", group->after);
+                        judge_after_names(t, c, group);
                         judge_with(t, c, s, g);
                         judge_apart(t, c, s, g);
                         judge_after(t, c, s, g);
                         judge_everywhere(t, c, s, g);
                         judge_reading(t, c, s, g);
+                        judge_failure(t, c, group);
+                        judge_instances(t, c, group);
                 }
         }
         free(s);

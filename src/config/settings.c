@@ -11,6 +11,13 @@ static const enum cluster_failback failback[] = {
         [FAILBACK_AFTER] = FAILBACK_LATER,
 };
 
+static const enum cluster_on_failure on_failure[] = {
+        [ON_FAILURE_RESTART] = CLUSTER_ON_FAILURE_MOVE,    [ON_FAILURE_MOVE] = CLUSTER_ON_FAILURE_MOVE,
+        [ON_FAILURE_STOP] = CLUSTER_ON_FAILURE_STOP,       [ON_FAILURE_BLOCK] = CLUSTER_ON_FAILURE_BLOCK,
+        [ON_FAILURE_IGNORE] = CLUSTER_ON_FAILURE_MOVE,     [ON_FAILURE_FENCE] = CLUSTER_ON_FAILURE_FENCE,
+        [ON_FAILURE_STANDBY] = CLUSTER_ON_FAILURE_STANDBY,
+};
+
 static void set_copies(const struct config *c, const struct config_resource *copy, struct cluster_group *to)
 {
         if (!copy)
@@ -42,6 +49,9 @@ static void set_group(const struct config *c, const struct config_group *from, s
         to->data = from->exclusive == EXCLUSIVE_DATA && !config_disks_shut_out(c, from);
         to->accept_split = from->accept_split;
         to->everywhere = from->everywhere;
+        to->instances = (uint8_t)from->instances;
+        to->on_failure = on_failure[from->on_failure];
+        to->fences_after_stop_failure = from->on_stop_failure == STOP_FAILURE_FENCE;
         to->load = (uint16_t)from->load;
         to->priority = (int16_t)from->priority;
         set_copies(c, config_copy(from), to);
@@ -107,6 +117,7 @@ void settings_groups(const struct config *c, struct cluster_settings *s)
                 set_group(c, &c->group[i], &s->group[i]);
         for (uint8_t i = 0; i < s->group_count; i++) {
                 s->group[i].after = bits(c, c->group[i].after);
+                s->group[i].restart_with = bits(c, c->group[i].restart_with);
                 set_both(s, i, bits(c, c->group[i].with), bits(c, c->group[i].apart));
         }
         close_with(s);

@@ -268,6 +268,15 @@ static void later_choice_put(const struct word *w, const struct target *from, st
 
 const struct value_type type_later_choice = {"a keyword", choice_set, later_choice_put};
 
+/* As type_later_choice, for a number whose default is 0. */
+static void later_int_put(const struct word *w, const struct target *from, struct texts *to)
+{
+        if (*FIELD(int, w, from) != 0)
+                int_put(w, from, to);
+}
+
+const struct value_type type_later_int = {"a number", int_set, later_int_put};
+
 #define PROFILE_AUTO 3
 
 /* Only a choice: what follows from it is computed by whoever builds the cluster. */

@@ -1,6 +1,7 @@
 #include "config/words.h"
 
 #include "base/text.h"
+#include "config/attributes.h"
 #include "config/nfs.h"
 #include "config/ocf.h"
 #include "config/replicas.h"
@@ -21,7 +22,6 @@
 const char *const script_styles[] = {"lsb", "heartbeat", NULL};
 const char *const disk_guards[] = {"cluster", "reservation", "lease", NULL};
 const char *const nfs_squashes[] = {"root", "all", "none", NULL};
-const char *const exclusive_kinds[] = {"address", "data", NULL};
 const char *const gate_wishes[] = {"try", "require", "off", NULL};
 const char *const alert_events[] = {"down",    "up",       "moved",    "split",  "blocked",
                                     "failing", "flapping", "fenced",   "quorum", "acknowledged",
@@ -30,7 +30,6 @@ const char *const mail_tls[] = {"try", "require", "off", NULL};
 static const char *const webhook_styles[] = {"haven",   "slack",       "mattermost", "teams",
                                              "discord", "google-chat", NULL};
 const char *const fence_actions[] = {"reboot", "off", NULL};
-const char *const stop_failures[] = {"block", "reset", NULL};
 const char *const scheduler_flags[] = {"fallback", "port", "flag-3", NULL};
 static const char *const backends[] = {"ipvs", "nft", "auto", NULL};
 static const char *const forwards[] = {"masq", "direct", "tunnel", NULL};
@@ -49,7 +48,6 @@ static const char *const profiles[] = {"default", "fast", "wan", "auto", NULL};
 #define ARBITER(field)  offsetof(struct config_arbiter, field)
 #define WATCHDOG(field) offsetof(struct config_watchdog, field)
 #define FENCE(field)    offsetof(struct config_fence, field)
-#define GROUP(field)    offsetof(struct config_group, field)
 #define RESOURCE(field) offsetof(struct config_resource, field)
 #define ALERT(field)    offsetof(struct config_alert, field)
 #define WATCH(field)    offsetof(struct config_watch, field)
@@ -130,6 +128,8 @@ static const struct word words[] = {
 
         {"node", "capacity", &type_int, .offset = NODE(capacity), .least = 0, .most = 1000000,
          .fallback = "0", .help = "maximum total load of the node's groups; 0 is unlimited"},
+        {"node", "attributes", &type_attributes, .list = true, .offset = NODE(attributes), .fallback = "",
+         .at_first = "", .help = "NAME=VALUE pairs by which groups can select the node"},
 
         {"arbiter ping", "target", &type_ips, .list = true, .required = true, .offset = ARBITER(target),
          .count_offset = ARBITER(target_count), .most = TARGETS_MAX, .help = "IP addresses to ping"},
@@ -186,43 +186,6 @@ static const struct word words[] = {
          .fallback = "reboot", .help = "whether the fenced node is rebooted or stays off"},
         {"fence", "confirm", &type_bool, .offset = FENCE(confirm), .fallback = "yes",
          .help = "whether to confirm with the device that the node is off"},
-
-        {"group", "nodes", &type_nodes, .list = true, .required = true, .offset = GROUP(node),
-         .count_offset = GROUP(node_count), .most = NODES_MAX,
-         .help = "nodes that can run the group, in order of preference"},
-        {"group", "preference", &type_preferences, .list = true, .offset = GROUP(preference),
-         .count_offset = GROUP(preference_count), .least = 0, .most = 10000, .fallback = "",
-         .help = "score of each node, from which check penalties are subtracted", .at_first = ""},
-        {"group", "failback", &type_failback, .fallback = "auto",
-         .help = "whether the group returns to a preferred node"},
-        {"group", "restart", &type_restart, .fallback = "3 in 5m",
-         .help = "local restarts allowed before a failover"},
-        {"group", "forgive", &type_span, .offset = GROUP(forgive_after), .least = 0, .most = 365 * DAY,
-         .fallback = "0s", .help = "time after which a recorded failure is cleared; 0s is never"},
-        {"group", "exclusive", &type_choice, .choices = exclusive_kinds, .offset = GROUP(exclusive),
-         .fallback = "address", .help = "what must never be active on two nodes"},
-        {"group", "accept-split", &type_bool, .offset = GROUP(accept_split), .fallback = "no",
-         .help = "whether to accept the risk of split brain"},
-        {"group", "on-stop-failure", &type_choice, .choices = stop_failures, .offset = GROUP(on_stop_failure),
-         .fallback = "block", .help = "action to take when the group cannot be stopped"},
-        {"group", "load", &type_int, .offset = GROUP(load), .least = 0, .most = 65535, .fallback = "1",
-         .help = "share of a node's capacity that the group uses"},
-        {"group", "priority", &type_int, .offset = GROUP(priority), .least = 0, .most = 1000, .fallback = "0",
-         .help = "groups with a higher priority are placed first"},
-        {"group", "with", &type_groups, .list = true, .offset = GROUP(with),
-         .help = "groups that must run on the same node"},
-        {"group", "apart", &type_groups, .list = true, .offset = GROUP(apart),
-         .help = "groups that must run on a different node"},
-        {"group", "after", &type_groups, .list = true, .offset = GROUP(after),
-         .help = "groups that must start before this one and stop after it"},
-        {"group", "everywhere", &type_bool, .offset = GROUP(everywhere), .fallback = "no",
-         .help = "whether the group runs on all of its nodes at once"},
-        {"group", "notify", &type_command, .offset = GROUP(notify), .fallback = "",
-         .help = "command to run on a node when its role changes", .at_first = ""},
-        {"group", "reads", &type_name, .offset = GROUP(reads), .most = NAME_SIZE, .fallback = "",
-         .at_first = "", .help = "database group on whose replicas this group runs"},
-        {"group", "lag", &type_lag, .offset = GROUP(lag), .least = 5 * SECOND, .most = HOUR,
-         .fallback = "10s", .at_first = "", .help = "maximum replication lag of that replica"},
 
         {"address", "device", &type_device, .offset = RESOURCE(device), .most = 16, .fallback = "",
          .help = "network interface; default: the one in the same subnet"},
@@ -615,7 +578,11 @@ const struct word *word_at(size_t i)
 {
         if (i < COUNT(words))
                 return &words[i];
-        return i - COUNT(words) < check_words_count ? &check_words[i - COUNT(words)] : NULL;
+        i -= COUNT(words);
+        if (i < group_words_count)
+                return &group_words[i];
+        i -= group_words_count;
+        return i < check_words_count ? &check_words[i] : NULL;
 }
 
 /* The rows of one section, looked for once: a large file has thousands of sections, and few sorts of them. No

@@ -62,6 +62,8 @@ const struct word *word_next(const char *section, const char *kind, size_t *i);
 /* Those of checks, which the checker links without the rest. */
 extern const struct word check_words[];
 extern const size_t check_words_count;
+extern const struct word group_words[];
+extern const size_t group_words_count;
 
 extern const char *const script_styles[];
 extern const char *const disk_guards[];
@@ -71,6 +73,7 @@ extern const char *const gate_wishes[];
 extern const char *const alert_events[];
 extern const char *const fence_actions[];
 extern const char *const stop_failures[];
+extern const char *const failure_actions[];
 extern const char *const scheduler_flags[];
 extern const char *const mail_tls[];
 
@@ -107,7 +110,7 @@ extern const struct value_type type_string, type_url, type_own_url, type_pattern
         type_answers, type_host, type_hostnames, type_bytes, type_penalty, type_file, type_line,
         type_interface, type_sip_uri;                                           /* value_check.c */
 extern const struct value_type type_command, type_environment;                  /* value_command.c */
-extern const struct value_type type_later_choice;                               /* value.c */
+extern const struct value_type type_later_choice, type_later_int;               /* value.c */
 extern const struct value_type type_label, type_probe, type_routes, type_table; /* value_address.c */
 extern const struct value_type type_endpoint;                                   /* value_director.c */
 extern const struct value_type type_serials, type_broadcasts, type_hops;        /* value_link.c */

@@ -185,6 +185,8 @@ void core_clear_leftovers(struct core *core);
 
 /* mirror.c */
 void core_mirrors_turn(struct core *core);
+/* group.c: tells the state machine when a group that others restart with begins or ends a restart on this node. */
+void core_restarts_turn(struct core *core);
 
 /* copies.c */
 void core_copies_keys(struct core *core, const struct keyring *keys);

@@ -379,6 +379,26 @@ static void tell_restarted(struct core *core, const struct engine_report *r)
         *missed = false;
 }
 
+static void tell_restarting(struct core *core, int group)
+{
+        uint64_t providers = 0;
+
+        for (uint8_t g = 0; g < core->settings->group_count; g++)
+                providers |= core->settings->group[g].restart_with;
+        bool restarting = providers & 1ULL << group && engine_restarting(core->engine, group);
+        if (!core->exiting && restarting != cluster_restarting(core->brain, (uint8_t)group))
+                core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_RESTARTING,
+                                                         .group = (uint8_t)group,
+                                                         .yes = restarting});
+}
+
+void core_restarts_turn(struct core *core)
+{
+        for (int g = 0; g < (int)core->config->group_count; g++)
+                if (cluster_restarting(core->brain, (uint8_t)g) || engine_restarting(core->engine, g))
+                        tell_restarting(core, g);
+}
+
 void core_report(void *user, const struct engine_report *r)
 {
         struct core *core = user;
@@ -420,6 +440,7 @@ void core_report(void *user, const struct engine_report *r)
         case ENGINE_BROKEN:
                 begin_anew(core, r->group);
                 tell_broken(core, r);
+                tell_restarting(core, r->group);
                 break;
         case ENGINE_RESTARTED:
                 /* what the checks saw was the broken one: they look anew */
@@ -427,6 +448,7 @@ void core_report(void *user, const struct engine_report *r)
                 checks_stop(core, r->group);
                 checks_start(core, r->group);
                 tell_restarted(core, r);
+                tell_restarting(core, r->group);
                 break;
         case ENGINE_UNFIT: core_health_fit(core, r->group, false, r->text); break;
         case ENGINE_FIT: core_health_fit(core, r->group, true, r->text); break;

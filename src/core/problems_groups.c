@@ -158,7 +158,8 @@ static void examine_everywhere(const struct core *core, int group, const struct 
         for (size_t i = 0; i < g->node_count; i++) {
                 enum group_state state = cluster_group_on(core->brain, (uint8_t)group, g->node[i], to->now);
                 struct state_reason reason = {0};
-                if (state == GROUP_STARTED || node_state(core, g->node[i], to->now) != NODE_ONLINE)
+                if (state == GROUP_STARTED || node_state(core, g->node[i], to->now) != NODE_ONLINE ||
+                    cluster_is_spare(core->brain, (uint8_t)group, g->node[i]))
                         continue;
                 failed |= state == GROUP_FAILED;
                 if (state == GROUP_FAILED)

@@ -193,10 +193,17 @@ static void forecast_everywhere(const struct core *core, int group, instant now,
 {
         const struct cluster_group *g = &core->settings->group[group];
         int running = 0;
+        bool spare = false;
+        char why[NOTE_TEXT];
 
-        for (uint8_t i = 0; i < g->node_count; i++)
+        for (uint8_t i = 0; i < g->node_count; i++) {
                 running += cluster_group_on(core->brain, (uint8_t)group, g->node[i], now) == GROUP_STARTED;
-        if (running > 1)
+                spare |= cluster_is_spare(core->brain, (uint8_t)group, g->node[i]) &&
+                         cluster_eligibility(core->brain, (uint8_t)group, g->node[i], why, sizeof(why)) ==
+                                 CODE_ELIGIBLE &&
+                         core_has_quorum_without(core, g->node[i], now);
+        }
+        if (running > 1 || (running == 1 && spare))
                 f->survival.answer = SURVIVES_YES;
         else if (running == 1)
                 conclude(f, SURVIVES_NO, true, "the group currently runs on one node only");

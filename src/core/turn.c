@@ -243,6 +243,7 @@ void core_event(struct core *core, const struct cluster_event *event)
         core->turning = false;
         if (!core->exiting)
                 core_watchdog(core);
+        core_restarts_turn(core);
         core_pill_turn(core);
         core_web_turn(core);
         if (!core->exiting) {

@@ -399,6 +399,11 @@ struct director *engine_director(const struct engine *e, int group, size_t i)
         return NULL;
 }
 
+bool engine_restarting(const struct engine *e, int group)
+{
+        return group_run_restarting(group_at(e, group));
+}
+
 bool engine_lacks_files(const struct engine *e, int group)
 {
         const struct group_run *g = group_at(e, group);

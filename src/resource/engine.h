@@ -151,6 +151,8 @@ bool engine_withdraw(struct engine *e, void (*on_ended)(void *user), void *user)
 void engine_announce(struct engine *e, int group);
 /* Whether a tree of files, or one of ldirectord's, is what keeps this node from serving the group. */
 bool engine_lacks_files(const struct engine *e, int group);
+/* Whether resources of the started group are being restarted, after a failure or for a reload. */
+bool engine_restarting(const struct engine *e, int group);
 /* Raises the problems of all resources that can run on this node. */
 void engine_problems(struct engine *e, const struct problem_sink *to);
 /* A new generation of the configuration (reload). Groups absent from it must have been stopped; groups that

@@ -29,7 +29,7 @@ void group_set_state(struct group_run *g, enum group_state state)
                 return;
         if (state != GROUP_UP)
                 group_run_forget_probes(g);
-        g->abandoned = g->routine = g->postponed = false;
+        g->abandoned = g->routine = g->postponed = g->recovering = false;
         g->waiting_since = INSTANT_LONG_AGO;
         group_end_reloading(g);
 }
@@ -202,7 +202,8 @@ static bool step_looking(struct group_run *g)
         if (!reloads)
                 text_copy(g->why, sizeof(g->why),
                           all ? "recovered manually during maintenance" : "some resources were not running");
-        if (!all && !reloads)
+        g->recovering = !all && !reloads;
+        if (g->recovering)
                 group_report(g, ENGINE_BROKEN, "some resources are not running; starting them");
         if (g->state == GROUP_LOOKING)
                 group_set_state(g, g->mend_from < g->count ? GROUP_MENDING : GROUP_STARTING);
@@ -422,12 +423,19 @@ static void mend(struct group_run *g, size_t from, bool hopeless)
 {
         char text[sizeof(g->why) + 96], window[SPAN_TEXT];
 
+        if (g->ignores_failures && g->state == GROUP_UP) {
+                text_format(text, sizeof(text), "%s; not recovering it (setting 'on-failure = ignore')",
+                            g->why);
+                group_report(g, ENGINE_BROKEN, text);
+                return;
+        }
         if (hopeless || !restart_allowed(g)) {
                 give_up(g);
                 return;
         }
         g->mend_from = g->state == GROUP_UP || from < g->mend_from ? from : g->mend_from;
         group_set_state(g, GROUP_MENDING);
+        g->recovering = true;
         text_format(text, sizeof(text), "%s; restarting on this node (restart %zu of %d allowed in %s)",
                     g->why, g->restart_count, g->restart_max, span_format(g->restart_window, window));
         group_report(g, ENGINE_BROKEN, text);
@@ -599,85 +607,6 @@ void group_on_resource(void *user, struct resource *r, enum resource_event event
                         return;
                 break;
         }
-        group_step(g);
-}
-
-/* ---- orders ---- */
-
-void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine_part part, bool probe)
-{
-        g->epoch = epoch;
-        if (part == ENGINE_WARM && g->part == ENGINE_ALL && (group_is_rising(g) || g->state == GROUP_UP)) {
-                if (g->state == GROUP_UP)
-                        group_report(g, ENGINE_WARMED, "the whole group is already running");
-                return; /* it is on its way to more than that */
-        }
-        g->part = part;
-        g->probe = probe;
-        g->owed = part == ENGINE_ALL ? ENGINE_STARTED : ENGINE_WARMED;
-        if (probe && part == ENGINE_ALL)
-                group_run_ask(g);
-        switch (g->state) {
-        case GROUP_IDLE:
-                if (!g->ended)
-                        g->restart_count = 0;
-                g->ended = false;
-                __attribute__((fallthrough));
-        case GROUP_UP:
-                g->whole = false;
-                group_set_state(g, GROUP_STARTING);
-                break;
-        case GROUP_BROKEN: /* a fresh try, with a fresh budget */
-                g->whole = false;
-                g->restart_count = 0;
-                g->mend_from = 0;
-                while (g->mend_from < g->count && g->resource[g->mend_from]->state == RESOURCE_STARTED)
-                        g->mend_from++;
-                group_set_state(g, GROUP_MENDING);
-                break;
-        case GROUP_LOOKING:
-        case GROUP_STARTING:
-        case GROUP_MENDING:
-        case GROUP_PAUSED: break; /* on its way up; now to the new goal */
-        case GROUP_STOP_FAILED:   /* what could not be stopped must be, before it may start */
-                g->released = false;
-                group_set_state(g, GROUP_STOPPING);
-                g->again = true;
-                break;
-        case GROUP_PROBING:
-        case GROUP_UNDOING:
-        case GROUP_STOPPING: g->again = true; break;
-        }
-        group_step(g);
-}
-
-void group_run_stop(struct group_run *g)
-{
-        g->again = false;
-        if (g->state != GROUP_STOPPING) {
-                g->released = false;
-                g->whole = false;
-                g->restart_count = g->ended ? g->restart_count : 0;
-                g->mend_from = g->count;
-                group_set_state(g, GROUP_STOPPING);
-        }
-        group_step(g);
-}
-
-void group_run_adopt(struct group_run *g, struct engine_epoch epoch)
-{
-        g->epoch = epoch;
-        g->part = ENGINE_ALL;
-        g->probe = false;
-        g->owed = ENGINE_STARTED;
-        g->whole = true;
-        group_set_state(g, GROUP_LOOKING);
-        g->stepping = true; /* all are asked before the first answer counts */
-        for (size_t i = 0; i < g->count; i++) {
-                g->resource[i]->epoch = epoch;
-                resource_look(g->resource[i], false);
-        }
-        g->stepping = false;
         group_step(g);
 }
 

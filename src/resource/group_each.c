@@ -134,3 +134,8 @@ const struct resource *group_run_resource(const struct group_run *g, size_t i)
 {
         return g->resource[i];
 }
+
+bool group_run_restarting(const struct group_run *g)
+{
+        return g->whole && (g->recovering || g->reloading);
+}

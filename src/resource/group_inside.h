@@ -1,8 +1,9 @@
 /* group_inside.h - what a group is made of; for the files group*.c only, everybody else reads group.h.
  *
- * group.c        its steps up and down, what breaks, what it is ordered
+ * group.c        its steps up and down, and what breaks
  * group_each.c   what all its resources are told alike, and what is asked of it
  * group_life.c   creating and freeing it
+ * group_orders.c starting, stopping and adopting it
  * group_probe.c  instances that were started outside of haven, and the end of maintenance
  * group_problems.c its entries in the cluster's list of problems
  * group_reload.c another generation of its configuration takes the place of this one
@@ -69,6 +70,8 @@ struct group_run {
         size_t mend_from; /* this one and those after it go down first */
         char why[RESOURCE_TEXT + 128];
 
+        bool ignores_failures; /* on-failure = ignore */
+        bool recovering;       /* resources are being restarted after a failure */
         int restart_max;
         span restart_window;
         size_t restart_count;

@@ -11,7 +11,8 @@
 
 int group_take_budget(struct group_run *g, const struct config_group *config)
 {
-        int max = config->restart_max < 0 ? 0 : config->restart_max;
+        int max =
+                config->restart_max < 0 || config->on_failure != ON_FAILURE_RESTART ? 0 : config->restart_max;
         instant *restarts = calloc((size_t)max + 1, sizeof(*restarts));
 
         if (!restarts)
@@ -23,6 +24,7 @@ int group_take_budget(struct group_run *g, const struct config_group *config)
         g->restarts = restarts;
         g->restart_count = kept;
         g->restart_max = max;
+        g->ignores_failures = config->on_failure == ON_FAILURE_IGNORE;
         g->restart_window = config->restart_window;
         g->data = config->exclusive == EXCLUSIVE_DATA;
         return 0;

@@ -20,6 +20,7 @@ test('config-words', executable('test-config-words', 'words_test.c', link_with: 
                                          '-DMANUAL_DIRECTOR="@0@/man/haven-director.5.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_WEB="@0@/man/haven-web.5.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_FENCING="@0@/man/haven-fencing.5.scd"'.format(meson.project_source_root()),
+                                         '-DMANUAL_GROUPS="@0@/man/haven-groups.5.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_PROTOCOL_CHECKS="@0@/man/haven-protocol-checks.7.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_FILESYSTEM="@0@/man/haven-filesystem.5.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_MIRROR="@0@/man/haven-mirror.5.scd"'.format(meson.project_source_root())],

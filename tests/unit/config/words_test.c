@@ -141,7 +141,8 @@ static void the_manual_says_what_the_table_says(void **state)
                          file_text(MANUAL_WEB),
                          file_text(MANUAL_MIRROR),
                          file_text(MANUAL_FENCING),
-                         file_text(MANUAL_PROTOCOL_CHECKS)};
+                         file_text(MANUAL_PROTOCOL_CHECKS),
+                         file_text(MANUAL_GROUPS)};
         const struct word *w;
 
         for (size_t i = 0; (w = word_at(i)); i++) {
@@ -156,6 +157,7 @@ static void the_manual_says_what_the_table_says(void **state)
                 const char *page =
                         pages[dog || strcmp(w->section, "fence") == 0 ? 9
                               : has_chapter(pages[10], w->section)    ? 10
+                              : strcmp(w->section, "group") == 0      ? 11
                               : alerts                                ? 2
                               : director                              ? 6
                               : copy                                  ? 3
@@ -249,6 +251,7 @@ static void the_manual_knows_no_other_words(void **state)
         knows_no_other_words(MANUAL_WEB);
         knows_no_other_words(MANUAL_MIRROR);
         knows_no_other_words(MANUAL_FENCING);
+        knows_no_other_words(MANUAL_GROUPS);
         knows_no_other_words(MANUAL_PROTOCOL_CHECKS);
 }
 

@@ -1,0 +1,204 @@
+haven-groups(5)
+
+# NAME
+
+haven-groups - placement, dependencies and failure handling of groups in a haven cluster
+
+# DESCRIPTION
+
+This page describes the *group* section of *haven.conf*(5). That page describes the resources that a group can contain.
+
+# SECTIONS
+
+## group
+
+A *group* _NAME_ section contains resources and health checks. The resources run together on one node. They are started in the order listed
+and stopped in reverse order. There can be at most 64 groups, each with up to 32 resources and 8 checks.
+
+*nodes* = _LIST_
+	Nodes that are allowed to run the group, in order of preference. Required. If the group has the *require* or *prefer* setting, you can
+	omit *nodes*; the list then contains all nodes, in alphabetical order.
+
+*require* = _LIST_
+	Limits the group to the nodes whose *attributes* meet all of these conditions, for example *require = {"ssd=yes", "memory>=16"}*. A
+	condition is the name of an attribute, an operator and a value, without spaces. The operators = and != compare text, and <, <=, > and >=
+	compare numbers. A name alone means that the node has the attribute. A node without the attribute meets only a condition with !=. At
+	most 32 conditions. Default: none.
+
+*prefer* = _LIST_
+	Prefers the nodes whose *attributes* meet these conditions, for example *prefer = "site=east"*. The conditions have the same form as in
+	*require*. An earlier condition outweighs all later ones, and the order of *nodes* decides between equal nodes. This setting cannot be
+	combined with *preference*. To prefer nodes with working connectivity, use a *check icmp* in the *node* sections. Default: none.
+
+*preference* = _LIST_
+	One score for each node in the *nodes* setting, in the same order. The group runs on the node with the highest score. While a health
+	check in a *node* section is down, the check's *penalty* setting is subtracted from the score of that node. When a node regains the
+	highest score, the *failback* setting controls when the group moves back to it. If *preference* is not set, all scores are 0, and the
+	group prefers the nodes in the order of the *nodes* list. Range: 0 to 10000 each. Default: none.
+
+*failback* = *auto*|*manual*|*"after* _TIME_*"*
+	Whether the group returns to a preferred node that has recovered: immediately (*auto*), never automatically (*manual*), or after the node
+	has been healthy for _TIME_. Default: auto.
+
+*restart* = *"*_NUMBER_ *in* _TIME_*"*
+	Number of times within _TIME_ that a failed resource is restarted on the same node before the group fails over. Range: 0 to 100 times.
+	Default: 3 in 5m.
+
+*forgive* = _TIME_
+	After the group has failed on a node, that node is not eligible to run the group for this long. With 0s, the node stays ineligible until
+	you run *haven clear*. Range: 0s to 8760h. Default: 0s.
+
+*exclusive* = *address*|*data*
+	Specifies what must never be active on two nodes at once: only the group's addresses, or also its access to data. Use *address* if it is
+	harmless for the group's services to run on two nodes briefly. Use *data* if running on two nodes is harmful, as with a database or a
+	disk. If a node stops responding while it runs a group with *exclusive = data*, the group does not start elsewhere immediately. The node
+	must first be powered off by a fence device, reset by its watchdog, or declared off with *haven confirm-off* (see *haven-fencing*(5)).
+
+	haven rejects *exclusive = data* if a network partition could cause the group to run on two nodes. That risk exists with an even number of
+	nodes and *arbiter ping* or *arbiter none*. To use *exclusive = data* there, either define *fence* devices for all nodes of the group or
+	set *accept-split = yes*. Default: address.
+
+*accept-split* = *yes*|*no*
+	With *yes*, haven allows *exclusive = data* even if a network partition could cause the group to run on two nodes at once (split brain).
+	Default: no.
+
+*on-failure* = *restart*|*move*|*stop*|*block*|*ignore*|*fence*|*standby*
+	Action to take when a resource or health check of the running group fails. Only *restart* restarts resources on the same node and uses
+	the *restart* setting. If the group fails to start, it moves to another node, unless the action is *stop*. Default: restart.
+
+	- *restart*: restart the resource, and fail over when the *restart* limit is reached.
+	- *move*: fail over immediately.
+	- *stop*: stop the group. It starts again after *haven clear* or the *forgive* time.
+	- *block*: leave the group as it is, so that you can examine it. *haven clear* restarts the group, and *haven move*, *haven stop* and
+	  *haven standby* work as usual. The group still fails over if its node fails, and it is recovered if haven-core restarts.
+	- *ignore*: only report the failure.
+	- *fence*: power the node off without stopping the group, then fail over. Every node of the group needs a *fence* device. If fencing
+	  fails twice or would cost the quorum, haven acts as for *move*.
+	- *standby*: fail over, and put the node in standby so that its other groups leave too. haven never puts the last online node in
+	  standby.
+
+	A group with a replicated database or DRBD accepts only *restart* and *move*. In a group with *everywhere = yes*, *move* and *stop* both
+	stop only the failed instance, and *block* and *fence* are not allowed.
+
+*on-stop-failure* = *block*|*reset*|*fence*
+	Action to take if the group cannot be stopped. With *block*, the group stays on its node and is not started elsewhere, and the stop is
+	retried. With *reset*, the node resets itself so that the group can start elsewhere. The node asks the kernel for an immediate reset. If
+	that request fails, the watchdog resets the node. The reset also interrupts everything else that runs on the node. With *fence*,
+	another node powers the node off with its *fence* device, unless that would cost the quorum. Default: block.
+
+*load* = _NUMBER_
+	How much of a node's capacity (the *capacity* setting) the group uses while it runs there. *load* and *capacity* must use the same unit,
+	which you can choose freely: for example CPU cores, gigabytes or percent of a machine. Range: 0 to 65535. Default: 1.
+
+*priority* = _NUMBER_
+	When the nodes do not have enough capacity for all groups, groups with a higher priority are placed first. See *CAPACITY AND PLACEMENT*.
+	Range: 0 to 1000. Default: 0.
+
+*with* = _LIST_
+	Groups that must run on the same node as this group (colocation). Groups that are linked by *with* settings always move together. If
+	group B has *with = A* and A has no *with* setting, A determines where both run: haven follows A's *nodes* and *failback* settings, and
+	any *haven move* of A. If one of the linked groups fails on a node, they all leave that node. A group that you have stopped with
+	*haven stop* is ignored when haven places the groups linked to it.
+
+	If group B has *with = A* and A runs on all nodes (*everywhere = yes*), haven places B only on nodes where A has not failed.
+	If B has *everywhere = yes* too, B stops on a node where A has failed. Default: none.
+
+*apart* = _LIST_
+	Groups that must never run on the same node as this group (anti-colocation), even if one of them then cannot run at all. It is enough to
+	write the setting in one of the two groups. Default: none.
+
+*after* = _LIST_
+	Groups that must be running, on any node, before this group starts. If group B has *after = A* and A runs on all nodes
+	(*everywhere = yes*), B waits until A is running on the node where B is to start. Groups stop in the opposite order: if B has
+	*after = A*, *haven stop A* stops B first.
+
+	This setting controls only the order in which groups start and stop. Group B with *after = A* keeps running if A fails and restarts on
+	another node. However, if *haven reload* restarts resources of A while B runs on the same node, haven stops B first and starts B again
+	afterward (see *reload* in *haven*(8)). Default: none.
+
+*restart-with* = _LIST_
+	Groups whose restart or move also restarts this group. Use this setting for a service that cannot reconnect by itself. It includes the
+	effect of *after*. If group B has *restart-with = A*, B stops before a switchover of A, and as soon as A fails or restarts on its node. B
+	starts again when A has started. B keeps running while its node merely has no contact with A's node, and in maintenance mode.
+	Default: none.
+
+*everywhere* = *yes*|*no*
+	With *yes*, the group runs on all nodes in its *nodes* list at the same time, except nodes that are in standby. The group then runs even
+	without quorum. It cannot contain a virtual IP or any other resource that must be active on only one node. Use this setting for services
+	that each node needs locally. You can also use it to keep a service running on the standby nodes, ready for the failover of another
+	group. For example, if the group _proxy_ runs everywhere, write *with = proxy* in the group that contains the virtual IP.
+
+	To change this setting, run *haven stop* for the group, *haven reload* on all nodes, and then *haven start*. After you change *everywhere*
+	to *no*, the group starts only when every node has reported that it no longer runs any resource of the group. If the group waits for a node
+	that is permanently unavailable, remove the node from the configuration files and then declare it off with *haven confirm-off*. Do not
+	boot the removed node with its old configuration file: that file still says *everywhere = yes*, so the node would start the group too.
+	Default: no.
+
+*instances* = _NUMBER_
+	With *everywhere = yes*, runs the group on only this many of its nodes. If an instance is lost, the first idle eligible node in the
+	*nodes* list starts a new one; this requires a quorum. Running instances do not move back. A node without a quorum keeps its instance,
+	so the limit can be exceeded during a network partition. The group's *load* counts on all of its nodes, and other groups cannot name it
+	in *with*. Range: 1 to 16. Default: all nodes.
+
+*notify* = _COMMAND_
+	Command that a node runs, as root, when its own state for this group changes, for example from BACKUP to MASTER. This applies to every
+	node in the group's *nodes* list. As with keepalived's notify scripts, four arguments are appended: the word INSTANCE, the group name,
+	the new state, and the node's score from the *preference* setting. The state is MASTER, BACKUP, FAULT (the node is not eligible to run
+	the group) or STOP (havend is shutting down). haven does not wait for the command to finish. If the state changes several times in quick
+	succession, the last call always reports the current state. After haven-core restarts, the *notify* command might run again although the
+	state is unchanged. The active node also runs the command again with MASTER whenever another node comes back online or stops the group.
+	After a split brain, this repeated MASTER call lets your script undo whatever the script did on the other node. Default: none.
+
+*reads* = _NAME_
+	Places this group on the node of a database replica, for example to provide a virtual IP for read-only queries. _NAME_ is another group,
+	which contains the database (see *haven-databases*(5)). haven places this group on a node that has a readable replica of that database.
+	If no readable replica is available, this group runs on the node of the primary. Default: none.
+
+*lag* = _TIME_
+	For a group with the *reads* setting, the maximum replication lag that is acceptable. The group does not use a replica that lags by more
+	than this time. If the replica on one of the group's nodes is delayed on purpose (the database's *delay* setting), *lag* must be longer
+	than that delay. Range: 5s to 1h. Default: 10s.
+
+# CAPACITY AND PLACEMENT
+
+The sum of the *load* settings of the groups on a node never exceeds the node's *capacity* setting, regardless of which failures occur.
+haven chooses nodes for all groups in one pass, starting with the group that has the highest *priority*. Among groups of equal priority,
+haven first places those that are already running on a node that is allowed to run them. Any remaining tie is decided by the alphabetical
+order of the group names. A running group stays on its node unless its *failback* setting returns it to a preferred node. A group that needs
+a new node goes to the first node in its *nodes* list that is eligible and has enough free capacity.
+
+If no node has enough free capacity for a group, the group displaces groups of lower priority. If that does not free enough capacity, the
+group remains in the state *stopped*, and *haven explain* shows why each node cannot run it. A group never displaces a group of equal
+priority. A failback or a *haven move* never displaces any group. *haven prove* shows in advance where each group goes if one or two nodes
+fail.
+
+# EXAMPLES
+
+The database runs on a node with an SSD, preferably at the site _east_. The application runs on two nodes, and is restarted whenever the
+database restarts or moves:
+
+```
+node alpha { address = 10.0.0.1  attributes = {"site=east", "ssd=yes"} }
+node beta  { address = 10.0.0.2  attributes = {"site=west", "ssd=yes"} }
+node gamma { address = 10.0.0.3  attributes = "site=west" }
+
+group db {
+    require = "ssd=yes"
+    prefer = "site=east"
+    on-failure = move
+    service redis-server { }
+    address 10.0.0.111/24 { }
+}
+
+group app {
+    nodes = {gamma, beta, alpha}
+    everywhere = yes
+    instances = 2
+    restart-with = db
+    service shop { }
+}
+```
+
+# SEE ALSO
+
+*haven*(8), *haven.conf*(5), *haven-fencing*(5)

@@ -1,0 +1,63 @@
+#include "config/judge_failure.h"
+
+#include "config/judge_company.h"
+#include "config/words.h"
+
+static void judge_fenceable(struct tree *t, const struct config *c, const struct config_group *g,
+                            const char *word)
+{
+        for (size_t i = 0; i < g->node_count; i++)
+                if (!config_can_fence(c, g->node[i])) {
+                        tree_mistake(
+                                t, judge_place(t, g, word),
+                                "group %s has %s = fence, but no fence device can power off node %s; add a fence section for that node",
+                                g->name, word, c->node[g->node[i]].name);
+                        return;
+                }
+}
+
+void judge_failure(struct tree *t, const struct config *c, const struct config_group *g)
+{
+        struct config_place place = judge_place(t, g, "on-failure");
+        const char *action = failure_actions[g->on_failure];
+
+        if (g->on_failure == ON_FAILURE_FENCE)
+                judge_fenceable(t, c, g, "on-failure");
+        if (g->on_stop_failure == STOP_FAILURE_FENCE)
+                judge_fenceable(t, c, g, "on-stop-failure");
+        if (g->on_failure > ON_FAILURE_MOVE && config_copy(g))
+                tree_mistake(
+                        t, place,
+                        "group %s cannot have on-failure = %s, because a group with replicated data always fails over when its primary fails; use restart or move",
+                        g->name, action);
+        if (g->everywhere && (g->on_failure == ON_FAILURE_BLOCK || g->on_failure == ON_FAILURE_FENCE))
+                tree_mistake(
+                        t, place,
+                        "group %s cannot have on-failure = %s, because it runs on all of its nodes (everywhere = yes); use restart, stop, ignore or standby",
+                        g->name, action);
+}
+
+void judge_instances(struct tree *t, const struct config *c, const struct config_group *g)
+{
+        struct config_place place = judge_place(t, g, "instances");
+
+        if (g->instances && !g->everywhere)
+                tree_mistake(
+                        t, place,
+                        "group %s: the 'instances' setting applies only to a group with everywhere = yes",
+                        g->name);
+        for (size_t i = 0; g->instances && i < g->resource_count; i++)
+                if (g->resource[i].kind == RESOURCE_GLUSTER)
+                        tree_mistake(
+                                t, place,
+                                "group %s: the volume %s keeps a replica on every node of the group; remove the 'instances' setting",
+                                g->name, g->resource[i].name);
+        for (char *const *name = g->with; name && *name; name++) {
+                int other = config_find_group(c, *name);
+                if (other >= 0 && c->group[other].instances)
+                        tree_mistake(
+                                t, judge_place(t, g, "with"),
+                                "group %s cannot run with group %s, which runs on only some of its nodes (setting 'instances'); use 'after' instead of 'with', or remove that setting",
+                                g->name, *name);
+        }
+}

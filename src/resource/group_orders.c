@@ -1,0 +1,79 @@
+/* Starting, stopping and adopting a group at the request of the cluster state machine. */
+#include "resource/group_inside.h"
+
+void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine_part part, bool probe)
+{
+        g->epoch = epoch;
+        if (part == ENGINE_WARM && g->part == ENGINE_ALL && (group_is_rising(g) || g->state == GROUP_UP)) {
+                if (g->state == GROUP_UP)
+                        group_report(g, ENGINE_WARMED, "the whole group is already running");
+                return; /* it is on its way to more than that */
+        }
+        g->part = part;
+        g->probe = probe;
+        g->owed = part == ENGINE_ALL ? ENGINE_STARTED : ENGINE_WARMED;
+        if (probe && part == ENGINE_ALL)
+                group_run_ask(g);
+        switch (g->state) {
+        case GROUP_IDLE:
+                if (!g->ended)
+                        g->restart_count = 0;
+                g->ended = false;
+                __attribute__((fallthrough));
+        case GROUP_UP:
+                g->whole = false;
+                group_set_state(g, GROUP_STARTING);
+                break;
+        case GROUP_BROKEN: /* a fresh try, with a fresh budget */
+                g->whole = false;
+                g->restart_count = 0;
+                g->mend_from = 0;
+                while (g->mend_from < g->count && g->resource[g->mend_from]->state == RESOURCE_STARTED)
+                        g->mend_from++;
+                group_set_state(g, GROUP_MENDING);
+                break;
+        case GROUP_LOOKING:
+        case GROUP_STARTING:
+        case GROUP_MENDING:
+        case GROUP_PAUSED: break; /* on its way up; now to the new goal */
+        case GROUP_STOP_FAILED:   /* what could not be stopped must be, before it may start */
+                g->released = false;
+                group_set_state(g, GROUP_STOPPING);
+                g->again = true;
+                break;
+        case GROUP_PROBING:
+        case GROUP_UNDOING:
+        case GROUP_STOPPING: g->again = true; break;
+        }
+        group_step(g);
+}
+
+void group_run_stop(struct group_run *g)
+{
+        g->again = false;
+        if (g->state != GROUP_STOPPING) {
+                g->released = false;
+                g->whole = false;
+                g->restart_count = g->ended ? g->restart_count : 0;
+                g->mend_from = g->count;
+                group_set_state(g, GROUP_STOPPING);
+        }
+        group_step(g);
+}
+
+void group_run_adopt(struct group_run *g, struct engine_epoch epoch)
+{
+        g->epoch = epoch;
+        g->part = ENGINE_ALL;
+        g->probe = false;
+        g->owed = ENGINE_STARTED;
+        g->whole = true;
+        group_set_state(g, GROUP_LOOKING);
+        g->stepping = true; /* all are asked before the first answer counts */
+        for (size_t i = 0; i < g->count; i++) {
+                g->resource[i]->epoch = epoch;
+                resource_look(g->resource[i], false);
+        }
+        g->stepping = false;
+        group_step(g);
+}
