@@ -146,8 +146,8 @@ A node is allowed to use its virtual IPs only while it has a lease from the clus
 than half a second, and the cluster renews it continuously. If the lease expires, havend removes the virtual IPs and stops the node's other
 resources.
 
-The _lease filter_ is an eBPF packet filter that haven loads into the kernel. The configuration file and *haven status* call this filter
-*gate*. If all havend processes hang and cannot remove the virtual IPs, the packet filter blocks these addresses and so prevents split
+The _lease filter_ is an eBPF packet filter that haven loads into the kernel. Its setting is *gate*, and its line in *haven status* is
+*VIP filter*. If all havend processes hang and cannot remove the virtual IPs, the packet filter blocks these addresses and so prevents split
 brain. The filter consists of two eBPF programs on every interface, one for incoming and one for outgoing packets. When the node's
 permission to use its virtual IPs has expired, the filter drops all packets to and from these addresses. It also drops ARP and neighbor
 discovery requests and replies for them. *tc filter show dev* _DEVICE_ *ingress* lists the eBPF program for incoming packets under the name
@@ -161,7 +161,7 @@ The filter has these requirements:
 - On kernels before 5.11, 100 kB of locked memory (_LimitMEMLOCK_).
 
 In an unprivileged container, haven cannot load the eBPF packet filter. The systemd unit havend.service grants all privileges that the
-packet filter needs. If you restrict the unit further, check the *gate* line of *haven status* to see whether the filter still works.
+packet filter needs. If you restrict the unit further, check the *VIP filter* line of *haven status* to see whether the filter still works.
 Without the filter, a hung node can keep answering on its virtual IPs for a short time; see the settings *gate* and *ungated-wait* in
 *haven.conf*(5).
 
@@ -231,7 +231,7 @@ capability fail.
 :  oom-protection
 :  The OOM killer may choose the supervisor.
 |  CAP_BPF with CAP_PERFMON, or CAP_SYS_ADMIN
-:  the line *gate*
+:  the line *VIP filter*
 :  There is no eBPF lease filter; see THE LEASE FILTER. With *gate = require*, no virtual IP starts.
 |  CAP_SYS_ADMIN
 :  pid-namespace

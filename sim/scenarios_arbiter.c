@@ -40,7 +40,7 @@ static void split_both_see(struct stage *s)
         expect_settles(s, span_s(5));
         nobody_twice(s);
         expect(s, side == NODE_NONE || world_moves(s->w, side) == 0, "what the winning side had moved");
-        expect_told(s, world_story(s->w), "the arbiter provides the deciding vote");
+        expect_told(s, world_story(s->w), "the arbiter (quorum tiebreaker) votes for this node");
 }
 
 static void split_one_sees(struct stage *s)
@@ -198,7 +198,7 @@ static void expect_readmitted(struct stage *s)
         world_isolate(s->w, 0, false);
         stage_run(s, span_s(5));
         expect_settles(s, span_s(5));
-        expect_told(s, world_story(s->w), "the arbiter can vote again");
+        expect_told(s, world_story(s->w), "the arbiter (quorum tiebreaker) can vote again");
         world_reset_figures(s->w);
         world_power_off(s->w, 0);
         stage_run(s, span_s(2));
@@ -236,7 +236,8 @@ static void older_state(struct stage *s)
                 world_kill_core(s->w, 0, span_ms(20)); /* what it was told is on its disk */
         stage_run(s, span_s(4));
         expect_nobody(s);
-        expect_told(s, world_story(s->w), "the arbiter's state is outdated");
+        expect_told(s, world_story(s->w),
+                    "the saved state of the arbiter (quorum tiebreaker) is out of date");
         world_arbiter_memory(s->w, ARBITER_RESTARTED);
         expect_readmitted(s);
 }

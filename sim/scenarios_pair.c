@@ -262,8 +262,9 @@ static void without_state(struct stage *s)
         world_power_on(s->w, 1);
         stage_run(s, span_s(3));
         const char *story = world_story(s->w);
-        expect_told(s, story,
-                    "beta member beta: no valid state on disk; this node cannot vote or run groups");
+        expect_told(
+                s, story,
+                "beta member beta: this node's state file is missing or invalid, so the node cannot vote or run groups");
         expect_told(s, story, "by the cluster leader alpha");
         expect_unheld_at_most(s, 0, SPAN_ZERO);
         stage_move(s, 1, 1);

@@ -57,7 +57,7 @@ static void asked_before_it_forgot(struct stage *s)
         world_cut_pair(s->w, 0, 1, false);
         stage_run(s, span_s(5));
         expect_settles(s, span_s(5));
-        expect_told(s, world_story(s->w), "the arbiter can vote again");
+        expect_told(s, world_story(s->w), "the arbiter (quorum tiebreaker) can vote again");
 }
 
 /* Rule 20: both start, hear nothing of each other, and ask for one term. What the first asks is late, so that

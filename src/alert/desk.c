@@ -117,9 +117,10 @@ static void make_room(struct desk *d)
                 }
         if (least == NULL)
                 return;
-        log_error("alert %s: the queue is full (%d messages); dropped an undelivered message%s%s: %s %s: %s",
-                  drop.alert, DESK_NOTICES_MAX, drop.only[0] ? " for " : "", drop.only,
-                  alert_on_name(drop.on), drop.subject, drop.text);
+        log_error(
+                "alert %s: the queue of undelivered alerts is full (%d messages), so one alert%s%s was dropped. The dropped alert was \"%s %s: %s\"",
+                drop.alert, DESK_NOTICES_MAX, drop.only[0] ? " for " : "", drop.only, alert_on_name(drop.on),
+                drop.subject, drop.text);
         struct teller *t = teller_of(d, drop.alert, "");
         if (t != NULL)
                 count_dropped(t);
@@ -146,8 +147,9 @@ void desk_take(struct desk *d, int alert, unsigned on, const char *kind, const c
                 make_room(d);
         int error = board_put(d->board, key, BOARD_NOTICE, bytes, notice_encode(&n, bytes), wall_s());
         if (error != 0)
-                log_error("alert %s: cannot queue a message: %s; it will not be delivered: %s %s: %s",
-                          a->name, strerror(-error), alert_on_name(on), subject, text);
+                log_error(
+                        "alert %s: cannot queue an alert (%s), so it will not be delivered. The lost alert was \"%s %s: %s\"",
+                        a->name, strerror(-error), alert_on_name(on), subject, text);
         d->hooks.on_change(d->hooks.user);
         desk_look(d);
 }
@@ -274,7 +276,7 @@ static void refused(struct teller *t, const char *why)
         char text[DELIVER_REASON + 96];
 
         log_info(
-                "alert %s: %s; permanently rejected by the recipient (number of alerts in the rejected message: %zu)",
+                "alert %s: %s; the recipient rejected the message permanently, so the %zu alert(s) in it were not delivered",
                 t->name, why, t->count);
         t->delay = SPAN_ZERO;
         if (t->count > 1) {
@@ -285,7 +287,7 @@ static void refused(struct teller *t, const char *why)
         } else {
                 text_format(
                         text, sizeof(text),
-                        "%s; permanently rejected, even without its text; the alert was dropped and will not be retried",
+                        "%s; the recipient also rejected a shortened alert without the details, so the alert was dropped and will not be retried",
                         why);
                 d->hooks.on_trouble(d->hooks.user, t->name, text);
                 count_dropped(t);
@@ -313,7 +315,7 @@ static void on_done(void *user, enum delivery_end end, const char *why, const ch
         if (t->bare)
                 d->hooks.on_trouble(
                         d->hooks.user, t->name,
-                        "delivered without its text, because the recipient rejected the full alert");
+                        "delivered in shortened form, without the details, because the recipient rejected the full alert");
         else if (why[0] != '\0')
                 d->hooks.on_trouble(d->hooks.user, t->name, why);
         else if (t->trouble[0] != '\0')

@@ -25,7 +25,7 @@ static const struct problem_type alert_rate_limited = {
         .severity = SEVERITY_WARNING,
         .delay_s = 10,
         .remedy =
-                "run 'haven events --all' to see the failures that have not been sent yet, or raise the alert's rate limit (setting 'most')",
+                "run 'haven events --all' to see the failures that have not been sent yet, or raise the rate limit, which is the setting named 'most' in the alert section",
 };
 
 static const struct problem_type alert_dropped = {
@@ -157,9 +157,10 @@ void desk_problems(const struct desk *d, const struct problem_sink *to)
                         problem_raise(&about, &alert_undelivered, "notifications cannot be delivered: %s",
                                       t->trouble);
                 if (recently_dropped(t, to->now) > 0)
-                        problem_raise(&about, &alert_dropped,
-                                      "notifications dropped because of a rejection or a full queue: %u",
-                                      t->dropped);
+                        problem_raise(
+                                &about, &alert_dropped,
+                                "number of notifications that were dropped, because the recipient rejected them or the queue was full: %u",
+                                t->dropped);
         }
         if (d->role != DESK_WAITS && d->config->alert_count > 0)
                 raise_limits(d, to);

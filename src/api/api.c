@@ -180,7 +180,7 @@ static json_t *forbidden(const struct api *api, const struct client *c, const st
                                ? NULL
                                : api_refusal(
                                          API_ERROR_INVALID_REQUEST,
-                                         "the JSON member 'who' is required and must name the dashboard user who gives the command");
+                                         "the request must contain the JSON member 'who', with the name of the dashboard user who gives the command");
         if (c->right != API_MAY_ORDER)
                 return api_refusal(
                         API_ERROR_PERMISSION_DENIED,
@@ -210,7 +210,7 @@ void api_answer(struct api *api, struct client *c, const char *line, size_t n)
                                             api->hooks.report(api->user))
                                 : api_refusal(
                                           API_ERROR_NOT_SUPPORTED,
-                                          "this daemon is not a cluster node and supports only 'status'; send other commands to havend on a cluster node"));
+                                          "this havend is not a cluster node (it might be a witness) and supports only 'status'; send other commands to havend on a cluster node"));
                 return;
         }
         json_t *refusal = forbidden(api, c, &r);

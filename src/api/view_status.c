@@ -81,18 +81,18 @@ static void print_gate(const struct page *p, const struct view *v)
 {
         bool in_force = strcmp(v->gate, "in-force") == 0;
 
-        print_label(p, "gate");
-        if (!in_force)
-                fputs("eBPF lease filter ", p->to);
+        print_label(p, "VIP filter");
         print_tinted(p, in_force ? TINT_GOOD : TINT_WARN,
-                     in_force                             ? "eBPF lease filter active"
+                     in_force                             ? "active"
                      : strcmp(v->gate, "impossible") == 0 ? "unavailable"
                                                           : v->gate);
         if (v->gate_text[0])
                 fputs(in_force ? " on " : ": ", p->to);
         text_print(p->to, v->gate_text);
-        if (!in_force)
-                fputs("; if haven hangs, this node might keep its virtual IPs up to 2 s too long", p->to);
+        fputs(in_force
+                      ? "; this packet filter blocks the node's virtual IPs if haven hangs"
+                      : "; without this packet filter, the node might keep its virtual IPs up to 2 s too long if haven hangs",
+              p->to);
         fputc('\n', p->to);
 }
 
@@ -118,9 +118,9 @@ static void print_arbiter(const struct page *p, const struct view *v, bool weak)
                 fputs("; no arbiter configured", p->to);
                 return;
         }
-        fputs("; arbiter ", p->to);
+        fputs(weak ? "; weak tiebreaker (arbiter " : "; tiebreaker (arbiter ", p->to);
         text_print(p->to, v->arbiter);
-        fprintf(p->to, " (%s)", weak ? "weak" : "strong, prevents split brain");
+        fputc(')', p->to);
         if (!v->arbiter_text[0])
                 return;
         fputs(": ", p->to);
@@ -437,10 +437,6 @@ static void print_group(const struct page *p, const struct view_group *g, int wi
                 text_print(p->to, g->node);
                 if (g->age_us >= 0)
                         fprintf(p->to, " for %s", age_format(g->age_us, age));
-                if (g->epoch[0]) {
-                        fputs(", assignment number ", p->to);
-                        text_print(p->to, g->epoch);
-                }
         }
         if (g->text[0]) {
                 fputs(shows_owner(g) ? "; " : "", p->to);
@@ -469,11 +465,11 @@ const char *view_refusal_hint(const char *reason)
                 {"unknown key", "the sender uses a different cluster key"},
                 {"broken seal", "authentication failed: a different cluster key, or a damaged packet"},
                 {"bad document",
-                 "the packet contains a copy of the cluster state that this node cannot accept as valid"},
+                 "the packet contains invalid cluster state data; check that both nodes run compatible haven releases"},
                 {"other membership", "the sender has a different list of nodes"},
                 {"not for us", "the packet is addressed to another node"},
                 {"old incarnation",
-                 "the packet appears to predate the sender's last restart: it was delayed, or the sender has lost its state file"},
+                 "the packet seems to have been sent before the sender's last restart; either the network delayed it, or the sender has lost its state file"},
         };
 
         for (size_t i = 0; i < COUNT(hints); i++)

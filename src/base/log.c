@@ -126,10 +126,10 @@ static bool write_kept(void)
                 return false;
         if (sink.lost) {
                 char text[192];
-                snprintf(text, sizeof(text),
-                         "%s: %u log messages were dropped because the log was not being read fast enough by "
-                         "the program that receives it",
-                         sink.name, sink.lost);
+                snprintf(
+                        text, sizeof(text),
+                        "%s: %u log messages were dropped, because the program that receives the log (such as journald) did not read them fast enough",
+                        sink.name, sink.lost);
                 write_line(LOG_LEVEL_WARNING, text);
                 sink.lost = 0;
         }

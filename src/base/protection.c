@@ -28,7 +28,7 @@ static const struct {
                  "a process that detaches (daemonizes) might keep running after its group stops"},
         [PROTECTION_PID_NAMESPACE] =
                 {"pid-namespace", "PID namespace isolation",
-                 "the program of a 'process' section might keep running if its supervisor, haven-guard, is killed"},
+                 "the program of a 'process' section might keep running if its parent process (haven-guard) is killed"},
         [PROTECTION_BOUNDING_SET] =
                 {"bounding-set", "capability bounding",
                  "a health check command could gain privileges by running a setuid program"},
@@ -88,14 +88,14 @@ static void note_memory_limit(struct protections *p, rlim_t limit)
         char cause[PROTECTION_TEXT];
         bool confined = privilege_in_user_namespace();
 
-        text_format(cause, sizeof(cause),
-                    "RLIMIT_MEMLOCK is %llu KiB and CAP_IPC_LOCK %s (only program code is locked, up to that "
-                    "limit); use --ulimit memlock=-1%s (Docker, Podman) or LimitMEMLOCK=infinity (systemd)",
-                    (unsigned long long)limit / 1024,
-                    confined                      ? "has no effect in a user namespace"
-                    : privilege_has(CAP_IPC_LOCK) ? "is denied by a security policy"
-                                                  : "is missing",
-                    confined ? "" : " or --cap-add IPC_LOCK");
+        text_format(
+                cause, sizeof(cause),
+                "RLIMIT_MEMLOCK is %llu KiB and CAP_IPC_LOCK %s, so only program code is locked in memory, up to that limit; use --ulimit memlock=-1%s (Docker, Podman) or LimitMEMLOCK=infinity (systemd)",
+                (unsigned long long)limit / 1024,
+                confined                      ? "has no effect in a user namespace"
+                : privilege_has(CAP_IPC_LOCK) ? "is denied by a security policy"
+                                              : "is missing",
+                confined ? "" : " or --cap-add IPC_LOCK");
         note(p, PROTECTION_MEMORY_LOCK, cause);
 }
 

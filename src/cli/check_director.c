@@ -123,8 +123,7 @@ static void print_nft(const struct config_director *d)
         else if (d->virtual_count > 0 && hashed(d) == d->virtual_count)
                 printf("uses nftables; most established TCP connections survive a failover");
         else
-                printf("uses nftables; an established TCP connection survives a failover only if the real "
-                       "server sends the next packet before the client does, or if the scheduler is sh or mh");
+                printf("uses nftables; an established TCP connection survives a failover only if the real server sends the next packet before the client does, or if the scheduler is sh or mh");
 }
 
 void check_print_directors(const struct config_group *g)

@@ -60,8 +60,7 @@ static void print_self(const struct config *c)
         char host[HOST_NAME_MAX + 1] = "";
 
         if (gethostname(host, sizeof(host) - 1) == 0 && config_find_host(c, host) < 0)
-                printf("no node matches the host name %s; start havend with -n NODE on this machine, where "
-                       "NODE is a node name from the configuration\n",
+                printf("no node matches the host name %s; start havend with -n NODE on this machine, where NODE is a node name from the configuration\n",
                        host);
 }
 
@@ -222,7 +221,7 @@ static void print_takeover(const struct config *c)
                 print_span(" to ", PACE_MOST);
                 print_span("; this timeout is tuned automatically (initially ", c->dead);
                 if (c->no_times)
-                        printf("; a cluster that was created with a fixed timeout or by an earlier release is tuned only after you set profile = auto in the cluster section");
+                        printf("; automatic tuning is off in a cluster that was created with a fixed timeout or by an earlier release, until you set profile = auto in the cluster section");
                 printf("; 'haven status' shows the current value)");
         } else if (c->dead.us <= PACE_MOST.us && config_dead_least(c).us < c->dead.us) {
                 printf(" (the setting profile = auto would tune this timeout automatically)");
@@ -237,14 +236,14 @@ static void print_disk(const struct config *c)
 
         if (c->arbiter.kind != ARBITER_DISK)
                 return;
-        printf("disk %s: this arbiter disk must respond quickly when a node fails: groups are interrupted unless the surviving node can write to the disk and read from it in less than",
+        printf("disk %s: after a node failure, groups are interrupted unless the surviving node can write to this arbiter disk and read from it in less than",
                c->arbiter.device);
         print_span(" ", need.first);
         print_span("; while the node is down, each further write and read can take up to ", need.each);
         print_span("; a failover takes up to ", span_add(c->dead, c->heartbeat));
-        print_span(" plus the time for two or three writes and reads of the disk; if the failed node was "
-                   "the cluster leader and needed the disk's vote for its quorum, the failover takes ",
-                   need.dead);
+        print_span(
+                " plus the time for two or three disk writes and reads; if the failed node was the cluster leader and was relying on the disk's vote, the failover takes ",
+                need.dead);
         putchar('\n');
 }
 

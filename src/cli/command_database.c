@@ -156,7 +156,7 @@ static enum cli_status check_arguments(const struct command *command, const stru
         if (o->run == adopt_data && !a->given[OPTION_ACCEPT_LOSS])
                 return command_usage_error(
                         command,
-                        "'adopt' discards all writes that the data on %s lacks; confirm this with --accept-loss",
+                        "'adopt' makes the data on %s the group's data, and discards any newer writes on other nodes; to confirm, add --accept-loss",
                         a->word[2]);
         if (a->count > 3 && o->run != pause_replica)
                 return command_usage_error(command, "unexpected argument '%s'", a->word[3]);

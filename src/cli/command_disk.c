@@ -147,9 +147,7 @@ static enum cli_status refuse_init(const struct area *a, const char *path, uint8
         if (read_header(a, &h, &is)) {
                 if (!force)
                         return cli_fail(
-                                "%s is already initialized for cluster %s (%u nodes); initializing it again erases "
-                                "the recorded votes of the leader elections; to initialize it anyway, stop havend on "
-                                "all nodes, then add --force",
+                                "%s is already initialized for cluster %s (%u nodes); initializing it again erases the votes that protect the cluster from split brain. To initialize it anyway, stop havend on all nodes, then add --force",
                                 path, h.cluster, h.node_count);
                 if (written_meanwhile(a, &h, &node))
                         return cli_fail(
@@ -287,8 +285,7 @@ static void show_text(const char *path, const struct disk_header *h, const struc
                         continue;
                 }
                 int64_t seconds = (int64_t)now - (int64_t)r->written;
-                printf("node %u: its latest record is a %s in leader election term %u, sequence number %llu, written %s ago, cluster state "
-                       "version %u.%u.%u, %u bytes\n",
+                printf("node %u: last wrote a %s record in leader election %u (write number %llu), %s ago; the record holds version %u.%u.%u of the cluster state (%u bytes)\n",
                        i + 1u, kind_names[r->kind], r->term, (unsigned long long)r->seq,
                        duration_readable(span_s(seconds > 0 ? seconds : 0), age), r->version.term,
                        r->version.author, r->version.n, r->document_n);

@@ -120,27 +120,26 @@ static void tell_data(struct report *r, const struct config *c, json_t *to)
                                                             "filesystem", disk ? disk->name : "", "by_hand",
                                                             by_hand, "text", what));
                 else
-                        printf("%s%s%s: if its node becomes unreachable, %s\n", g->name, disk ? " with " : "",
-                               disk ? disk->name : "", what);
+                        printf("group %s%s%s: if its node becomes unreachable, %s\n", g->name,
+                               disk ? " with filesystem " : "", disk ? disk->name : "", what);
         }
 }
 
 static void print_end(const struct report *r)
 {
         if (r->lost_by_none)
-                printf("at least one group cannot run even when all nodes are online\n");
+                printf("at least one group cannot run even when all nodes are online; see the row '(none)' in the table above\n");
         else if (r->lost_by_one)
                 printf("%u of %u nodes are single points of failure: if one of those nodes fails, at least "
                        "one group cannot run\n",
                        r->lost_by_one, r->settings->node_count);
         else
-                printf("the cluster survives the failure of any %s%s\n",
+                printf("the cluster survives the failure of any %s\n",
                        r->lost_by_two
-                               ? "one node, but not of every pair of nodes: if certain pairs fail, a group stops"
-                               : "two nodes, one after the other",
-                       r->by_hand
-                               ? "; blocked groups need manual intervention before they start on another node"
-                               : "");
+                               ? "one node. If two nodes fail, groups can stop, as shown in the table above"
+                               : "two nodes, one after the other");
+        if (r->by_hand)
+                printf("the groups that are described above as blocked do not fail over automatically; they need a manual 'haven confirm-off NODE'\n");
 }
 
 /* --- for programs --- */

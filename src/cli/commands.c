@@ -347,7 +347,8 @@ const struct command commands[] = {
          "  haven invite                     any configured node that has not joined yet\n"
          "  haven invite web2 192.168.0.2    an additional node\n",
          command_invite},
-        {"join", "ADDRESS [WORD]", 1, 2, 0, "join a cluster with the token WORD from 'haven invite'",
+        {"join", "ADDRESS [WORD]", 1, 2, 0,
+         "join a cluster with the one-time token that 'haven invite' printed",
          "Fetches the configuration and the cluster key from the server on which 'haven invite' is waiting,\n"
          "and validates them. Each file that is replaced is first saved as FILE.before-join. WORD is the\n"
          "one-time token that 'haven invite' printed. If you omit WORD, it is read from standard input.\n\n"

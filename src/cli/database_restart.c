@@ -124,7 +124,7 @@ static bool lower_replicas(struct database_run *run, const struct plan *p)
                 return false;
         database_progress(
                 run, "",
-                "the lowered limits can now take effect on the replicas, so the replicas are restarted again");
+                "a limit such as max_connections was lowered; restarting the replicas again, because they can apply it only after the primary has");
         for (size_t i = 0; i < p->group.node_count; i++)
                 if (p->selected[i] && strcmp(p->group.node[i], now.primary) != 0 &&
                     wait_until_ready(run, p->group.node[i]) == -1)

@@ -154,8 +154,7 @@ bool database_operate(struct database_run *run, const char *node, const char *op
         if (server && cli_number(server, "id") != id)
                 database_fail(
                         run, node,
-                        "the operation was interrupted by another one, or by a restart of havend; see 'haven "
-                        "database status %s'",
+                        "the operation was interrupted by another 'haven database' command, or by a restart of havend; see 'haven database status %s'",
                         run->group);
         else if (server && strcmp(cli_text(server, "state"), "done") != 0)
                 database_fail(run, node, "%s", cli_text(server, "error"));

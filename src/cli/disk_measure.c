@@ -154,8 +154,7 @@ static enum cli_status measure(const struct arguments *a, const struct config *c
         printf("%s: measured %zu operations%s\n", path, s.count,
                area.direct
                        ? ""
-                       : " through the page cache, which is safe only if all nodes share this kernel (for "
-                         "example, as containers on one host)");
+                       : " through the page cache; that is safe only if all nodes run on this kernel (for example, as containers on one host)");
         print_line("write", s.wrote, s.count);
         print_line("write followed by a read of all nodes' records", s.took, s.count);
         return judge(c, s.took[s.count - 1]);

@@ -67,11 +67,10 @@ static bool arbiter_stays(const struct invitation *v, size_t nodes)
         bool stays = !runs || strcmp(runs, wants) == 0;
 
         if (!stays)
-                cli_fail("havend is running with arbiter %s, but %zu nodes require arbiter %s, and the "
-                         "arbiter cannot change while the cluster runs; stop havend on all nodes, "
-                         "%s%s%srepeat this command, then start havend",
-                         runs, nodes, wants, leaves ? "remove the arbiter from " : "", leaves ? v->path : "",
-                         leaves ? ", " : "");
+                cli_fail(
+                        "havend is running with arbiter %s, but %zu nodes require arbiter %s, and the arbiter cannot change while the cluster runs. Stop havend on all nodes, %s%s%srepeat this command, then start havend",
+                        runs, nodes, wants, leaves ? "remove the arbiter from " : "", leaves ? v->path : "",
+                        leaves ? ", " : "");
         json_decref(answer);
         return stays;
 }

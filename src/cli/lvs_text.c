@@ -69,10 +69,10 @@ static void print_standing(const json_t *service, FILE *to)
 {
         if (strcmp(cli_text(service, "standing"), "self") == 0)
                 fprintf(to,
-                        "; this standby node is itself a real server, so its table lists no other server until the node takes over the group");
+                        "; on this standby node, which is itself a real server, the other real servers are added only when it takes over the group");
         else if (strcmp(cli_text(service, "standing"), "out") == 0)
                 fprintf(to,
-                        "; this standby node already has the service's IP address, so the virtual service is added to the kernel's table only when the node takes over the group");
+                        "; the virtual service is added to the kernel's table when this node takes over the group, because this standby node already has the service's IP address");
 }
 
 /* `there`: in the kernel, if all is well. */

@@ -108,8 +108,8 @@ void arbiter_answered(struct cluster *c, const struct cluster_event *event)
         if (event->yes == c->arbiter_refused)
                 note(c, NOTE_QUORUM, event->yes ? CODE_ARBITER_VOTE_GRANTED : CODE_ARBITER_VOTE_DENIED, "",
                      "%s%s%s",
-                     event->yes ? "the arbiter provides the deciding vote to this node"
-                                : "this node does not get the arbiter's deciding vote",
+                     event->yes ? "the arbiter (quorum tiebreaker) votes for this node"
+                                : "the arbiter (quorum tiebreaker) does not vote for this node",
                      event->text ? ": " : "", event->text ? event->text : "");
         c->arbiter_refused = !event->yes;
 }

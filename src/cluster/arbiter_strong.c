@@ -93,7 +93,7 @@ static void tell_silence(struct cluster *c, const char *text)
                 return;
         c->arbiter.silent_told = true;
         note(c, NOTE_QUORUM, CODE_ARBITER_UNREACHABLE, "",
-             "the arbiter does not respond%s%s; groups keep running as long as the nodes have a quorum without the arbiter's vote",
+             "the arbiter (quorum tiebreaker) does not respond%s%s; groups keep running as long as more than half of the nodes are online and connected",
              text ? ": " : "", text ? text : "");
 }
 
@@ -105,17 +105,18 @@ static void tell_answer(struct cluster *c, const struct arbiter_answer *a, const
                 note(c, NOTE_QUORUM, CODE_ARBITER_REACHABLE, "", "the arbiter responds again");
         if (a->lost && !c->arbiter.lost)
                 note(c, NOTE_QUORUM, a->older ? CODE_ARBITER_STATE_OUTDATED : CODE_ARBITER_STATE_LOST, "",
-                     "%s; the arbiter cannot vote until the cluster leader restores its right to vote, which happens automatically when the nodes have a quorum without the arbiter",
-                     a->older ? "the arbiter's state is outdated, possibly restored from a backup"
-                              : "the arbiter has lost its state");
+                     "%s, so the arbiter cannot vote for now; haven repairs this automatically as soon as more than half of the nodes are online and connected",
+                     a->older
+                             ? "the saved state of the arbiter (quorum tiebreaker) is out of date, possibly because it was restored from a backup"
+                             : "the arbiter (quorum tiebreaker) has lost its state");
         else if (!a->lost && c->arbiter.lost)
                 note(c, NOTE_QUORUM, CODE_ARBITER_READMITTED, "",
-                     "the arbiter can vote again: the cluster leader has restored its right to vote");
+                     "the arbiter (quorum tiebreaker) can vote again, because haven has repaired its saved state");
         if (asked_much && (!c->arbiter.vote_told || a->yes == c->arbiter_refused))
                 note(c, NOTE_QUORUM, a->yes ? CODE_ARBITER_VOTE_GRANTED : CODE_ARBITER_VOTE_DENIED, "",
-                     "the arbiter %s in election term %u%s%s",
-                     a->yes ? "provides the deciding vote" : "refuses its vote", a->term, text ? ": " : "",
-                     text ? text : "");
+                     "the arbiter (quorum tiebreaker) %s in leader election %u%s%s",
+                     a->yes ? "votes for this node" : "does not vote for this node", a->term,
+                     text ? ": " : "", text ? text : "");
         if (asked_much)
                 c->arbiter_refused = !a->yes;
         c->arbiter.vote_told |= asked_much;

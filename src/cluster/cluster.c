@@ -316,7 +316,7 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
         tenure_adopt(c);
         if (!c->valid)
                 note(c, NOTE_MEMBER, CODE_STATE_INVALID, node_name(c, settings->self),
-                     "no valid state on disk; this node cannot vote or run groups. In an existing cluster, the cluster leader restores the node's right to vote automatically; in a new cluster, run 'haven init' and restart havend");
+                     "this node's state file is missing or invalid, so the node cannot vote or run groups. In an existing cluster, haven repairs this automatically once the other nodes have a quorum. In a new cluster, run 'haven init' and restart havend");
         c->changed = true;
         settle(c);
 }
@@ -337,7 +337,7 @@ static void notice_pause(struct cluster *c)
         if (gap.us <= c->timing.dead.us)
                 return;
         note(c, NOTE_PAUSED, CODE_NODE_PAUSED, node_name(c, c->settings->self),
-             "haven did not run on this node for %s, probably because the machine was paused or overloaded; this exceeds the failure timeout, so the node's permission to run groups has expired and the node stops its groups",
+             "haven did not run on this node for %s, probably because the machine was paused or overloaded. That is longer than the failure timeout, so other nodes might have taken over, and this node stops its groups",
              duration_readable(gap, text));
 }
 
@@ -374,7 +374,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
                 c->changed |= c->penalty != event->penalty;
                 c->penalty = event->penalty;
                 note(c, NOTE_LINK, CODE_NODE_PENALTY, node_name(c, c->settings->self),
-                     "%s; the total penalty for failing node checks is now %u (a penalty makes this node less preferred for running groups)",
+                     "%s; this node's preference score for running groups is now lowered by %u (the sum of the 'penalty' settings of its failing checks)",
                      event->text ? event->text : "", event->penalty);
                 break;
         case CLUSTER_EV_WATCHDOG:

@@ -176,7 +176,7 @@ void copies_doubt(struct cluster *c)
                 a->current = 0;
                 a->serial++; /* no request of before is taken any more */
                 note(c, NOTE_COPIES, CODE_DATA_IN_DOUBT, c->settings->group[g].name,
-                     "other nodes might have accepted writes while this node was offline, so it is unknown which copy has the latest data");
+                     "it is unknown which node has the latest data, because other nodes might have accepted writes while this node was offline");
         }
 }
 

@@ -63,7 +63,7 @@ void step_down(struct cluster *c, const char *why)
 void term_raise(struct cluster *c, uint32_t term)
 {
         if (c->role != ROLE_FOLLOWER)
-                step_down(c, "another node has started a newer leader election");
+                step_down(c, "another node has started a new leader election");
         assert(term > c->state.term); /* rule 4 */
         c->state.term = term;
         c->state.voted_for = NODE_NONE;
@@ -137,7 +137,7 @@ static void judge_vote(struct cluster *c, uint8_t from, const struct message *m)
         if (leader_forbids(c, from) || c->role == ROLE_LEADER)
                 return;
         note(c, NOTE_TRACE, CODE_NONE, node_name(c, from),
-             "election term %u: this node voted for that node as leader, because that node's cluster state is up to date and the cluster has no leader",
+             "this node voted for that node in leader election %u, because the cluster has no leader and that node's information about the cluster is up to date",
              m->ballot.term);
         assert(c->state.voted_for == NODE_NONE); /* rule 1: one vote in a term */
         c->state.voted_for = from;
@@ -242,7 +242,7 @@ static void campaign_for_real(struct cluster *c)
         c->changed = true;
         save(c);
         note(c, NOTE_TRACE, CODE_NONE, node_name(c, c->settings->self),
-             "election term %u: a majority would accept this node as leader (pre-vote); requesting the votes",
+             "starting leader election %u with this node as the candidate, because a majority of the nodes is ready to vote for it",
              c->state.term);
 }
 

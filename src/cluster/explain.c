@@ -57,8 +57,7 @@ static void explain_node(const struct cluster *c, const struct placement_query *
                 append(text, size, ", preference lowered by %u because a node health check is failing",
                        q->penalty[node]);
         if (!placement_room(q, unit, others, node, &stranger) && stranger < CLUSTER_GROUPS_MAX)
-                append(text, size,
-                       ", but group %s is placed there and must not run on the same node as this group",
+                append(text, size, ", but group %s runs there, and the two groups must be kept apart",
                        c->settings->group[stranger].name);
         else if (capacity && !c->settings->group[g].everywhere)
                 append(text, size, ", %u of %u capacity units used by other groups, %u needed",
@@ -94,9 +93,8 @@ static void explain_owner(const struct cluster *c, const struct assignment *a, c
                 append(text, size, "a move is in progress: waiting for %s to stop the group\n",
                        node_name(c, a->from));
         for (uint8_t i = 0; i < a->debt_count; i++)
-                append(text, size,
-                       "%s has not confirmed that it stopped this group (assignment number %u.%u)\n",
-                       node_name(c, a->debt[i].node), a->debt[i].epoch.term, a->debt[i].epoch.n);
+                append(text, size, "%s has not confirmed that it stopped this group\n",
+                       node_name(c, a->debt[i].node));
 }
 
 void cluster_explain(const struct cluster *c, uint8_t group, instant now, char *text, size_t size)

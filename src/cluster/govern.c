@@ -109,8 +109,7 @@ static void add_debt(struct cluster *c, struct assignment *a, uint8_t node, uint
         }
         a->debt[a->debt_count++] = (struct debt){.node = node, .boot = boot, .epoch = epoch};
         note(c, NOTE_TRACE, CODE_NONE, node_name(c, node),
-             "has not confirmed that it stopped a group that was assigned to it (assignment number %u.%u)",
-             epoch.term, epoch.n);
+             "has not confirmed that it stopped a group that was assigned to it");
 }
 
 /* Why it does not go to the node that it prefers; "" if it does. */
@@ -178,8 +177,8 @@ static void pay_debts(struct cluster *c, uint8_t g, const struct assignment *a)
                 struct assignment *edit = edit_group(c, g);
                 edit->debt[i] = edit->debt[--edit->debt_count];
                 note(c, NOTE_TRACE, CODE_NONE, c->settings->group[g].name,
-                     "%s %s, so haven no longer assumes that the group might be running there (assignment number %u.%u)",
-                     node_name(c, d.node), how, d.epoch.term, d.epoch.n);
+                     "%s %s, so haven no longer assumes that the group might be running there",
+                     node_name(c, d.node), how);
                 i--;
         }
 }
@@ -574,7 +573,7 @@ const struct assignment *govern_known(struct cluster *c, uint8_t g)
         if (make_room(c))
                 return edit_group(c, g);
         note(c, NOTE_GROUP_BLOCKED, CODE_STATE_FULL, c->settings->group[g].name,
-             "cannot be placed on a node: the maximum number of groups is reached; a group that was removed from the configuration still counts while an offline node might be running it, so start the offline nodes, or run 'haven confirm-off NODE' for each node that is off");
+             "cannot be started, because the maximum number of groups is reached. Groups that were removed from the configuration still count while an offline node might be running them; start the offline nodes, or run 'haven confirm-off NODE' for each node that is off");
         return NULL;
 }
 

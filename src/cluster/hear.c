@@ -40,10 +40,8 @@ static void meet_incarnation(struct cluster *c, uint8_t from, struct incarnation
 
         if (p->incarnation.boot != 0 || p->incarnation.core != 0)
                 note(c, NOTE_TRACE, CODE_NONE, node_name(c, from),
-                     "restart detected (start counter %llu.%u, previously %llu.%u): %s was restarted on that node",
-                     (unsigned long long)incarnation.boot, incarnation.core,
-                     (unsigned long long)p->incarnation.boot, p->incarnation.core,
-                     rebooted ? "havend" : "haven-core");
+                     "restart detected: %s was restarted on that node",
+                     rebooted ? "havend" : "the haven-core process");
         p->incarnation = incarnation;
         p->met = c->now;
         p->heard_seq = p->proven_seq = p->lead_seq = 0;
@@ -204,7 +202,8 @@ static void notice_up(struct cluster *c, uint8_t node)
         bool was_up = c->known & 1ULL << node && span_between(c->started, c->now).us < c->timing.dead.us;
         note(c, was_up ? NOTE_TRACE : NOTE_NODE_UP, CODE_NODE_ONLINE, node_name(c, node),
              "online: heartbeats pass in both directions%s",
-             p->is.invalid_voter ? "; the node cannot vote, because it has no valid state on disk" : "");
+             p->is.invalid_voter ? "; the node cannot vote, because its state file is missing or invalid"
+                                 : "");
 }
 
 static void notice_down(struct cluster *c, uint8_t node)

@@ -73,8 +73,7 @@ static bool accept_leader(struct cluster *c, uint8_t from)
                 if (from < c->settings->self)
                         return false;
                 note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, node_name(c, from),
-                     "a network partition has ended with two leaders in term %u; this node steps "
-                     "down in favor of the other leader",
+                     "a network partition has ended, and both sides had a cluster leader (election %u); this node steps down in favor of the other leader",
                      c->state.term);
         }
         if (c->leader != NODE_NONE && c->leader > from && !is_self(c, c->leader))
@@ -140,12 +139,12 @@ void document_adopt(struct cluster *c, const struct document *d, uint8_t from)
         if (self_arranged(c, d) && d->member[c->settings->self].boot > c->self.boot && c->valid) {
                 c->valid = false;
                 note(c, NOTE_MEMBER, CODE_STATE_OUTDATED, node_name(c, c->settings->self),
-                     "this node cannot vote: its state directory is outdated, possibly restored from a backup (the cluster has recorded %llu starts of havend on this node, but the directory records only %llu); stop havend, run 'haven init --force', and start havend",
+                     "this node cannot vote, because its state directory is outdated, possibly restored from a backup (havend has started %llu times on this node, but the directory records only %llu starts). Stop havend, run 'haven init --force', and start havend",
                      (unsigned long long)d->member[c->settings->self].boot, (unsigned long long)c->self.boot);
         }
         if (c->alone.n != 0)
                 note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, node_name(c, from),
-                     "a network partition has ended; this node discards the cluster state that it wrote while isolated (version %u.%u.%u) and adopts the state of the other nodes (version %u.%u.%u)",
+                     "a network partition has ended; this node replaces its own record of the cluster's state (version %u.%u.%u) with that of the other nodes (version %u.%u.%u)",
                      c->alone.term, c->alone.author, c->alone.n, d->version.term, d->version.author,
                      d->version.n);
         c->alone = (struct version){0};

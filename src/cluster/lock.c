@@ -300,7 +300,7 @@ bool cluster_lock_refused(const struct cluster *c, const char *name, char *text,
         if (same >= 0 && strcmp(c->settings->group[same].name, name) != 0)
                 text_format(
                         text, size,
-                        "haven cannot distinguish the lock name from the existing name '%s', because both have the same hash value; choose another name",
+                        "the lock cannot be created, because its name has the same internal ID (hash) as the existing name '%s'; choose another name",
                         c->settings->group[same].name);
         else if (same < 0 && !has_room(c))
                 text_format(

@@ -73,7 +73,7 @@ static const char *objection(const struct cluster *c, uint64_t nodes, uint8_t *r
                 if (!peer_heard_within(c, i, c->timing.dead))
                         return "is offline";
                 if (!peer_counts(c, i))
-                        return "has no valid state on disk";
+                        return "has a missing or invalid state file";
                 if (c->peer[i].is.config != c->settings->config)
                         return "has a different configuration file or has not reloaded it";
         }
@@ -216,7 +216,7 @@ void membership_join(struct cluster *c, const struct document *d, uint8_t from)
         if (!names_us(c, d))
                 return;
         note(c, NOTE_MEMBER, CODE_CLUSTER_JOINED, node_name(c, from),
-             "is a member of an existing cluster that lists the local node in its configuration; the local node is joining that cluster");
+             "has this node in the configuration of its existing cluster, so this node is joining that cluster");
         document_adopt(c, d, from);
 }
 

@@ -7,7 +7,8 @@ static const char *const place_texts[] = {
         [PLACE_OFFLINE] = "offline",
         [PLACE_LEAVING] = "shutting down",
         [PLACE_STANDBY] = "in standby",
-        [PLACE_NO_VOTE] = "cannot vote, because it has no valid state on disk or is not a voting member",
+        [PLACE_NO_VOTE] =
+                "cannot vote, because its state file is missing or invalid, or it has not finished joining the cluster",
         [PLACE_UNKNOWN] = "the group is not in that node's configuration",
         [PLACE_FAILED] = "the group failed there",
         [PLACE_STOPPED] = "the group failed on another node and stays stopped (setting 'on-failure = stop')",
@@ -15,9 +16,9 @@ static const char *const place_texts[] = {
         [PLACE_ELSEWHERE] = "not in the group's list of nodes",
         [PLACE_REFUSED] = "another host uses the group's IP address",
         [PLACE_UNFIT] =
-                "degraded for one of these reasons: a health check or readiness check is failing, the database disk is full, or the group needs a replica and the node is the primary; 'haven explain' on that node shows which",
+                "less suitable than the other nodes; 'haven explain' on that node shows why (for example, a check is failing, the database disk is full, or the group should run on a replica)",
         [PLACE_UNABLE] =
-                "not ready, because the node lacks a network carrier, an interface, its own IP address or up-to-date data",
+                "not ready; a network link, an interface, the node's own IP address or up-to-date data is missing there",
         [PLACE_COPY] = "its copy of the data is not in sync",
         [PLACE_LOOKING] = "has not reported the state of its data yet",
         [PLACE_ENDED] = "the database server has just exited on that node",
@@ -34,8 +35,9 @@ static const char *const reason_texts[] = {
         [PLACEMENT_STAYS] = "the group stays on its current node, which is still eligible",
         [PLACEMENT_PREFERRED] = "the first eligible node in order of preference",
         [PLACEMENT_DISPLACES] =
-                "the first eligible node; groups of lower priority must leave that node to free its capacity",
-        [PLACEMENT_LEAST_BAD] = "no healthy node can run the group, so a degraded node was chosen",
+                "the first eligible node; groups of lower priority are moved off that node to make room",
+        [PLACEMENT_LEAST_BAD] =
+                "no healthy node can run the group, so a node with a known problem was chosen",
         [PLACEMENT_WAITS] = "no node is ready yet; the group starts on the first node that becomes ready",
         [PLACEMENT_NO_ROOM] = "no eligible node has capacity for it",
         [PLACEMENT_NOWHERE] = "no node can run the group",

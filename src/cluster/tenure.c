@@ -106,8 +106,7 @@ void tenure_stop(struct cluster *c, uint8_t g, const char *why)
         seal(t, t->epoch);
         /* a warm part alone is not exclusive: nothing to be waited for by others */
         t->released = t->hold == HOLD_WARM;
-        note(c, NOTE_TRACE, CODE_NONE, name_of(c, g), "stopping the group (assignment number %u.%u): %s",
-             t->epoch.term, t->epoch.n, why);
+        note(c, NOTE_TRACE, CODE_NONE, name_of(c, g), "stopping the group: %s", why);
         t->stop_why = why;
         set_hold(c, g, HOLD_STOPPING);
         act(c, ACTION_STOP, g, t->epoch, false);
@@ -127,9 +126,11 @@ void lease_expire(struct cluster *c)
                         continue;
                 if (!told)
                         note(c, NOTE_LEASE_LOST, CODE_LEASE_EXPIRED, node_name(c, c->settings->self),
-                             "no leader renewed this node's lease (its permission to run groups) in time, so the node stops its groups; check the quorum with 'haven status'");
+                             "this node stops its groups, because it lost contact with the cluster leader, whose regular permission (lease) it needs to run them; check the quorum with 'haven status'");
                 told = true;
-                tenure_stop(c, g, "this node's lease (its permission to run groups) has expired");
+                tenure_stop(
+                        c, g,
+                        "this node lost contact with the cluster leader, so its permission to run groups (lease) has expired");
         }
 }
 
@@ -206,7 +207,7 @@ static const char *start_obstacle(struct cluster *c, uint8_t g, const struct ass
         if (a->debt_count != 0 && group->data && !presumed)
                 return "the previously active node has not confirmed that it stopped the group";
         if (fencing_in_doubt(c, g))
-                return "another node has not been fenced yet and might start the group at the same time";
+                return "another node might start the group at the same time, and has not been fenced (powered off) yet";
         return NULL;
 }
 
@@ -238,8 +239,8 @@ static bool lifetime_runs(struct cluster *c, uint8_t g, const struct assignment 
                 care->owed_epoch = a->epoch;
                 care->owed_since = c->now;
                 note(c, NOTE_TRACE, CODE_NONE, name_of(c, g),
-                     "delaying the start (assignment number %u.%u), because %s might still answer on the virtual IP for a short time although that node's permission to run groups has expired",
-                     a->epoch.term, a->epoch.n, node_name(c, a->debt[0].node));
+                     "delaying the start, because %s might still answer on the virtual IP for a short time",
+                     node_name(c, a->debt[0].node));
         }
         return !instant_reached(c->now, instant_add(care->owed_since, c->settings->ungated_wait));
 }
@@ -410,7 +411,7 @@ static void settle_group(struct cluster *c, uint8_t g)
                 else if (owes_itself(c, a))
                         tenure_stop(
                                 c, g,
-                                "the start was postponed, because the cluster has not yet recorded that the group's previous run on this node has ended");
+                                "haven undid its preparations for moving the group here, and tries again once the cluster leader has confirmed the group's earlier stop on this node");
                 else if (declines(c, g))
                         tenure_stop(
                                 c, g,
@@ -495,7 +496,7 @@ static void on_stop_failed(struct cluster *c, uint8_t g, const char *text)
         t->retry = instant_add(c->now, span_s(STUCK_RETRY_S));
         if (t->hold != HOLD_STUCK)
                 note(c, NOTE_GROUP_BLOCKED, CODE_STOP_FAILED, name_of(c, g),
-                     "stop failed: %s; the group cannot start elsewhere until it has stopped here; haven retries every %u s; if the stop keeps failing, stop the resource manually",
+                     "stop failed, because %s. The group cannot start elsewhere until it has stopped here. haven retries every %u s; if the stop keeps failing, stop the resource manually",
                      text, STUCK_RETRY_S);
         set_hold(c, g, HOLD_STUCK);
 }
@@ -508,7 +509,8 @@ static void on_not_started(struct cluster *c, uint8_t g, const struct cluster_ev
         if (refused)
                 note(c, NOTE_SPLIT, CODE_ADDRESS_CONFLICT, name_of(c, g), "not started: %s", text);
         else
-                note(c, NOTE_GROUP_FAILED, CODE_START_FAILED, name_of(c, g), "start failed: %s", text);
+                note(c, NOTE_GROUP_FAILED, CODE_START_FAILED, name_of(c, g), "start failed, because %s",
+                     text);
         end(c, g);
         t->refused = refused;
         t->conflict = refused;
@@ -545,7 +547,7 @@ static void on_ended(struct cluster *c, uint8_t g, const char *text)
         const char *why = c->tenure[g].hold == HOLD_STARTING ? "the primary database server did not start"
                                                              : "the primary database server has failed";
         note(c, NOTE_GROUP_FAILED, CODE_PRIMARY_EXITED, name_of(c, g),
-             "%s: %s; a node with an up-to-date copy takes over", why, text);
+             "%s (%s); a node with an up-to-date copy takes over", why, text);
         tenure_stop(c, g, why);
         c->tenure[g].ended = true;
 }
@@ -605,8 +607,8 @@ void tenure_event(struct cluster *c, const struct cluster_event *event)
                 /* what the core before us ran was never stopped */
                 if (t->adopted)
                         note(c, NOTE_TRACE, CODE_NONE, name_of(c, g),
-                             "kept running on %s while haven-core restarted (assignment number %u.%u)",
-                             node_name(c, c->settings->self), t->epoch.term, t->epoch.n);
+                             "kept running on %s while haven-core restarted",
+                             node_name(c, c->settings->self));
                 else
                         note_started(c, g, t->epoch);
                 set_hold(c, g, HOLD_STARTED);

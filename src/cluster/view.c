@@ -117,7 +117,7 @@ static void explain_present(const struct cluster *c, uint8_t node, instant now, 
         if (self ? !c->valid : p->is.invalid_voter)
                 set_reason(
                         r, CODE_STATE_INVALID,
-                        "no valid state on disk, so the node cannot vote; in an existing cluster, the cluster leader restores the node's right to vote automatically; in a new cluster, run 'haven init' and restart havend");
+                        "the node cannot vote, because its state file is missing or invalid; in an existing cluster, haven repairs this automatically; in a new cluster, run 'haven init' and restart havend");
         else if (!self && p->is.members != members(c))
                 set_reason(
                         r, CODE_MEMBERS_DIFFER,
@@ -425,7 +425,7 @@ static enum group_state owned(const struct cluster *c, uint8_t g, const struct a
         if (!present(c, a->owner, now)) {
                 set_reason(
                         r, CODE_OWNER_UNREACHABLE,
-                        "%s is unreachable; the group fails over as soon as that node's permission to run groups expires, which takes about as long as the failure timeout",
+                        "%s is unreachable; the group fails over after about one failure timeout, when that node's permission to run groups has expired",
                         node_name(c, a->owner));
                 return GROUP_STARTING;
         }

@@ -70,8 +70,7 @@ static void judge_least(struct tree *t, const struct config *c)
         else if (config_dead_least(c).us > c->dead_least.us)
                 tree_mistake(
                         t, place,
-                        "dead-least: %s is too short; this configuration requires a failure timeout of "
-                        "at least %s because of its arbiter, fencing, watchdog, databases or number of virtual services; increase 'dead-least'",
+                        "dead-least: %s is too short as the lower limit of the automatically tuned failure timeout; this configuration needs at least %s because of its arbiter, fencing, watchdog, databases or number of virtual services; increase 'dead-least'",
                         wanted, span_format(config_dead_least(c), possible));
 }
 
@@ -89,13 +88,11 @@ static void judge_gate(struct tree *t, const struct config *c)
         if (c->gate == GATE_WISH_REQUIRE)
                 tree_mistake(
                         t, place,
-                        "ungated-wait has no effect with gate = require; remove 'ungated-wait'. That setting delays a failover only if the failed node has no eBPF filter to block its virtual IPs, and with gate = require every node has this filter");
+                        "ungated-wait has no effect with gate = require; remove 'ungated-wait'. That setting delays a failover for nodes without the packet filter that blocks the virtual IPs of a hung node, and gate = require makes this filter mandatory");
         else if (c->ungated_wait.us < UNGATED_WAIT_LEAST.us)
                 tree_mistake(
                         t, place,
-                        "ungated-wait: %s is too short, because an unreachable node might still be using a "
-                        "virtual IP when this failover delay ends; use at least %s, or 0s to accept the risk "
-                        "of a duplicate IP address",
+                        "ungated-wait: %s is too short, because a hung node might still be using its virtual IP after this extra failover delay; use at least %s, or 0s to accept the risk of a duplicate IP address",
                         span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_LEAST, least));
 }
 
@@ -326,7 +323,7 @@ static void judge_group(struct tree *t, const struct config *c, size_t index)
         if (g->exclusive == EXCLUSIVE_ADDRESS && g->accept_split && !config_copy(g))
                 tree_mistake(
                         t, g->place,
-                        "group %s: the 'accept-split' setting applies only to a group with exclusive = data or a replicated database; remove the setting",
+                        "group %s: the 'accept-split' setting (accept the risk of split brain) applies only to a group with exclusive = data or a replicated database; remove the setting",
                         g->name);
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
@@ -374,9 +371,7 @@ static void judge_disk_dead(struct tree *t, const struct config *c)
         if (a->kind == ARBITER_DISK && a->disk_dead.us && a->disk_dead.us < c->dead.us)
                 tree_mistake(
                         t, a->place,
-                        "arbiter disk: the timeout in this section (dead = %s) is shorter than the cluster's "
-                        "failure timeout (dead = %s); use at least the cluster's value, or remove 'dead' "
-                        "from the arbiter section",
+                        "arbiter disk: the timeout in this section (dead = %s) is shorter than the cluster's failure timeout (dead = %s); use at least the cluster's value, or remove 'dead' from the arbiter section",
                         span_format(a->disk_dead, own), span_format(c->dead, dead));
 }
 

@@ -22,8 +22,7 @@ static void judge_second(struct tree *t, const struct config_group *g, const str
                 if (r->kind != copy->kind && (r->kind == RESOURCE_DRBD || copy->kind == RESOURCE_DRBD))
                         tree_mistake(
                                 t, r->place,
-                                "%s %s: group %s also has %s %s, but a group can use only one kind of "
-                                "replication; remove the drbd section, or keep it and define the database server with a 'service' section instead",
+                                "%s %s: group %s also has %s %s, but a group can use only one kind of replication. To use the database's own replication, remove the drbd section. To use DRBD, define the database server in a 'service' section instead",
                                 resource_kind_name(r->kind), r->name, g->name, resource_kind_name(copy->kind),
                                 copy->name);
                 else
@@ -109,7 +108,7 @@ static void judge_group(struct tree *t, const struct config *c, const struct con
         if (g->everywhere)
                 tree_mistake(
                         t, copy->place,
-                        "%s %s: only one node can be the primary, but group %s runs on all of its nodes (everywhere = yes); remove 'everywhere', which the replicas do not need",
+                        "%s %s: only one node can be the primary, but group %s runs on all of its nodes (everywhere = yes); remove 'everywhere' (haven runs the replicas on the other nodes without it)",
                         kind, copy->name, g->name);
         if (g->exclusive == EXCLUSIVE_DATA)
                 tree_mistake(

@@ -89,11 +89,10 @@ static void judge_numbers(struct tree *t, const struct config_virtual *v)
                              "port",
                              v->name);
         if (v->quorum_down > v->quorum)
-                tree_mistake(t, v->place,
-                             "virtual %s: quorum-down (%d) must not be greater than quorum (%d); "
-                             "'quorum' is the number of healthy real servers that brings the "
-                             "service up, and the service goes down below 'quorum-down'",
-                             v->name, v->quorum_down, v->quorum);
+                tree_mistake(
+                        t, v->place,
+                        "virtual %s: quorum-down (%d) must not be greater than quorum (%d); 'quorum' is the number of healthy real servers that brings the service up, and the service goes down below 'quorum-down'",
+                        v->name, v->quorum_down, v->quorum);
 }
 
 /* What nftables cannot do (director/nft/text.h). With backend = auto that is said at the start, if need be.

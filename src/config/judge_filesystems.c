@@ -41,12 +41,10 @@ static void judge_split(struct tree *t, const struct config *c, const struct con
                         "devices for all nodes of the group",
                         r->name, arbiter_kind_name(c->arbiter.kind));
         else if (!fenced && !c->watchdog.present && !config_disks_shut_out(c, g))
-                tree_note(t, r->place,
-                          "filesystem %s: haven cannot confirm that a failed node has stopped writing, so a "
-                          "failover of group %s waits until an operator runs 'haven confirm-off'; for "
-                          "automatic failover, add watchdog { }, add fence devices, or set guard = "
-                          "reservation if the disk supports persistent reservations",
-                          r->name, g->name);
+                tree_note(
+                        t, r->place,
+                        "filesystem %s: haven cannot confirm that a failed node has stopped writing, so a failover of group %s waits until an operator runs 'haven confirm-off'. For automatic failover, add watchdog { }, add fence devices, or set guard = reservation if the disk supports persistent reservations",
+                        r->name, g->name);
 }
 
 static void judge_group(struct tree *t, const struct config *c, const struct config_group *g,
@@ -103,7 +101,7 @@ static void judge_words(struct tree *t, const struct config_resource *r)
         else if (r->guard != DISK_GUARD_LEASE && r->lease[0])
                 tree_mistake(
                         t, r->place,
-                        "filesystem %s: the 'lease' setting requires guard = lease; add guard = lease, or remove 'lease'",
+                        "filesystem %s: the 'lease' setting (a partition for disk heartbeats) is used only with guard = lease; add guard = lease, or remove 'lease'",
                         r->name);
         if (r->lease[0] && strcmp(r->lease, r->disk) == 0)
                 tree_mistake(

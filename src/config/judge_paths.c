@@ -176,9 +176,7 @@ static void judge_between_groups(struct tree *t, const struct config *c, const s
         else if (inner->mount)
                 tree_mistake(
                         t, r->place,
-                        "%s %s: mounting %s in group %s would hide %s of group %s when both run on the same "
-                        "node (see %s); use mount points that are not nested, or set with = {%s} and after = "
-                        "{%s} in group %s",
+                        "%s %s: mounting %s in group %s would hide %s of group %s when both run on the same node (see %s). Use mount points that are not nested, or set with = {%s} and after = {%s} in group %s",
                         type, r->name, outer->text, og->name, inner->text, ig->name, place, og->name,
                         og->name, ig->name);
         else

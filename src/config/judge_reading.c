@@ -65,8 +65,6 @@ void judge_reading(struct tree *t, const struct config *c, const struct cluster_
         if (read == group || s->group[g].with >> (read - c->group) & 1)
                 tree_mistake(
                         t, place,
-                        "group %s: reads = %s places the group on a node with a replica, but a 'with' "
-                        "constraint places it on the node of the primary; remove either the 'reads' or the "
-                        "'with' setting",
+                        "group %s: reads = %s places the group on a node with a replica, but a 'with' constraint places it on the node of the primary; remove either the 'reads' or the 'with' setting",
                         group->name, read->name);
 }

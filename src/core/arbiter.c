@@ -16,20 +16,22 @@ void core_arbiter_said(struct core *core, const char *format, ...)
         va_end(args);
 }
 
+/* Continues the sentence "HOST responds in TIME". */
 const char *core_arbiter_result(enum arbiter_ask ask, bool yes, bool lost, bool older)
 {
         if (older)
-                return "has an outdated state and cannot vote until the cluster leader restores its right to vote";
+                return ", but cannot vote, because its saved state is out of date (haven repairs this when all nodes are online)";
         if (lost)
-                return "has lost its state and cannot vote until the cluster leader restores its right to vote";
+                return ", but cannot vote, because it has lost its state (haven repairs this when all nodes are online)";
         if (ask == ARBITER_WATCH)
-                return "is reachable";
-        return yes ? "granted its vote" : "refused its vote";
+                return "";
+        return yes ? " and votes for this node"
+                   : ", but has not voted for this node (haven asks again automatically)";
 }
 
 static void answer(struct core *core, bool yes, instant asked, const char *text)
 {
-        core_arbiter_said(core, "vote %s: %.120s", yes ? "granted" : "refused", text);
+        core_arbiter_said(core, "%s this node; %.120s", yes ? "votes for" : "does not vote for", text);
         core->arbiter_answered = instant_now();
         core_event(core, &(struct cluster_event){
                                  .kind = CLUSTER_EV_ARBITER, .yes = yes, .asked = asked, .text = text});
@@ -66,7 +68,7 @@ static void on_ping(void *user, const struct ping_answer *a)
         core->pinging = false;
         if (!a->any) {
                 answer(core, false, instant_now(),
-                       "no address in 'arbiter ping' answers this node's pings, so this node considers itself isolated");
+                       "this node considers itself isolated, because none of the hosts listed in 'arbiter ping' answers its pings");
                 return;
         }
         snprintf(text, sizeof(text), "%s answered a ping in %s",

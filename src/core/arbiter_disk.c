@@ -17,8 +17,8 @@ static void on_answer(void *user, const struct arbiter_answer *a, instant asked,
 
         if (a->ask != ARBITER_WATCH)
                 text_format(core->arbiter_text, sizeof(core->arbiter_text),
-                            "%s this node in election %u; %.150s", a->yes ? "voted for" : "voted against",
-                            a->term, text);
+                            "%s this node in leader election %u; %.150s",
+                            a->yes ? "voted for" : "did not vote for", a->term, text);
         core_event(core, &(struct cluster_event){
                                  .kind = CLUSTER_EV_ARBITER, .asked = asked, .arbiter = a, .text = text});
 }

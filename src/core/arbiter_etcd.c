@@ -208,9 +208,9 @@ static void tell(struct etcd_way *w)
 
         w->fault = ARBITER_FAULT_NONE;
         memset(w->told, 0, sizeof(w->told));
-        core_arbiter_said(w->core, "%.48s %s (round trip %s)", w->reply.text,
-                          core_arbiter_result(a->ask, a->yes, a->lost, a->older),
-                          duration_readable(span_between(w->now.asked, instant_now()), took));
+        core_arbiter_said(w->core, "%.48s responds in %s%s", w->reply.text,
+                          duration_readable(span_between(w->now.asked, instant_now()), took),
+                          core_arbiter_result(a->ask, a->yes, a->lost, a->older));
         tell_brain(w);
 }
 

@@ -165,10 +165,10 @@ static void take(struct witness_way *w, const struct witness_answer *a, const st
         struct arbiter_answer told = witness_answer_for(a, &document);
         instant now = instant_now();
         ip_from_sockaddr(from, &ip);
-        core_arbiter_said(w->core, "%s %s (round trip %s)%s", ip_format(&ip, text),
-                          core_arbiter_result(a->ask, a->yes, a->lost, a->older),
+        core_arbiter_said(w->core, "%s%s responds in %s%s", ip_format(&ip, text),
+                          a->again ? " has just restarted and" : "",
                           duration_readable(span_between(asked->at, now), took),
-                          a->again ? "; the witness has just been restarted" : "");
+                          core_arbiter_result(a->ask, a->yes, a->lost, a->older));
         core_event(w->core,
                    &(struct cluster_event){
                            .kind = CLUSTER_EV_ARBITER, .asked = asked->at, .arbiter = &told, .text = text});

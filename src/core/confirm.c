@@ -29,7 +29,7 @@ static void keep(const struct core *core)
                 error = n < 0 ? -ENOMEM : file_replace(path, text, (size_t)n, 0600);
         if (error)
                 log_warning(
-                        "cannot write %s/%s: %s; if haven-core restarts before you confirm, the reload will not be reverted",
+                        "cannot write %s/%s: %s; if the haven-core process restarts before you run 'haven confirm', the reload will not be reverted",
                         core->options.run_dir, PATH_UNCONFIRMED, strerror(-error));
         if (n >= 0)
                 free(text);
@@ -68,7 +68,7 @@ static void go_back(uv_timer_t *timer)
                         core, "config", CODE_REVERT_FAILED, "", ALERT_BLOCKED,
                         fits ? "the reload was not confirmed, but cannot be reverted: groups that exist "
                                "only in the new configuration are running"
-                             : "the reload was not confirmed, but cannot be reverted: groups and locks share one limit, and the groups of the previous configuration plus the locks now in use would exceed that limit");
+                             : "the reload was not confirmed, but cannot be reverted, because the previous configuration's groups plus the cluster locks now in use would exceed the limit for groups and locks");
                 config_free(before);
                 return;
         }

@@ -110,8 +110,8 @@ static void on_refused(void *user, int node, int link, enum packet_refusal why, 
 
         log_warning("heartbeat link %d: rejecting packets from %s (%s): %s%s%s%s", link + 1,
                     from ? ip_format(from, text) : "the peer",
-                    node < 0 ? "not a cluster node" : core->config->node[node].name, packet_refusal_name(why),
-                    hint ? " (" : "", hint ? hint : "", hint ? ")" : "");
+                    node < 0 ? "not a cluster node" : core->config->node[node].name, hint ? hint : "",
+                    hint ? " (counted as '" : "", packet_refusal_name(why), hint ? "')" : "");
         core_mismatch_record(core, node, why);
 }
 
@@ -148,7 +148,8 @@ static void on_usr2(uv_signal_t *signal, int number)
 {
         struct core *core = signal->data;
 
-        log_info("haven-core is exiting for a restart; running groups are not affected");
+        log_info(
+                "the haven-core process is exiting so that it can be restarted; running groups are not affected");
         core->exiting = core->succeeded = true;
         uv_stop(core->loop);
 }
@@ -164,7 +165,7 @@ static void on_life(uv_poll_t *poll, int status, int events)
         struct core *core = poll->data;
 
         uv_poll_stop(poll);
-        log_error("the supervisor process (havend) has exited; this node is leaving the cluster");
+        log_error("the main havend process has exited, so this node is leaving the cluster");
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_LEAVE});
 }
 

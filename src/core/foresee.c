@@ -127,7 +127,7 @@ int core_foresee(void *user, const struct request *r, char *text, size_t size, j
         if (r->group[0] && !r->node[0]) {
                 snprintf(
                         text, size,
-                        "the request 'foresee' requires the JSON member 'node', which names the target node for group %s",
+                        "the simulation request 'foresee' names group %s but no target node; add the JSON member 'node'",
                         r->group);
                 return -EINVAL;
         }

@@ -27,7 +27,7 @@ static bool guard_held(struct core *core)
         }
         if (error)
                 snprintf(core->gate_text, sizeof(core->gate_text),
-                         "cannot register an address with the eBPF lease filter: %s", strerror(-error));
+                         "cannot add a virtual IP to the filter: %s", strerror(-error));
         return !error;
 }
 
@@ -53,11 +53,11 @@ void core_gate_open(struct core *core)
         takeover_gate_close(core->takeover, core_gate_instance(core));
         if (wish == GATE_WISH_REQUIRE)
                 log_error(
-                        "the eBPF lease filter is unavailable: %s; because of 'gate = require', this node does not bring up any virtual IP",
+                        "this node brings up no virtual IP, because the packet filter that blocks the virtual IPs of a hung node is mandatory ('gate = require') and is unavailable: %s",
                         core->gate_text);
         else if (wish == GATE_WISH_TRY)
                 log_warning(
-                        "the eBPF lease filter is unavailable: %s; if haven hangs, this node keeps each virtual IP until the kernel removes it at the end of its address lifetime",
+                        "the packet filter that blocks virtual IPs if haven hangs is unavailable: %s. If haven hangs, this node might keep its virtual IPs up to 2 s too long",
                         core->gate_text);
 }
 

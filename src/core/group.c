@@ -75,7 +75,7 @@ void core_addresses_reload(struct core *core)
         for (size_t g = 0; g < core->config->group_count; g++)
                 if (ledger_state(&entry(core, (int)g)->state) == LEDGER_HELD && !hold_addresses(core, (int)g))
                         log_error(
-                                "group %s: cannot record an address in shared memory, so havend cannot remove that address from this node if haven-core crashes",
+                                "group %s: cannot record a virtual IP for cleanup after a crash; if the haven-core process crashes, havend will not remove that address from this node",
                                 core->config->group[g].name);
 }
 
@@ -131,12 +131,13 @@ static void start(struct core *core, const struct cluster_action *a)
         if (!held || !hold_addresses(core, a->group)) {
                 if (held)
                         free_group(core, a->group);
-                core_event(core,
-                           &(struct cluster_event){
-                                   .kind = CLUSTER_EV_START_FAILED,
-                                   .group = a->group,
-                                   .epoch = a->epoch,
-                                   .text = "the supervisor process (havend) is still stopping the group"});
+                core_event(
+                        core,
+                        &(struct cluster_event){
+                                .kind = CLUSTER_EV_START_FAILED,
+                                .group = a->group,
+                                .epoch = a->epoch,
+                                .text = "havend is still cleaning up after the group's previous run on this node"});
                 return;
         }
         engine_start(core->engine, a->group, to_engine(a->epoch), ENGINE_ALL, a->probe);

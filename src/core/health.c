@@ -168,7 +168,7 @@ void core_health_turn(struct core *core)
                         text, sizeof(text),
                         p ? p->cause
                         : holds_unit(core, g)
-                                ? "the group was placed on this node although 'haven health' reports a problem that makes the node less suitable"
+                                ? "this node runs the group despite a problem that 'haven health' reports for the node"
                                 : "the problem that made this node unsuitable for the group has been resolved");
                 core_health_tell(core, g, text);
         }

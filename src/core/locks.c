@@ -340,7 +340,7 @@ static void take_request(struct client *c, const char *line, size_t n)
                 c->grace = span_ms(grace);
                 if (*token && !claims(c, token))
                         refuse(c, API_ERROR_LOCK_LOST,
-                               "the lock is no longer held under the 'token' in this request; request the lock again without 'token'");
+                               "the 'token' in this request is outdated, because the lock has been released since; request the lock again without 'token'");
                 else if (!*token && cluster_lock_refused(c->locks->core->brain, c->name, why, sizeof(why)))
                         refuse(c, API_ERROR_LOCK_REFUSED, why);
                 else

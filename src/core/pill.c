@@ -49,7 +49,7 @@ static void reset_if_taken(struct core *core, const char *mark)
         if (read(fd, noted, sizeof(noted)) == PILL_BOOT && pill_boot(boot) == 0 &&
             memcmp(noted, boot, PILL_BOOT) == 0) {
                 log_error(
-                        "pill: this machine has received a poison pill (a fencing request on the shared disk) since it booted and must be reset");
+                        "pill: this machine must be reset, because it has received a poison pill (another node's fencing request on the shared disk) since it booted");
                 atomic_store(&core->inherited.ledger->reset_wanted, LEDGER_RESET_PILL);
         }
         close(fd);

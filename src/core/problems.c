@@ -34,7 +34,7 @@ static const struct problem_type report_missing = {
         .delay_s = 15,
         .unknown = true,
         .remedy =
-                "upgrade haven on that node, or repair its network links; a serial link does not carry problem reports",
+                "upgrade haven on that node, or repair its network links (a serial link alone cannot carry these results)",
 };
 
 int core_problems_open(struct core *core)

@@ -41,7 +41,7 @@ static const struct problem_type arbiter_state_lost = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .delay_s = 20,
         .remedy =
-                "if any nodes are offline, bring them back; the arbiter is allowed to vote again automatically once the nodes have a quorum without it",
+                "bring any offline nodes back; haven repairs the arbiter's state automatically once more than half of the nodes are online and connected",
 };
 
 static const struct problem_type arbiter_state_outdated = {
@@ -49,7 +49,7 @@ static const struct problem_type arbiter_state_outdated = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .delay_s = 20,
         .remedy =
-                "if any nodes are offline, bring them back; the arbiter is allowed to vote again automatically once the nodes have a quorum without it",
+                "bring any offline nodes back; haven repairs the arbiter's state automatically once more than half of the nodes are online and connected",
 };
 
 static void raise_fault(const struct problem_sink *to, const struct arbiter_diagnosis *d)
@@ -74,11 +74,11 @@ static void raise_state_lost(const struct problem_sink *to, bool outdated)
         if (outdated)
                 problem_raise(
                         &about, &arbiter_state_outdated,
-                        "the arbiter cannot vote, because its saved state is out of date (a recent leader election is missing from it); the state might have been restored from a backup");
+                        "the arbiter (quorum tiebreaker) cannot vote, because its saved state is out of date; it might have been restored from a backup");
         else
                 problem_raise(
                         &about, &arbiter_state_lost,
-                        "the arbiter cannot vote, because it has no saved state (the record of its earlier votes in leader elections)");
+                        "the arbiter (quorum tiebreaker) cannot vote, because it has no saved state (the record of its earlier votes in leader elections)");
 }
 
 static void examine_strong(struct core *core, const struct problem_sink *to)

@@ -43,7 +43,7 @@ static const struct problem_type filter_required = {
         .delay_s = 10,
         .disqualifies = true,
         .remedy =
-                "remove the cause and run 'haven restart', or set 'gate = try' in the cluster section to allow virtual IPs without the eBPF lease filter; a node that hangs might then keep its virtual IPs up to 2 s too long",
+                "fix the reported error and run 'haven restart'. To run virtual IPs without the filter instead, set 'gate = try' in the cluster section; a node that hangs might then keep its virtual IPs up to 2 s too long",
 };
 
 static void check_limit(const struct core *core, uint8_t node, struct problem_sink to)
@@ -112,7 +112,9 @@ static void check_watchdog(const struct core *core, struct problem_sink to)
                 problem_set_remedy(
                         p, "load the kernel module of the hardware watchdog, or run 'modprobe softdog'");
         else if (state >= 0)
-                problem_set_remedy(p, "see 'haven status' for the group that is stopping or blocked");
+                problem_set_remedy(
+                        p,
+                        "run 'haven status' to find the group that is still stopping or is blocked, and wait for it or repair it");
 }
 
 static bool needs_filter(const struct config_group *g, int node)
@@ -141,11 +143,13 @@ static void check_lease_filter(const struct core *core, const struct problem_sin
                 if (c->gate == GATE_WISH_REQUIRE)
                         problem_raise(
                                 &about, &filter_required,
-                                "'gate = require' is set, but the eBPF lease filter is not in effect: %s",
+                                "the mandatory packet filter for virtual IPs ('gate = require') is not active: %s",
                                 core->gate_text[0] ? core->gate_text : text);
                 else if (text[0])
-                        problem_raise(to, &filter_incomplete, "the eBPF lease filter is incomplete: %s",
-                                      text);
+                        problem_raise(
+                                to, &filter_incomplete,
+                                "the packet filter that blocks virtual IPs if haven hangs is not fully effective: %s",
+                                text);
         }
 }
 

@@ -20,14 +20,14 @@ static const struct problem_type group_blocked = {
         .code = "group-blocked",
         .severity = SEVERITY_SERVICE_DOWN,
         .delay_s = 15,
-        .remedy = "see 'haven explain GROUP'",
+        .remedy = "run 'haven explain GROUP' to see what the group is waiting for",
 };
 
 static const struct problem_type group_not_running = {
         .code = "group-not-running",
         .severity = SEVERITY_SERVICE_DOWN,
         .delay_s = 15,
-        .remedy = "see 'haven explain GROUP'",
+        .remedy = "run 'haven explain GROUP' to see what the group is waiting for",
 };
 
 static const struct problem_type failure_recorded = {
@@ -138,8 +138,10 @@ static struct problem *raise_state(const struct core *core, int group, enum grou
         if (failed)
                 problem_set_remedy(p, "fix the cause, then run 'haven clear %s'", to->group);
         else
-                problem_set_remedy(p, "see 'haven explain %s' and 'haven events --all %s'", to->group,
-                                   to->group);
+                problem_set_remedy(
+                        p,
+                        "'haven explain %s' shows what prevents the group from running, and 'haven events --all %s' shows what happened",
+                        to->group, to->group);
         if (transition && to->wall_us - p->since_us < transition_limit(core, group).us)
                 p->confirmed = false;
         return p;

@@ -25,7 +25,7 @@ static const struct problem_type state_unwritable = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .delay_s = 3,
         .remedy =
-                "correct the cause on that node, so that its state directory is writable again; havend keeps retrying",
+                "on that node, fix the reported disk error, so that the state directory is writable again; havend keeps retrying",
 };
 
 static const struct problem_type node_check_down = {
@@ -111,7 +111,7 @@ static void raise_cannot_vote(const struct state_reason *reason, const struct pr
         if (reason->code == CODE_STATE_INVALID)
                 problem_set_remedy(
                         p,
-                        "in an existing cluster, bring any offline nodes back, and the cluster leader restores the node's right to vote automatically; in a new cluster, run 'haven init' and restart havend");
+                        "in an existing cluster, bring any offline nodes back, and haven then repairs the node's state automatically; in a new cluster, run 'haven init' and restart havend");
         else if (reason->code == CODE_VOTER_REMOVED)
                 problem_set_remedy(
                         p,
@@ -201,7 +201,7 @@ static void examine_quorum(const struct core *core, int online, const struct pro
         } else {
                 problem_raise(
                         &own, &no_quorum,
-                        "%s has no lease (time-limited permission) from the cluster leader and cannot run groups",
+                        "%s cannot run groups, because the cluster leader has not renewed its time-limited permission to do so (lease)",
                         self)
                         ->severity = SEVERITY_REDUNDANCY_LOST;
         }

@@ -143,8 +143,9 @@ struct config *core_put_in_place(struct core *core, struct config *fresh, const 
         if (error) {
                 /* half of it follows the new file: the next core reads that from the start and adopts what
                  * runs */
-                log_error("reload: could not update all resources: %s; restarting haven-core",
-                          strerror(-error));
+                log_error(
+                        "reload: could not update all resources (%s); restarting the haven-core process to apply the new configuration",
+                        strerror(-error));
                 abort();
         }
         if (fresh->gate != old->gate)
@@ -174,7 +175,7 @@ void core_again(struct core *core, const char *why)
         if (core->ends)
                 return;
         core->ends = true;
-        log_info("%s; restarting haven-core", why);
+        log_info("%s; restarting the haven-core process to apply the change (services keep running)", why);
         uv_timer_start(&core->confirm, on_again, 20, 0);
 }
 
@@ -278,7 +279,7 @@ static const char *change_links(struct core *core, const struct config *fresh, s
                 if (is_heard_meanwhile(core, fresh, i))
                         continue;
                 fprintf(to,
-                        "node %s: this change affects every working link to the node and would disconnect it; change one address at a time, and if the node has only one address, first append a second address on all nodes (see 'reload' in haven(8))\n",
+                        "node %s: this change affects every working link to the node and would disconnect it. Change one address at a time. If the node has only one address, first append a second address on all nodes (see 'reload' in haven(8))\n",
                         core->config->node[i].name);
                 may = false;
         }
@@ -459,7 +460,8 @@ static void on_read(void *user, struct fresh *fresh)
                       r.to);
         fclose(r.to);
         cut(text);
-        if (asprintf(&whole, "%s%s", text, end ? end : "nothing was changed") == -1)
+        if (asprintf(&whole, "%s%s", text,
+                     end ? end : "the reload was rejected as a whole, so nothing was changed") == -1)
                 abort();
         reload->first = w->next;
         answer(w, end ? 0 : -EINVAL, whole);

@@ -82,7 +82,7 @@ static void forget_assignments(const struct core *core, struct document *d)
 {
         if (d->version.n)
                 log_warning(
-                        "state: the list of nodes or the heartbeat timing has changed since this node saved its state; the cluster leader will assign all groups to nodes again");
+                        "state: the list of nodes or the heartbeat timing has changed since havend last ran here, so the saved placement of groups is discarded; the cluster leader will place all groups again");
         d->members = core->config->members_digest;
         d->group_count = d->member_count = 0;
         memset(d->member, 0, sizeof(d->member));

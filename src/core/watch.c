@@ -144,7 +144,7 @@ static void put_record(struct watching *w, size_t i)
                 board_erase(w->board, w->key[i], wall_s());
         else if (board_put(w->board, w->key[i], BOARD_TARGET, bytes, n, wall_s()) == -ENOSPC)
                 log_warning(
-                        "watch: the cluster-wide table of failed health checks is full; the other nodes will not learn of some failures");
+                        "watch: too many monitored services are down for haven to share all failures between the nodes; the other nodes will not learn of some of them");
 }
 
 /* What the runner of a watch says of it as a whole: node text, up u16, down u16, unknown u16. */

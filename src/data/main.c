@@ -211,7 +211,7 @@ static bool take_orders(void)
                 } else if (message == DATA_MESSAGE_CALL) {
                         any = true;
                 } else {
-                        log_error("ignoring an invalid message from haven-core: %s", read.why);
+                        log_error("ignoring an invalid internal message from havend: %s", read.why);
                 }
         }
         return any;
@@ -259,7 +259,7 @@ static int check(const char *engine)
 
         checking = true;
         if (data_read(NULL, text, n, &given) != DATA_MESSAGE_SETTINGS)
-                fail("haven-data: standard input contains no valid settings");
+                fail("haven-data: cannot start, because havend passed no valid settings on standard input");
         data.settings = given.settings;
         data.talk = -1;
         become_user(data.settings.user, engine);

@@ -82,7 +82,7 @@ static const char *obstacle(const struct data *d, const struct data_call *call, 
         if (operation == DATA_OP_RESUME)
                 return NULL;
         if (operation == DATA_OP_ADOPT && !call->accept_loss)
-                return "'adopt' discards all writes that this node's data lacks; confirm this with accept_loss";
+                return "'adopt' discards any writes that are newer than this node's data; to confirm, set accept_loss in the request";
         if (operation == DATA_OP_ADOPT)
                 return w->goal == DATA_DOWN
                                ? NULL

@@ -256,7 +256,7 @@ static enum data_step step_to_follow(struct data *d)
         if (order < 0) {
                 data_text(
                         d,
-                        "not replicating from %s, because it might be an outdated primary: this node has already replicated from a primary that was promoted later",
+                        "not replicating from %s, because that node might no longer be the primary; this node has already replicated from a more recently promoted primary",
                         d->settings.node[w->owner].name);
                 return DATA_FAILED;
         }

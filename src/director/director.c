@@ -114,7 +114,7 @@ void director_tell(const struct director *d, const struct changes *c)
         }
         if (c->count > TOLD_MOST)
                 log_info(
-                        "director: %zu more changes to the load balancer's table were made but are not logged",
+                        "director: %zu further changes were made to the load balancer's table; they are not logged individually",
                         c->count - TOLD_MOST);
 }
 

@@ -108,7 +108,8 @@ static void on_exit_of(void *user, int status)
         bool refused = d->phase == DISK_STARTING && d->x->why[0];
         process_forget(d);
         if (!refused) {
-                snprintf(text, sizeof(text), "is unavailable: haven-disk exited (%s)",
+                snprintf(text, sizeof(text),
+                         "is unavailable, because haven's disk helper process exited (%s)",
                          child_status_format(status, how));
                 set_state(d, DISK_FAULT_ACCESS, text);
         }
@@ -161,7 +162,9 @@ static void process_start(struct disk *d)
                 return;
         process_forget(d);
         char text[160];
-        snprintf(text, sizeof(text), "is unavailable: cannot start haven-disk: %s", strerror(-error));
+        snprintf(text, sizeof(text),
+                 "is unavailable, because haven cannot start its helper process haven-disk: %s",
+                 strerror(-error));
         set_state(d, DISK_FAULT_ACCESS, text);
         wait_ms(d, RETRY_MS);
 }
@@ -378,7 +381,7 @@ static void on_word(struct disk *d, const struct exchange_word *word)
         case EXCHANGE_WAITING:
                 set_state(
                         d, DISK_FAULT_ACCESS,
-                        "cannot be used until a pending write of the previous haven-disk process has finished");
+                        "cannot be used yet, because a write that was started before haven's disk helper restarted has not finished");
                 break;
         case EXCHANGE_REFUSED: set_state(d, DISK_FAULT_ACCESS, d->x->why); break;
         case EXCHANGE_OPEN:

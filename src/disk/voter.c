@@ -191,7 +191,7 @@ static bool observe_all(struct disk_voter *v, const struct voter_result *result)
 {
         for (uint8_t i = 0; i < v->node_count; i++)
                 if (result->found[i].is != DISK_OK && result->found[i].is != DISK_BLANK) {
-                        say(v, "the arbiter disk slot of node number %u is invalid: %s", i,
+                        say(v, "the area of node number %u on the arbiter disk is invalid: %s", i,
                             disk_refusal_text(result->found[i].is));
                         return false;
                 }
@@ -212,7 +212,7 @@ static const char *obstacle(const struct disk_voter *v, const struct arbiter_que
         if (others_term(v) >= q->term || v->of[v->self].term > q->term)
                 return "another node is also a candidate for cluster leader, or a later election has begun";
         if (q->ask != ARBITER_RENEW && version_compare(v->newest, q->newest) > 0)
-                return "the disk has a newer cluster state";
+                return "the arbiter disk holds newer information about the cluster than this node has";
         return NULL;
 }
 

@@ -114,7 +114,7 @@ int agent_prepare(const struct config *c, const struct config_fence *f, int node
         if (config_fence_is_pill(f) && !pill) {
                 snprintf(
                         text, AGENT_TEXT,
-                        "cannot write a poison pill from this node: haven-fence-disk or the disk key is unavailable");
+                        "cannot send a reset request (poison pill) through the shared disk from this node, because the program haven-fence-disk or the cluster key is unavailable");
                 return -ENOSYS;
         }
         if (config_fence_is_pill(f))

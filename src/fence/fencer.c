@@ -120,7 +120,7 @@ static void blame(struct job *j, const struct device *d, const char *what)
         size_t n = strlen(j->text);
 
         snprintf(j->text + n, sizeof(j->text) - n, "%sfence %s: %s", n ? "; " : "", d->agent.name, what);
-        log_warning("fence %s, node %s: action '%s' failed: %s", d->agent.name, j->name,
+        log_warning("fence device %s, node %s: action '%s' failed: %s", d->agent.name, j->name,
                     agent_action_name(action_of[j->phase]), what);
 }
 
@@ -253,13 +253,13 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
         if (fence_agent_is_fabric(d->agent.needs.program) || d->result == AGENT_NOT_POWER) {
                 text_copy(
                         text, size,
-                        "the fence agent does not cycle power (it cuts the node's access to storage or the network), so the node might still be running and its access stays cut off; reboot the node before you restore its access");
+                        "the fence agent only cuts the node's access to storage or the network, so the node might still be running; reboot the node before you restore its access");
                 return "device left off; the node might still be running";
         }
         if (d->agent.on_again)
                 text_format(
                         text, size,
-                        "the node's outlet or port stays off, because the agent's metadata is unavailable (%s) and the fence device might not be a power switch; switch the outlet or port on manually once the node is down",
+                        "the node's outlet or port stays off, because the agent's metadata is unavailable (%s) and haven cannot tell whether the device is a power switch; switch it on manually once the node is down",
                         d->text);
         else
                 text_copy(

@@ -236,7 +236,8 @@ static const char *preparation_remedy(int error)
                 return "shorten the options in the fence section and run 'haven reload'; make the same change on the other nodes";
         case -ENOSYS:
                 return "check that haven-fence-disk is installed, and look for an error about the key in the log of havend";
-        default: return "provide or correct the program, password file or user account that the cause names";
+        default:
+                return "on that node, install or correct the program, password file or user account that is named in the cause";
         }
 }
 

@@ -153,7 +153,7 @@ static void process_lost(struct checker *c, const char *why, int error)
         if (instant_reached(instant_now(), instant_add(c->born, lived_well)))
                 c->retry_after = retry_least;
         log_error(
-                "checker: %s; check results are unknown until haven restarts haven-checker, which it will do in %s",
+                "checker: %s; health check results are unknown until haven restarts the haven-checker process in %s",
                 why, duration_readable(c->retry_after, wait));
         uv_timer_start(c->timer, on_timer, (uint64_t)span_to_ms(c->retry_after), 0);
         c->retry_after = span_min(span_times(c->retry_after, 2), retry_most);
@@ -399,7 +399,9 @@ static void on_socket(uv_poll_t *poll, int status, int events)
                         return;
                 }
                 if (checker_packet_decode(bytes, (size_t)n, &p) != 0 || !report_possible(&p, instant_now())) {
-                        process_kill(c, "haven-checker sent an invalid report and was killed");
+                        process_kill(
+                                c,
+                                "the health check process haven-checker sent an invalid report and was killed");
                         return;
                 }
                 c->silent_ticks = 0;

@@ -76,7 +76,7 @@ static void free_from_dead(const struct work *w, int device, const struct ext *e
         }
         if (run(argv, said) != 0)
                 fail(AGENT_FAILED,
-                     "%s: cannot clear the multiple mount protection left by the failed node %s: %s",
+                     "%s: cannot reset the multiple mount protection (MMP) marker that the failed node %s left on the file system: %s",
                      w->device, e->owner, said);
         tell("%s was still mounted by %s when that node failed; taking it over on this node", w->device,
              e->owner);
@@ -93,10 +93,12 @@ void guard_pass(const struct work *w, int device, char text[static GUARD_TEXT])
                 text_format(text, GUARD_TEXT, "protected by a SCSI reservation%s",
                             e.mmp ? " and by multiple mount protection" : "");
         else if (w->claim)
-                text_format(text, GUARD_TEXT, "protected by the cluster and by the disk heartbeat on %s",
+                text_format(text, GUARD_TEXT,
+                            "protected from a second mount by haven and by the disk heartbeat on %s",
                             w->lease);
         else if (e.mmp)
-                text_format(text, GUARD_TEXT, "protected by the cluster and by multiple mount protection");
+                text_format(text, GUARD_TEXT,
+                            "protected from a second mount by haven and by multiple mount protection");
         else
                 text_format(
                         text, GUARD_TEXT, "only the cluster prevents a second node from mounting the disk%s",

@@ -241,7 +241,7 @@ static void monitor(struct work *w)
         if (guard == RESERVATION_UNKNOWN && w->lease[0])
                 fail_degraded(
                         "filesystem-guard-failing",
-                        "cannot write the disk heartbeat to %s, so a machine outside this cluster could mount %s",
+                        "cannot write the disk heartbeat to %s; without it, a machine outside this cluster would not see that %s is in use and could mount it",
                         w->lease, w->device);
         if (guard == RESERVATION_UNKNOWN)
                 fail_degraded("filesystem-guard-failing",

@@ -244,9 +244,9 @@ static int give(const struct giver *g, struct disk_life *life)
         }
         pill_write(g, &(struct disk_pill){.number = 0});
         if (sign == SIGN_ANOTHER)
-                return say(1,
-                           "the node's boot ID differs from the one in the poison pill, so its reset cannot "
-                           "be confirmed; the poison pill (reset request) was erased from the disk");
+                return say(
+                        1,
+                        "cannot confirm that the node was reset, because the poison pill (reset request) was addressed to a different boot of that node; the request was erased from the disk");
         return say(1, "the node did not accept the poison pill (reset request), so it is down or cannot "
                       "reach the disk; the request was erased from the disk");
 }

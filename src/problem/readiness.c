@@ -83,7 +83,7 @@ struct problem *readiness_report(const struct readiness *c, const struct problem
                 return p;
         }
         if (!c->has_result || instant_reached(to->now, instant_add(expected, OVERDUE_AFTER)))
-                problem_raise(to, &readiness_unknown, "the readiness check of %s has %s", c->what,
+                problem_raise(to, &readiness_unknown, "the self-test of %s has %s", c->what,
                               hangs ? "returned no result for more than 30 s" : "not returned a result yet")
                         ->confirmed = hangs;
         return NULL;

@@ -33,7 +33,7 @@ static const struct problem_type address_off_subnet = {
         .severity = SEVERITY_WARNING,
         .delay_s = 10,
         .remedy =
-                "correct the address or its 'device' setting; if the address is meant to be outside the interface's subnets, add the router's address to the 'verify' setting (the hosts that haven queries to confirm that the address is reachable)",
+                "correct the address or its 'device' setting. If the address is meant to be outside the interface's subnets, add the router's address to the 'verify' setting, so that haven can confirm that the address is reachable",
 };
 
 static struct address_resource *of(struct resource *r)

@@ -621,7 +621,7 @@ static int on_kept(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         (void)ret_error;
         if (error && strcmp(error->name, "org.freedesktop.systemd1.UnitExists") != 0)
                 log_warning(
-                        "cannot set up the shutdown order, so systemd might stop services before haven has moved them to another node: %s",
+                        "cannot tell systemd to stop havend before its services at shutdown, so services might stop before haven has moved them to another node: %s",
                         error->message ? error->message : error->name);
         return 0;
 }

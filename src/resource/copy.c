@@ -514,8 +514,9 @@ static void copies(struct resource *r, const struct cluster_copies *wish, bool r
         if (!wish || !g) {
                 withdraw(r);
                 if (r->state == RESOURCE_STARTING)
-                        resource_say(r, RESOURCE_EV_START_REFUSED,
-                                     "this node is not configured to have a copy of the data");
+                        resource_say(
+                                r, RESOURCE_EV_START_REFUSED,
+                                "this node has no copy of the data, because it is not among the group's configured nodes");
                 return;
         }
         c->copies = *wish;

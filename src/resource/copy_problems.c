@@ -18,7 +18,8 @@ static const struct problem_type state_unknown = {
 static const struct problem_type server_failing = {
         .code = "data-server-failing",
         .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy = "correct the cause on that node; haven retries automatically, except in maintenance mode",
+        .remedy =
+                "on that node, fix the error that is shown as the cause (havend's log has the details); haven keeps retrying, except in maintenance mode",
 };
 
 static const struct problem_type disk_full = {
@@ -130,7 +131,7 @@ static const struct problem_type connection_refused = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .delay_s = 5,
         .remedy =
-                "follow the advice in the cause, and haven reconnects automatically; the kernel log has DRBD's own message",
+                "fix the error that is shown as the cause (the kernel log has DRBD's own message); haven then reconnects automatically",
 };
 
 static const struct problem_type *const warning_types[DATA_WARNINGS] = {
@@ -187,7 +188,8 @@ void copy_problems(struct copy_health *h, const struct resource *r, const struct
         if (h->reported.us == 0)
                 h->reported = to->now;
         if (!view->heard || instant_reached(to->now, instant_add(h->reported, STALE_AFTER))) {
-                problem_raise(to, &state_unknown, "haven-data, which manages the data on this node, %s",
+                problem_raise(to, &state_unknown,
+                              "the haven-data process, which manages the replicated data on this node, %s",
                               view->heard ? "has stopped reporting" : "has not reported yet")
                         ->disqualifies = is_replica;
                 return;

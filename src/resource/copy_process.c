@@ -121,8 +121,9 @@ static void take(struct copy_process *p, const char *text, size_t n)
                 return;
         enum data_message message = data_read(&p->settings, text, n, &read);
         if (message == DATA_MESSAGE_BAD)
-                log_warning("%s %s: ignoring an invalid message from haven-data: %s", p->engine,
-                            p->settings.resource, read.why);
+                log_warning(
+                        "%s %s: ignoring an invalid internal message from the helper process haven-data: %s",
+                        p->engine, p->settings.resource, read.why);
         if (p->stops) {
                 if (message == DATA_MESSAGE_IS && read.is.role == DATA_ROLE_DOWN &&
                     read.is.order == stopping(p).order)
@@ -262,8 +263,8 @@ static void launch(struct copy_process *p)
         int error = begin(p);
 
         if (error) {
-                log_error("%s %s: cannot start haven-data: %s", p->engine, p->settings.resource,
-                          strerror(-error));
+                log_error("%s %s: cannot start the helper process that manages it (haven-data): %s",
+                          p->engine, p->settings.resource, strerror(-error));
                 close_socket(p);
                 p->pause = span_min(span_max(span_times(p->pause, 2), PAUSE_FIRST), PAUSE_MOST);
                 loop_timer_set(p->timer, p->pause);

@@ -33,7 +33,7 @@ static void give_up(struct copy_switchover *s, struct resource *r, bool alternat
                 s->caught_up = true;
                 resource_say(
                         r, RESOURCE_EV_NOTE, "%s",
-                        "the replica has not caught up, but the switchover continues, because no other node can run the group");
+                        "the switchover continues although the replica has not caught up, because no other node can run the group");
                 return;
         }
         resource_say(r, RESOURCE_EV_UNFIT, "%s", declined);
@@ -65,5 +65,5 @@ void copy_switchover_problems(const struct resource *r, const struct problem_sin
         if (r->lesser)
                 problem_raise(
                         to, &replica_lagging,
-                        "a switchover was canceled, and the replica has still not applied the changes that it has received");
+                        "the replica is still behind in applying the changes that it has received; an earlier switchover was canceled for this reason");
 }

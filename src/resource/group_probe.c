@@ -334,11 +334,10 @@ bool group_run_refuses_change(const struct group_run *g, char *text, size_t size
                 const char *note = valid_note(g, node), *named = note ? strchr(note, ' ') : NULL;
                 if (!named)
                         continue;
-                text_format(text, size,
-                            "cannot change the resources of group %s while %s might still be running on %s, "
-                            "because haven could not start the group after the change; stop that resource "
-                            "on that node (see 'haven events'), and reload again",
-                            g->name, named + 1, c->node[node].name);
+                text_format(
+                        text, size,
+                        "cannot change the resources of group %s while %s might still be running on %s, because haven would be unable to start the group afterwards. Stop that resource on that node (see 'haven events'), and reload again",
+                        g->name, named + 1, c->node[node].name);
                 return true;
         }
         return false;

@@ -348,7 +348,7 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
         if (was_lesser && !has_lesser(g))
                 group_report(
                         g, ENGINE_EQUAL,
-                        "this node has its normal priority for the group again, because a reload has replaced the resource that lowered the priority");
+                        "this node is no longer avoided for the group, because a reload has replaced the resource that had a problem");
         group_step(g);
         return 0;
 }
@@ -381,8 +381,9 @@ void group_reload_done(struct group_run *g)
                 return;
         int error = group_run_reload(g, &c->group[config_find_group(c, g->name)]);
         if (error) {
-                log_error("group %s: cannot apply the new configuration: %s; restarting haven-core", g->name,
-                          strerror(-error));
+                log_error(
+                        "group %s: cannot apply the new configuration (%s); restarting the haven-core process to apply it",
+                        g->name, strerror(-error));
                 abort(); /* as the core does when a reload goes half way */
         }
 }

@@ -248,7 +248,7 @@ static void found_broken(struct ocf *o, const char *text)
         o->broken = true;
         resource_set_seen(&o->p.r, true);
         resource_say(&o->p.r, RESOURCE_EV_PRESENT, "%s", "");
-        resource_say(&o->p.r, RESOURCE_EV_FAILED, "failed its probe: %s", text);
+        resource_say(&o->p.r, RESOURCE_EV_FAILED, "was found in a failed state: %s", text);
 }
 
 static void on_found_to_look(void *user, int error)

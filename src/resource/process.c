@@ -314,7 +314,7 @@ static void kill_all(struct process *p)
 
         if (error)
                 log_warning(
-                        "process %s: cannot kill its cgroup: %s; killing haven-guard (the parent of the process) instead",
+                        "process %s: cannot kill the processes in its cgroup (%s); killing their parent process (haven-guard) instead",
                         p->r.config.name, strerror(-error));
         if (p->pidfd != -1)
                 syscall(SYS_pidfd_send_signal, p->pidfd, SIGKILL, NULL, 0);
@@ -377,8 +377,8 @@ static void start_found(struct process *p)
         p->phase = CLEARING;
         p->emptied = resource_cgroup_await_new(r->world->setup.loop, p->cgroup, on_cleared, p);
         if (!p->emptied)
-                resource_say(r, RESOURCE_EV_START_FAILED, "cannot monitor the cgroup %s of the process",
-                             p->cgroup);
+                resource_say(r, RESOURCE_EV_START_FAILED,
+                             "cannot watch the cgroup %s to detect when the process exits", p->cgroup);
 }
 
 static void seek_to_start(struct process *p);
@@ -470,8 +470,8 @@ static void sweep(struct process *p)
         kill_all(p);
         p->emptied = resource_cgroup_await_new(p->r.world->setup.loop, p->cgroup, on_swept, p);
         if (!p->emptied)
-                resource_say(&p->r, RESOURCE_EV_STOP_FAILED, "cannot monitor the cgroup %s of the process",
-                             p->cgroup);
+                resource_say(&p->r, RESOURCE_EV_STOP_FAILED,
+                             "cannot watch the cgroup %s to detect when the process exits", p->cgroup);
         else if (!p->killed)
                 resource_timer(&p->r, KILL_GRACE);
         p->killed = true;

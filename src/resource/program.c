@@ -181,13 +181,28 @@ void program_run_start(struct program *p)
                              strerror(-error));
 }
 
+/* The signal with which haven ended the action is not a cause, so only the action's output is quoted. */
+static void report_timeout(struct program *p, const struct action_result *result)
+{
+        const char *output = strstr(result->text, ": ");
+
+        if (result->status == -1)
+                resource_say(&p->r, RESOURCE_EV_START_FAILED, "the start timed out, and the program %s",
+                             result->text);
+        else if (output)
+                resource_say(&p->r, RESOURCE_EV_START_FAILED,
+                             "the start timed out. Its last output was \"%s\"", output + 2);
+        else
+                resource_say(&p->r, RESOURCE_EV_START_FAILED, "the start timed out");
+}
+
 void program_started(struct program *p, const struct action_result *result)
 {
         char text[PROGRAM_TEXT];
 
         p->step = PROGRAM_IDLE;
         if (p->late) {
-                resource_say(&p->r, RESOURCE_EV_START_FAILED, "the start timed out: %s", result->text);
+                report_timeout(p, result);
         } else if (action_succeeded(result)) {
                 program_watch(p);
                 resource_say(&p->r, RESOURCE_EV_STARTED, "%s", "");

@@ -121,9 +121,9 @@ static void on_line(struct supervisor *s, const char *line)
         } else if (strcmp(line, SAY_RESTART) == 0) {
                 handover(s);
         } else {
-                log_warning("haven-core sent the unknown request '%s' to havend; run 'haven restart' so that "
-                            "havend and haven-core are of the same release",
-                            line);
+                log_warning(
+                        "the haven-core process sent the unknown request '%s' to havend, so the two are probably from different releases; run 'haven restart'",
+                        line);
         }
 }
 
@@ -172,7 +172,8 @@ static void end(struct supervisor *s, int exit_status)
 static void core_left(struct supervisor *s)
 {
         if (release_wanted(s))
-                release_everything(s, "haven-core exited without releasing all resources of its groups");
+                release_everything(
+                        s, "the haven-core process exited without stopping all resources of its groups");
         end(s, HAVEND_EXIT_OK);
 }
 
@@ -186,8 +187,9 @@ static bool former_returns(struct supervisor *s, const char *how, bool young)
                 s->former_core = -1;
                 return false;
         }
-        log_error("restart: the new haven-core failed at startup (%s); reverting to the previous version",
-                  how);
+        log_error(
+                "restart: the new version of the haven-core process failed at startup (%s); reverting to the previous version",
+                how);
         s->use_former = true;
         return true;
 }
@@ -207,12 +209,12 @@ static void restart_later(struct supervisor *s, const char *how, instant now)
         s->restart_at = instant_add(now, wait);
         if (wait.us == 0)
                 log_warning(
-                        "the haven-core process ended unexpectedly: %s; restarting it while services keep running",
+                        "the haven-core process ended unexpectedly (%s); havend is restarting it while services keep running",
                         how);
         else
-                log_error("the haven-core process ended unexpectedly: %s; it has exited %u times in a row "
-                          "within 1 s of starting; restarting it in %s",
-                          how, s->quick_deaths, duration_readable(wait, delay));
+                log_error(
+                        "the haven-core process ended unexpectedly (%s); it has exited %u times in a row within 1 s of starting; restarting it in %s",
+                        how, s->quick_deaths, duration_readable(wait, delay));
 }
 
 void core_died(struct supervisor *s, int status, instant now)
@@ -241,15 +243,15 @@ void core_died(struct supervisor *s, int status, instant now)
         } else if (s->clearing) {
                 s->restart_at = now; /* killed by us; the next one waits until nothing of it is left */
         } else if (s->stopping && !release_wanted(s)) {
-                log_info("the haven-core process ended during shutdown: %s; it was running no resources, "
-                         "so nothing needs to be cleaned up",
-                         how);
+                log_info(
+                        "the haven-core process ended during shutdown (%s); it was running no resources, so nothing needs to be cleaned up",
+                        how);
                 end(s, HAVEND_EXIT_OK);
         } else if (!s->ready_once) {
                 /* it has said why itself */
-                log_error("havend cannot start, because its haven-core process ended during startup: %s; "
-                          "see the preceding messages for the cause",
-                          how);
+                log_error(
+                        "havend cannot start, because its haven-core process ended during startup (%s); see the preceding messages for the cause",
+                        how);
                 end(s, WIFEXITED(status) && status != 0 ? WEXITSTATUS(status) : HAVEND_EXIT_FAILURE);
         } else {
                 restart_later(s, how, now);

@@ -110,9 +110,7 @@ int handover_rehearse(struct supervisor *s)
                         HAVEN_VERSION, s->core_program, strerror(-error));
         else if (s->options.ledger_layout > LEDGER_VERSION)
                 fprintf(stderr,
-                        "havend %s is older than the running havend and cannot read its shared memory (the "
-                        "older version supports memory layout %d, but layout %u is in use); stop and start "
-                        "havend instead, which moves this node's groups to other nodes\n",
+                        "havend %s is older than the running havend and cannot replace it without an interruption (it supports shared memory layout %d, but layout %u is in use). Stop and start havend instead, which moves this node's groups to other nodes\n",
                         HAVEN_VERSION, LEDGER_VERSION, s->options.ledger_layout);
         if (error || s->options.ledger_layout > LEDGER_VERSION)
                 return HAVEND_EXIT_FAILURE;
@@ -215,7 +213,8 @@ void handover_resume(struct supervisor *s)
         watchdog_resume(s, instant_now());
         if (failed)
                 return;
-        log_info("restart: havend %s has taken over; restarting haven-core next", HAVEN_VERSION);
+        log_info("restart: havend %s has taken over; next, it restarts its haven-core process",
+                 HAVEN_VERSION);
         s->handing_over = true;
         s->handover_until = instant_add(instant_now(), HANDOVER_PATIENCE);
         kill(s->core, SIGUSR2);

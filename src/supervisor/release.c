@@ -161,7 +161,7 @@ void release_watch(struct supervisor *s, instant now)
                 addresses_remove(l, false, &removed);
                 if (removed)
                         log_warning(
-                                "address: removed %u virtual IPs from this node, because haven-core had not removed them in time",
+                                "address: havend removed %u virtual IPs from this node by force, because its haven-core process had not removed them in time",
                                 removed);
         }
         if (addresses_left(l) > 0 || release_unfinished(s))
@@ -177,7 +177,7 @@ void release_gate(struct supervisor *s)
         int error = gate_sweep(text_id(s->options.run_dir));
         if (error)
                 log_warning(
-                        "gate: cannot detach the eBPF lease filter (which blocks virtual IP traffic if this node hangs) from at least one interface: %s",
+                        "cannot remove haven's eBPF packet filter (which blocks virtual IPs if haven hangs) from at least one interface: %s",
                         strerror(-error));
 }
 

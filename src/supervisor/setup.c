@@ -74,12 +74,12 @@ static uint64_t boot_next(const char *state_dir)
 
         if (boot)
                 return boot;
-        log_error("%s/%s: %s; this node cannot vote in leader elections until the other nodes accept it "
-                  "as a voter again (for a new cluster, run 'haven init')",
-                  state_dir, PATH_BOOT,
-                  error == -EBADMSG ? "corrupt boot counter"
-                  : error           ? strerror(-error)
-                                    : "file not found");
+        log_error(
+                "%s/%s: %s; this node cannot vote in leader elections for now. An existing cluster repairs this automatically; for a new cluster, run 'haven init'",
+                state_dir, PATH_BOOT,
+                error == -EBADMSG ? "the file is corrupt"
+                : error           ? strerror(-error)
+                                  : "file not found");
         return error && error != -EBADMSG ? 0 : boot_anew(state_dir);
 }
 
@@ -177,7 +177,7 @@ int supervisor_setup(struct supervisor *s)
         if (!error)
                 error = ledger_create(boot_next(s->options.state_dir), &s->ledger, &s->ledger_fd);
         if (error) {
-                log_error("supervisor: initialization failed: %s", strerror(-error));
+                log_error("havend cannot start, because its initialization failed: %s", strerror(-error));
                 lock_drop(s);
                 return HAVEND_EXIT_FAILURE;
         }

@@ -74,7 +74,8 @@ static void turn(struct supervisor *s)
 
         timers_set(s, instant_now());
         if (poll(fds, FDS, -1) == -1 && errno != EINTR) {
-                log_error("supervisor: the system call poll() failed: %s", strerror(errno));
+                log_error("havend cannot wait for events, because the system call poll() failed: %s",
+                          strerror(errno));
                 return;
         }
         if (fds[TIMER].revents && read(s->timer, &count, sizeof(count)) == -1)

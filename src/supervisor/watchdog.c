@@ -298,7 +298,7 @@ void watchdog_end(struct supervisor *s)
                 log_error(
                         "watchdog: remains armed because %s",
                         atomic_load(&s->ledger->reset_wanted)
-                                ? "a reset was requested and other nodes rely on that reset before they take over this node's groups"
+                                ? "the other nodes are waiting for a requested reset of this machine before they take over its groups"
                                 : "some of this node's resources might still be running");
         else if (write(s->watchdog, "V", 1) == 1 && s->watchdog_disarms)
                 log_info("watchdog: disarmed");

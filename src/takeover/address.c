@@ -291,7 +291,8 @@ void address_announce(struct address *a)
 
         if (!address_is_held(a) || lease_over(a, now))
                 return;
-        address_set_state(a, ADDRESS_HELD, "assigned to %s, announced again, not yet verified", a->device);
+        address_set_state(a, ADDRESS_HELD,
+                          "assigned to %s and announced again; no neighbor has confirmed it yet", a->device);
         announce_again(a, now);
 }
 

@@ -239,31 +239,30 @@ int gate_new(uint32_t instance, struct gate **ret_gate, char reason[static GATE_
         libbpf_set_print(on_libbpf);
         g->bpf = bpf_object__open_mem(object_file, sizeof(object_file), &options);
         if (!g->bpf)
-                return refuse(g, reason, "bpf: cannot open the eBPF program", -errno, "");
+                return refuse(g, reason, "cannot open the eBPF program", -errno, "");
         int r = bpf_object__load(g->bpf);
         if (r == -EPERM || r == -EACCES)
                 return refuse(
                         g, reason, "bpf", r,
                         privilege_in_user_namespace()
-                                ? " (CAP_BPF has no effect in a user namespace; use a privileged container, or set gate = off to run without the eBPF lease filter)"
-                                : " (the eBPF lease filter requires CAP_BPF, CAP_PERFMON and "
-                                  "CAP_NET_ADMIN; use --cap-add BPF --cap-add PERFMON --cap-add "
-                                  "NET_ADMIN, or set gate = off)");
+                                ? " (CAP_BPF has no effect in a user namespace; use a privileged container, or set gate = off to run without the filter)"
+                                : " (the filter requires CAP_BPF, CAP_PERFMON and CAP_NET_ADMIN; use --cap-add BPF --cap-add PERFMON --cap-add NET_ADMIN, or set gate = off)");
         if (r == -ENOSYS || r == -EINVAL)
                 return refuse(g, reason, "bpf", r, " (requires Linux 5.8 or later with CONFIG_BPF_SYSCALL)");
         if (r < 0)
-                return refuse(g, reason, "bpf: the kernel rejected the eBPF program", r, "");
+                return refuse(g, reason, "the kernel rejected the eBPF program", r, "");
         r = find_parts(g);
         if (!g->shared)
-                return refuse(g, reason, "bpf: cannot map the memory of the eBPF program", r, "");
+                return refuse(g, reason, "cannot map the memory of the eBPF program", r, "");
         g->shared->instance = instance;
         r = prove(g);
         if (r < 0)
-                return refuse(g, reason, "bpf: cannot run the self-test of the eBPF program", r, "");
+                return refuse(g, reason, "cannot run the self-test of the eBPF program", r, "");
         if (r == 0)
-                return refuse(g, reason,
-                              "bpf: the self-test failed because haven and the kernel use different clocks",
-                              -ETIME, " (is havend running in a time namespace?)");
+                return refuse(
+                        g, reason,
+                        "the self-test of the eBPF program failed, because haven and the kernel use different clocks",
+                        -ETIME, " (is havend running in a time namespace?)");
         *ret_gate = g;
         return 0;
 }

@@ -22,10 +22,12 @@ static void hang(struct takeover *t, struct link *link)
                 link->hook_error = 0;
         else if (r < 0)
                 log_error(
-                        "gate: cannot attach the eBPF lease filter to %s: %s; virtual IP traffic on this interface will not be blocked when this node's permission to run groups (lease) expires",
+                        "cannot attach haven's eBPF packet filter to %s: %s. Without the filter, this node might keep answering on its virtual IPs on that interface for a short time if haven hangs",
                         link->name, gate_hang_error(r));
         else if (again)
-                log_info("gate: the eBPF lease filter is now attached to %s", link->name);
+                log_info(
+                        "haven's eBPF packet filter, which blocks virtual IPs if haven hangs, is now attached to %s",
+                        link->name);
 }
 
 static void keep_ahead(struct takeover *t)
@@ -107,8 +109,7 @@ static void begin_ahead(struct takeover *t, uint32_t instance)
         int r = gate_ahead_new(instance, program, &t->ahead);
         if (r < 0)
                 log_warning(
-                        "gate: cannot monitor whether another eBPF program is attached ahead of haven's lease "
-                        "filter, where it could bypass the filter: %s",
+                        "cannot watch for other eBPF programs that could bypass haven's packet filter, which blocks virtual IPs if haven hangs: %s",
                         strerror(-r));
 }
 
@@ -130,7 +131,7 @@ void takeover_gate_close(struct takeover *t, uint32_t instance)
         int r = gate_sweep(instance);
         if (r < 0)
                 log_warning(
-                        "gate: cannot detach the eBPF lease filter (which blocks virtual IP traffic if this node hangs) from at least one interface: %s",
+                        "cannot remove haven's eBPF packet filter (which blocks virtual IPs if haven hangs) from at least one interface: %s",
                         strerror(-r));
         gate_free(t->gate);
         t->gate = NULL;
@@ -154,9 +155,9 @@ void takeover_gate_clear_left(struct takeover *t, uint32_t instance)
 
         removal_end(&removal);
         if (r < 0)
-                log_warning("gate: cannot list the addresses that a previous havend left behind: %s; havend "
-                            "removes only the addresses that are in the current configuration",
-                            strerror(-r));
+                log_warning(
+                        "cannot list the virtual IPs that a previous havend left behind (%s); havend removes only those that are in the current configuration",
+                        strerror(-r));
 }
 
 void takeover_lease(struct takeover *t, instant end)

@@ -18,7 +18,7 @@ static const char *error_text(const struct address *a, int error, char text[stat
         if (error == -EPERM)
                 return privilege_explain(CAP_NET_ADMIN, error, text);
         if (error == -ENOTRECOVERABLE)
-                return "the setting 'gate = require' requires the eBPF lease filter, which is not active on this node; see 'haven status'";
+                return "the packet filter that blocks virtual IPs if haven hangs is mandatory ('gate = require'), but is not active on this node; see 'haven status'";
         return strerror(-error);
 }
 

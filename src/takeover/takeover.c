@@ -58,9 +58,9 @@ int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover)
         r = connections_probe();
         /* The supervisor has already reported a missing CAP_NET_ADMIN, which is no fault of the kernel. */
         if (r < 0 && (r != -EPERM || privilege_has(CAP_NET_ADMIN)))
-                log_info("the kernel cannot reset TCP connections (%s); when a group moves, clients that are "
-                         "waiting for a response will have to time out before they reconnect",
-                         strerror(-r));
+                log_info(
+                        "the kernel cannot reset TCP connections (%s); when a group moves, clients that are waiting for a response will have to time out before they reconnect",
+                        strerror(-r));
         *ret_takeover = t;
         return 0;
 }

@@ -110,8 +110,10 @@ void verify_ask(struct address *a)
         for (size_t i = 0; i < a->asked_count; i++)
                 wire_ask(a->wire, &a->asked[i]);
         if (a->asked_count == 0)
-                address_set_state(a, a->state, "assigned to %s, not verified: no known neighbor to query",
-                                  a->device);
+                address_set_state(
+                        a, a->state,
+                        "assigned to %s, not verified: no other host is known on the subnet that could confirm the address",
+                        a->device);
 }
 
 void verify_alarm(struct address *a)

@@ -67,9 +67,9 @@ static void read_lost(struct watch *w)
         int r = read_all(w);
 
         if (r < 0)
-                log_warning("cannot reload the list of network interfaces after lost netlink messages: %s; "
-                            "haven might not notice a lost link or a removed address; retrying in 1 s",
-                            strerror(-r));
+                log_warning(
+                        "cannot reload the list of network interfaces after missing some kernel (netlink) notifications (%s), so haven might not notice a lost link or a removed address; retrying in 1 s",
+                        strerror(-r));
 }
 
 static void on_again(uv_timer_t *timer)

@@ -33,8 +33,9 @@ void lifecycle_open(const char *run_dir)
         text_format(path, sizeof(path), "%s/" PID_FILE, run_dir);
         pid_fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
         if (pid_fd == -1)
-                log_warning("web: cannot open %s: %s; a restart of havend will interrupt HTTP requests", path,
-                            strerror(errno));
+                log_warning(
+                        "web: the dashboard server cannot open its pid file %s: %s. It needs the file to restart without downtime, so a restart of havend will briefly interrupt the dashboard",
+                        path, strerror(errno));
 }
 
 static void report(void)

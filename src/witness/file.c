@@ -107,9 +107,9 @@ void witness_file_load(struct witness_process *p, struct served *s)
         if (!wrong)
                 return;
         memset(kept, 0, sizeof(*kept));
-        log_warning("%s: %s/%s: %s; this witness cannot vote until the nodes have formed a quorum without "
-                    "the witness and their leader accepts it as a voter again",
-                    s->name, p->state_dir, name, wrong);
+        log_warning(
+                "%s: %s/%s: %s; this witness cannot vote for now; haven repairs this automatically once more than half of the cluster's nodes are online and connected",
+                s->name, p->state_dir, name, wrong);
 }
 
 static void on_thread(uv_work_t *work)

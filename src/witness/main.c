@@ -168,10 +168,12 @@ static void begin_serving(struct witness_process *p)
                 while (life == 0);
                 witness_init(&s->witness, &kept, life, instant_now());
                 s->refilled = instant_now();
-                log_info("%s: %s, election term %u", s->name,
-                         kept.voter ? "serving"
-                                    : "waiting for the cluster leader to accept this witness as a voter",
-                         kept.term);
+                log_info(
+                        "%s: %s, election term %u", s->name,
+                        kept.voter
+                                ? "serving"
+                                : "not voting until the cluster's nodes have initialized this witness, which happens automatically",
+                        kept.term);
         }
 }
 

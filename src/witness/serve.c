@@ -88,15 +88,15 @@ static void note_change(const struct served *s)
         const struct witness_kept *is = &s->witness.kept;
 
         if (is->voter && !s->answer.was_voter)
-                log_info("%s: the cluster leader accepted this witness as a voter in election term %u",
-                         s->name, is->term);
+                log_info(
+                        "%s: this witness can now vote; the cluster leader initialized it in election term %u",
+                        s->name, is->term);
         else if (!is->voter && s->answer.was_voter)
                 log_warning(
-                        "%s: the saved state (election term %u) is outdated and might have been restored from a backup (it is older than a vote that this witness has given); this witness cannot vote until "
-                        "the nodes have formed a quorum without the witness and their leader accepts it as a voter again",
+                        "%s: this witness cannot vote for now, because its saved state (election term %u) is outdated, possibly restored from a backup; haven repairs this automatically once more than half of the cluster's nodes are online and connected",
                         s->name, s->answer.was_term);
         else if (is->term != s->answer.was_term || is->vote != s->answer.was_vote)
-                log_info("%s: term %u: vote granted in the election of a cluster leader", s->name, is->term);
+                log_info("%s: this witness voted for a node in leader election %u", s->name, is->term);
 }
 
 /* As it is now: what it says of times is conservative when it leaves later. */

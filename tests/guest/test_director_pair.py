@@ -141,7 +141,7 @@ def pair(lab, guest):
 def test_two_directors_that_are_real_servers_share_the_load_and_take_over_from_each_other(pair):
     f = pair
     f.wait_pair("alpha", "beta")
-    assert "its table lists no other server" in f.haven("beta", "lvs")
+    assert "the other real servers are added only when" in f.haven("beta", "lvs")
     f.check_shared()
     # it moves: whoever serves them, connections go on
     held = [Held(f.client, VIP) for _ in range(4)]

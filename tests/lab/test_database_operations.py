@@ -304,7 +304,7 @@ def test_the_offered_command_starts_a_primary_that_was_restored_without_haven(re
 
 @pytest.mark.parametrize("words, message", [
     ("stop shop", "unknown operation 'stop'"), ("pause shop", "'pause' requires a NODE"),
-    ("adopt shop alpha", "confirm this with --accept-loss"),
+    ("adopt shop alpha", "to confirm, add --accept-loss"),
     ("pause shop beta for ever", "'ever' is not a duration"), ("restart shop --accept-loss", "applies only to"),
     ("rebuild shop beta now", "unexpected argument 'now'")])
 def test_usage(tmp_path, words, message):

@@ -58,7 +58,7 @@ def test_a_file_system_goes_with_its_group(servers, switch, disk):
         disk(server)
     c.start()
     alpha, beta = c["alpha"], c["beta"]
-    assert resource(alpha, "/var/data", "files")["text"] == "protected by the cluster and by multiple mount protection"
+    assert resource(alpha, "/var/data", "files")["text"] == "protected from a second mount by haven and by multiple mount protection"
     alpha.sh("echo written on alpha >/var/data/page; cd /var/data; setsid sleep 1000 >/dev/null 2>&1 &")
 
     c.haven("move", "files", "beta")

@@ -63,9 +63,9 @@ STAND_INS = {
 # numbers of the day
 FOLDED = [(r" \(resource pressure on this node: [^)]*\)", ""),  # said on a busy machine only
           (r"(?m)^ *privileges .*\n", ""),  # printed only on a machine that withholds privileges
-          (r"(arbiter ping \(weak\)): .*", r"\1: ASKED OR NOT"),  # it was, where one node came up well before the other
+          (r"(weak tiebreaker \(arbiter ping\)): .*", r"\1: ASKED OR NOT"),  # it was, where one node came up well before the other
           (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+", "DATE"), (r"\b\d+(\.\d+)? ?(us|ms|s)\b", "TIME"),
-          (r"\bverified by \S+", "verified by A NEIGHBOUR"), (r"\bassignment number \d+\.\d+", "assignment number N"),
+          (r"\bverified by \S+", "verified by A NEIGHBOUR"),
           (r"\bterm \d+", "term N"),
           (r"\bpid \d+", "pid N"), (JOIN, "haven join ADDRESS WORD")]
 

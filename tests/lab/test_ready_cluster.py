@@ -51,7 +51,7 @@ def test_lost_nodes_are_problems_until_they_return(cluster):
     shutil.rmtree(c["gamma"].state_dir)
     os.mkdir(c["gamma"].state_dir)
     c.power_on("gamma")
-    assert "no valid state" in wait_problem(c, "node-cannot-vote", node="gamma")["cause"]
+    assert "state file is missing or invalid" in wait_problem(c, "node-cannot-vote", node="gamma")["cause"]
     c.power_on("beta")
     wait_healthy(c)
 

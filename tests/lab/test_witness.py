@@ -120,7 +120,7 @@ def test_an_older_copy_of_the_witness_s_state_is_noticed_and_is_no_vote(witnesse
     wait_for(lambda: c.watcher.holders(c.address) == [], 5, "beta alone lets go")
     wait_for(lambda: quorum(c, "beta")["arbiter_code"] == "arbiter-state-outdated", 5, "the status says why")
     assert c.witness.served("lab")["state"] == "lost"
-    assert "older than a vote that this witness has given" in c.witness.daemon.output()
+    assert "is outdated, possibly restored from a backup" in c.witness.daemon.output()
     c.witness.kill()
     c.witness.start()
     assert c.witness.served("lab")["state"] == "lost", "its next start must not find the copy again"

@@ -271,7 +271,7 @@ REMOVALS = [
      "        v->usable = result->read && (v->op.wrote || observe_all(v, result));", "disk-two-ballots-of-one-term"),
     ("a candidate does not take the newest document of the disk", 22, D,
      "        if (q->ask != ARBITER_RENEW && version_compare(v->newest, q->newest) > 0)\n"
-     "                return \"the disk has a newer cluster state\";\n", "", "disk-older-release-stays-out"),
+     "                return \"the arbiter disk holds newer information about the cluster than this node has\";\n", "", "disk-older-release-stays-out"),
     ("the witness renews an older term, and a higher one is not heeded", 20, [W, M],
      ["        if (q->term < w->kept.term)\n                return false;\n        if (q->term > w->kept.term)",
       "        if (a->known > c->state.term && c->valid)\n                term_raise(c, a->known);\n"],

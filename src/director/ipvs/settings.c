@@ -43,7 +43,7 @@ static void name_settings(char text[static 64])
 
         if (stat("/sys/module/ip_vs", &module) == -1 || stat("/proc/self/ns/net", &space) == -1)
                 log_warning(
-                        "director: cannot determine whether the IPVS sysctl settings have already been applied, because /sys/module/ip_vs or /proc/self/ns/net is not accessible: %s",
+                        "director: cannot check whether the IPVS sysctl settings are already applied, because /sys/module/ip_vs or /proc/self/ns/net is not accessible (%s)",
                         strerror(errno));
         snprintf(text, 64, "%llu %llu\n", (unsigned long long)module.st_ino,
                  (unsigned long long)space.st_ino);

@@ -79,7 +79,8 @@ static void on_late(uv_timer_t *timer)
 
         child_forget(job->child, 0);
         done(job);
-        on_end(to, -ETIMEDOUT, "haven-nft did not finish within 60 s and was killed");
+        on_end(to, -ETIMEDOUT,
+               "the helper process that updates nftables (haven-nft) did not finish within 60 s and was killed");
 }
 
 /* Memory that reads like a file: no pipe that could be full. */

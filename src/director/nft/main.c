@@ -141,10 +141,11 @@ static int apply(struct nft_ctx *nft, const char *table)
 {
         struct forgotten f = {0};
         char *text = commands(table);
-        int error = text && take_forgotten(text, &f)
-                            ? 0
-                            : fail("cannot process the nftables table",
-                                   "haven-nft received invalid commands on its standard input");
+        int error =
+                text && take_forgotten(text, &f)
+                        ? 0
+                        : fail("cannot process the nftables table",
+                               "the helper process haven-nft received invalid commands on its standard input");
 
         if (!error)
                 error = run(nft, text, "nftables");

@@ -227,14 +227,18 @@ static void judge(const struct told *t, instant now, struct ending *e)
         }
         if (c->within.us > 0 && age.us > c->within.us) {
                 e->reason = REASON_MISSING;
-                ending_say(e, "no trap within %s", duration_readable(c->within, text));
+                ending_say(e, "no status report (trap) from the external program within %s",
+                           duration_readable(c->within, text));
         } else if (!t->any) {
                 e->reason = REASON_NOT_YET;
                 ending_say(e, "no trap (status report from an external program) has been received yet");
         } else if (t->status == 0 || (c->lasts.us > 0 && age.us > c->lasts.us)) {
                 e->reason = REASON_WORKS;
-                ending_say(e, "%s",
-                           t->status == 0 ? t->summary : "the last failure reported by a trap has expired");
+                ending_say(
+                        e, "%s",
+                        t->status == 0
+                                ? t->summary
+                                : "the last failure that the external program reported (trap) has expired");
         } else {
                 e->reason = REASON_FAILED;
                 ending_say(e, "%s", t->summary);

@@ -126,7 +126,8 @@ static bool receive_packet(struct runner *r, bool *ret_more)
                 return false;
         if (checker_packet_decode(bytes, (size_t)n, &p) != 0 ||
             (p.type == PACKET_START && !runner_start(r, &p))) {
-                log_error("checker: received an invalid packet from haven-core; exiting");
+                log_error(
+                        "checker: the health check process received an invalid request from havend and is exiting");
                 return false;
         }
         if (p.type == PACKET_STOP)

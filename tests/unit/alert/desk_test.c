@@ -539,15 +539,16 @@ static void one_that_is_refused_for_good_silences_nothing(void **state)
         free(text);
         for (size_t i = 0; i < COUNT(names); i++)
                 assert_int_equal(seen[i], 1);
-        assert_non_null(
-                strstr(trouble, "delivered without its text, because the recipient rejected the full alert"));
+        assert_non_null(strstr(
+                trouble,
+                "delivered in shortened form, without the details, because the recipient rejected the full alert"));
 
         make_server("echo 554 no; exit 3"); /* nothing at all is taken */
         desk_raise(desk, ALERT_DOWN, "group-failed", "web", "", NULL);
         until(0);
         assert_non_null(strstr(
                 trouble,
-                "554 no; permanently rejected, even without its text; the alert was dropped and will not be retried"));
+                "554 no; the recipient also rejected a shortened alert without the details, so the alert was dropped and will not be retried"));
         end();
 }
 

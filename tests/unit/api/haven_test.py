@@ -629,8 +629,8 @@ def test_prove_says_what_each_failure_does(tmp_path):
     assert lines[1] == ["(none)", "beta", "alpha", "alpha", "1/2", "gamma", "0/1"]
     assert lines[2] == ["alpha", "beta", "gamma", "gamma", "1/1"]
     assert lines[3] == ["beta", "gamma", "alpha", "alpha", "1/2", "gamma", "1/1"]
-    assert fine.stdout.endswith("survives the failure of any one node, but not of every pair of nodes: "
-                                  "if certain pairs fail, a group stops\n")
+    assert fine.stdout.endswith("survives the failure of any one node. If two nodes fail, groups can stop, "
+                                  "as shown in the table above\n")
     conf.write_text(PROVEN % "load = 2")
     bad = haven("prove", str(conf))
     assert bad.returncode == 1
@@ -651,8 +651,9 @@ def test_prove_says_what_a_disk_waits_for(tmp_path):
                     "group files { nodes = {alpha, beta}  filesystem /srv/data { device = /dev/sdb1 } }\n")
     proven = haven("prove", str(conf))
     assert proven.returncode == 0, proven
-    assert "files with /srv/data: if its node becomes unreachable, the group is blocked until the node returns" in proven.stdout
-    assert proven.stdout.endswith("blocked groups need manual intervention before they start on another node\n")
+    assert ("group files with filesystem /srv/data: if its node becomes unreachable, the group is blocked until the node returns"
+            in proven.stdout)
+    assert proven.stdout.endswith("as blocked do not fail over automatically; they need a manual 'haven confirm-off NODE'\n")
     assert json.loads(haven("prove", "--json", str(conf)).stdout)["data"][0]["by_hand"] is True
     conf.write_text(conf.read_text() + "watchdog { }\n")
     proven = haven("prove", str(conf))

@@ -156,7 +156,7 @@ static void a_boot_that_just_finds_the_disk_is_no_proof(void **state)
         wait_for_the_pill();
         live(span_s(1), 0, 8);
         assert_int_equal(end(agent, said), 1);
-        assert_non_null(strstr(said, "boot ID differs"));
+        assert_non_null(strstr(said, "addressed to a different boot"));
         assert_int_equal(given().number, 0);
 }
 

@@ -491,7 +491,8 @@ static void send_trap(uint16_t port, const char *text)
 static bool is_over(const struct stage *s, int id)
 {
         return s->last[id].reason == REASON_WORKS &&
-               strstr(s->text[id], "the last failure reported by a trap has expired") != NULL;
+               strstr(s->text[id],
+                      "the last failure that the external program reported (trap) has expired") != NULL;
 }
 
 static void test_a_trap_says_how_it_is_until_the_next_one(void **state)
@@ -519,7 +520,9 @@ static void test_a_trap_says_how_it_is_until_the_next_one(void **state)
         start(4, &late);
         start(5, &brief);
         stage_until_reason(&stage, 4, REASON_MISSING);
-        assert_non_null(strstr(stage.text[4], "trap web:smtp: not found: no trap within 100 ms"));
+        assert_non_null(strstr(
+                stage.text[4],
+                "trap web:smtp: not found: no status report (trap) from the external program within 100 ms"));
         for (uint32_t i = 1; i <= 3; i++)
                 stage_until_reason(&stage, i, REASON_NOT_YET);
 

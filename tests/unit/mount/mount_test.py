@@ -76,7 +76,7 @@ def machines(tmp_path):
 def test_it_is_mounted_looked_at_and_unmounted(machines):
     alpha, = machines("alpha")
     assert alpha.call("monitor").returncode == 7
-    assert "protected by the cluster and by multiple mount protection" in alpha.start()
+    assert "protected from a second mount by haven and by multiple mount protection" in alpha.start()
     assert alpha.start() == ""  # it is there
     assert alpha.call("monitor").returncode == 0
     run("mount", "-o", "remount,ro", alpha.point)

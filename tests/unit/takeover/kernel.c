@@ -401,7 +401,7 @@ static void silent_neighbours_are_an_alarm_and_none_is_not(void **state)
         want(lab, "10.9.0.111/24", "v0");
         address_take(lab->address, false, in_s(60));
         assert_false(awaited(lab, ADDRESS_EV_UNVERIFIED, 1, 3300));
-        assert_non_null(strstr(address_text(lab->address), "no known neighbor to query"));
+        assert_non_null(strstr(address_text(lab->address), "no other host is known on the subnet"));
         address_release(lab->address);
         address_free(lab->address);
         struct ip silent;
