@@ -276,7 +276,7 @@ static void refused(struct teller *t, const char *why)
         char text[DELIVER_REASON + 96];
 
         log_info(
-                "alert %s: %s; the recipient rejected the message permanently, so the %zu alert(s) in it were not delivered",
+                "alert %s: %s; the recipient rejected the message permanently, so its alerts were not delivered (number of alerts: %zu)",
                 t->name, why, t->count);
         t->delay = SPAN_ZERO;
         if (t->count > 1) {

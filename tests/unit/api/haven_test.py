@@ -442,7 +442,8 @@ def test_check_tells_good_from_bad(good, tmp_path):
     assert fine.returncode == 0, fine.stderr
     assert "cluster shop, 2 nodes, 1 group" in fine.stdout
     assert "group web: alpha, then beta; fails back automatically as soon as alpha is healthy" in fine.stdout
-    assert "a node failure is detected after 170 ms to 1 s; this timeout is tuned automatically (initially 500 ms; a cluster" in fine.stdout
+    assert ("a node failure is detected after 170 ms to 1 s; this timeout is tuned automatically (initially 500 ms; "
+            "automatic tuning is off in a cluster") in fine.stdout
     assert re.search(r"arbiter \w+ \(weak\): a network partition can run a group on both sides", fine.stdout)
     alone = tmp_path / "alone.conf"
     alone.write_text(re.sub(r"(?m)^arbiter .*\n", "", good.read_text()))
@@ -630,7 +631,7 @@ def test_prove_says_what_each_failure_does(tmp_path):
     assert lines[2] == ["alpha", "beta", "gamma", "gamma", "1/1"]
     assert lines[3] == ["beta", "gamma", "alpha", "alpha", "1/2", "gamma", "1/1"]
     assert fine.stdout.endswith("survives the failure of any one node. If two nodes fail, groups can stop, "
-                                  "as shown in the table above\n")
+                                "as shown in the table above\n")
     conf.write_text(PROVEN % "load = 2")
     bad = haven("prove", str(conf))
     assert bad.returncode == 1

@@ -205,7 +205,8 @@ static void a_killed_core_is_followed_by_another_with_the_same_ledger(void **sta
         assert_int_equal(ended(havend), 0);
         expect_nothing_more();
         assert_int_equal(access(in_dir(PATH_LOCK), F_OK), -1);
-        assert_true(logged("log", "killed by signal 9 (Killed); restarting it while services keep running"));
+        assert_true(logged(
+                "log", "killed by signal 9 (Killed)); havend is restarting it while services keep running"));
 }
 
 static void the_boot_count_reaches_the_core(void **state)
