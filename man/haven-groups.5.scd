@@ -64,13 +64,14 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 
 *on-failure* = *restart*|*move*|*stop*|*block*|*ignore*|*fence*|*standby*
 	Action to take when a resource or health check of the running group fails. Only *restart* restarts resources on the same node and uses
-	the *restart* setting. If the group fails to start, it moves to another node, unless the action is *stop*. Default: restart.
+	the *restart* setting. If the group fails to start, it moves to another node, unless the action is *stop*. When maintenance
+	ends or haven-core restarts, haven starts any resources that are not running, whatever the action is. Default: restart.
 
 	- *restart*: restart the resource, and fail over when the *restart* limit is reached.
 	- *move*: fail over immediately.
 	- *stop*: stop the group. It starts again after *haven clear* or the *forgive* time.
 	- *block*: leave the group as it is, so that you can examine it. *haven clear* restarts the group, and *haven move*, *haven stop* and
-	  *haven standby* work as usual. The group still fails over if its node fails, and it is recovered if haven-core restarts.
+	  *haven standby* work as usual. The group still fails over if its node fails.
 	- *ignore*: only report the failure.
 	- *fence*: power the node off without stopping the group, then fail over. Every node of the group needs a *fence* device. If fencing
 	  fails twice or would cost the quorum, haven acts as for *move*.
@@ -119,8 +120,8 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 *restart-with* = _LIST_
 	Groups whose restart or move also restarts this group. Use this setting for a service that cannot reconnect by itself. It includes the
 	effect of *after*. If group B has *restart-with = A*, B stops before a switchover of A, and as soon as A fails or restarts on its node. B
-	starts again when A has started. B keeps running while its node merely has no contact with A's node, and in maintenance mode.
-	Default: none.
+	starts again when A has started. B keeps running while its node merely has no contact with A's node, and in maintenance mode. If A has
+	*everywhere = yes*, A must run on every node of B, and B restarts with the instance on its own node. Default: none.
 
 *everywhere* = *yes*|*no*
 	With *yes*, the group runs on all nodes in its *nodes* list at the same time, except nodes that are in standby. The group then runs even

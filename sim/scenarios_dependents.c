@@ -196,6 +196,15 @@ static void fencing_would_cost_the_quorum(struct stage *s)
         expect(s, world_up(s->w, BETA), "beta is off");
 }
 
+static void witness_is_down(struct stage *s)
+{
+        world_arbiter_cut(s->w, ALPHA, true);
+        world_arbiter_cut(s->w, BETA, true);
+        stage_run(s, span_s(60));
+        failure_cannot_fence(s);
+        expect(s, world_up(s->w, BETA), "beta is off");
+}
+
 static void stop_failure_fences(struct stage *s)
 {
         uint8_t node = (uint8_t)(s->seed % 2);
@@ -248,6 +257,8 @@ const struct scenario scenarios_dependents[] = {
          ON(FENCE, .nodes = 3, .fence = true, .fence_fails = 1), failure_cannot_fence},
         {"on-failure-fence-keeps-quorum", "the group moves instead", ON(FENCE, .nodes = 3, .fence = true),
          fencing_would_cost_the_quorum},
+        {"on-failure-fence-witness-down", "the group moves instead",
+         ON(FENCE, .nodes = 2, .fence = true, .arbiter = &arbiter_witness), witness_is_down},
         {"on-stop-failure-fence",
          "a follower or the leader",
          {.nodes = 3, .data = true, .fence = true, .fences_after_stop_failure = true},

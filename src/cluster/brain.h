@@ -579,6 +579,8 @@ bool instances_allow(const struct cluster *c, uint8_t g);
 /* on_failure.c */
 /* The leader has learned that the group has failed while running on the node. */
 void on_failure_blame(struct cluster *c, uint8_t g, uint8_t node);
+/* Whether a failed stop counts as a failure, so that the group does not return to the node after it was fenced. */
+bool on_failure_blames_stuck(const struct cluster *c, uint8_t g, uint8_t node);
 /* Whether the failed group stays on its owner until an operator acts. */
 bool on_failure_blocks(const struct cluster *c, uint8_t g, const struct assignment *a);
 /* Restarts such a group. */

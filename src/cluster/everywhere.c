@@ -41,6 +41,8 @@ void everywhere_govern(struct cluster *c, uint8_t g)
                 struct hold h = hold_on(c, i, g);
                 if (h.state == HOLD_FAILED)
                         on_failure_blame(c, g, i);
+                else if (on_failure_blames_stuck(c, g, i))
+                        blame(c, g, i, "failed to stop on");
                 else if (h.start_failed && h.state == HOLD_NONE && epoch_compare(h.sealed, a->epoch) >= 0)
                         blame(c, g, i, "failed to start on");
                 else
@@ -115,10 +117,12 @@ static bool wanted_here(const struct cluster *c, uint8_t g, const struct assignm
 }
 
 /* Who comes after it stops before it: all of them when it is stopped, else those of this node. What is broken
- * waits for nobody: who stays would keep it from ever starting again. Nor does what is to have one node. */
+ * waits for nobody: who stays would keep it from ever starting again. Nor does what is to have one node, nor one of several
+ * `instances`, because dependents can use any of them. */
 static bool may_stop(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         return c->tenure[g].hold == HOLD_FAILED || !a || a->spread != GROUP_EVERYWHERE ||
+               (c->settings->group[g].instances && a->admin == GROUP_ENABLED) ||
                !dependents_hold(c, g, a->admin == GROUP_ENABLED);
 }
 

@@ -59,7 +59,8 @@ static enum place place_of(const struct cluster *c, uint8_t g, const struct assi
                 return PLACE_UNKNOWN;
         if (failed(a, node))
                 return PLACE_FAILED;
-        if (group->on_failure == CLUSTER_ON_FAILURE_STOP && !group->everywhere && a && a->failed)
+        if (group->on_failure == CLUSTER_ON_FAILURE_STOP && !group->everywhere && a && a->failed &&
+            !(a->owner == node && peer_holds(c, node, g, a->epoch)))
                 return PLACE_STOPPED;
         if (company_failed(c, group->company, node))
                 return PLACE_COMPANY;

@@ -281,6 +281,8 @@ static void judge_owner(struct cluster *c, uint8_t g, const struct assignment *a
                 c->care[g].refusals = 0;
         if (h.state == HOLD_FAILED && epoch_equal(h.epoch, a->epoch) && !blamed)
                 on_failure_blame(c, g, a->owner);
+        if (!blamed && on_failure_blames_stuck(c, g, a->owner))
+                blame(c, g, a->owner, "failed to stop on");
         if (!hold_is_released(&h, a->epoch) || !epoch_equal(h.sealed, a->epoch))
                 return;
         if (copy_on(c, a->owner, g).ended)

@@ -17,11 +17,23 @@ static bool is_stuck_on(const struct cluster *c, uint8_t g, uint8_t node)
         return peer_present(c, node) && h.state == HOLD_STUCK && !epoch_none(h.epoch);
 }
 
+/* The voters that remain without `node` and without those that are being fenced. */
+static uint64_t remaining(const struct cluster *c, uint8_t node)
+{
+        uint64_t nodes = 0;
+
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (i != node && may_have_locks(c, i) && !c->state.document.member[i].fencing &&
+                    !fenced(c, i))
+                        nodes |= 1ULL << i;
+        return nodes;
+}
+
 /* Whether another node would keep serving without `node`. */
 static bool has_other_node(const struct cluster *c, uint8_t node)
 {
-        for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (i != node && may_have_locks(c, i) && !c->state.document.member[i].standby)
+        for (uint64_t left = remaining(c, node); left; left &= left - 1)
+                if (!c->state.document.member[__builtin_ctzll(left)].standby)
                         return true;
         return false;
 }
@@ -29,13 +41,17 @@ static bool has_other_node(const struct cluster *c, uint8_t node)
 /* Fencing must not cost the quorum. A weak arbiter and the arbiter `fence` vote in place of the fenced node. */
 static bool can_fence(const struct cluster *c, uint8_t node)
 {
-        uint64_t left = 0;
+        if (!(c->settings->fenceable & 1ULL << node) || !has_other_node(c, node))
+                return false;
+        bool arbiter = arbiter_kind(c) == CLUSTER_ARBITER_WEAK ||
+                       (arbiter_is_strong(c) &&
+                        (c->settings->arbiter_forgets || cluster_survival(c, c->now).arbiter_present));
+        return __builtin_popcountll(remaining(c, node)) + arbiter >= votes_needed(c, voters_all(c));
+}
 
-        for (uint8_t i = 0; i < c->settings->node_count; i++)
-                left |= i != node && may_have_locks(c, i) ? 1ULL << i : 0;
-        int votes = __builtin_popcountll(left) + (arbiter_kind(c) != CLUSTER_ARBITER_ABSENT);
-        return c->settings->fenceable & 1ULL << node && has_other_node(c, node) &&
-               votes >= votes_needed(c, voters_all(c));
+bool on_failure_blames_stuck(const struct cluster *c, uint8_t g, uint8_t node)
+{
+        return c->settings->group[g].fences_after_stop_failure && is_stuck_on(c, g, node);
 }
 
 const char *on_failure_fence_reason(const struct cluster *c, uint8_t node)
@@ -113,8 +129,14 @@ void on_failure_unblock(struct cluster *c, uint8_t g)
 
 void on_failure_resign(struct cluster *c)
 {
+        bool has_successor = false;
+
         if (!on_failure_fence_reason(c, c->settings->self))
                 return;
+        for (uint64_t left = remaining(c, c->settings->self); left; left &= left - 1)
+                has_successor |= !on_failure_fence_reason(c, (uint8_t)__builtin_ctzll(left));
+        if (!has_successor)
+                return; /* the next leader would resign too */
         step_down(c, "this node must be fenced after a failure, and a leader cannot fence itself");
         c->resigned = true;
 }

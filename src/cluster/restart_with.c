@@ -57,12 +57,7 @@ static bool is_down(const struct cluster *c, uint8_t provider)
                 struct service s = service_of(c, provider);
                 return s.node == NODE_NONE || is_down_on(c, s.node, provider);
         }
-        if (after_uses_local(c, provider))
-                return is_down_on(c, c->settings->self, provider);
-        for (uint8_t i = 0; i < group->node_count; i++)
-                if (peer_present(c, group->node[i]) && !is_down_on(c, group->node[i], provider))
-                        return false;
-        return cluster_has_lease(c, c->now); /* without a quorum, an instance may be running unheard */
+        return after_uses_local(c, provider) && is_down_on(c, c->settings->self, provider);
 }
 
 bool restart_with_ready(const struct cluster *c, uint8_t provider)
@@ -160,7 +155,7 @@ void restart_with_announce(struct cluster *c, uint8_t provider)
 {
         struct tenure *t = &c->tenure[provider];
         bool announces =
-                t->hold == HOLD_STARTED &&
+                (t->hold == HOLD_STARTED || (t->hold == HOLD_STARTING && t->adopted)) &&
                 (t->restarting || (t->announces_restart && !c->settings->group[provider].everywhere &&
                                    has_dependent_in(c, provider, 1U << HOLD_STARTING | 1U << HOLD_STARTED)));
 

@@ -3,6 +3,8 @@
 #include "config/judge_company.h"
 #include "config/words.h"
 
+#include <string.h>
+
 static void judge_fenceable(struct tree *t, const struct config *c, const struct config_group *g,
                             const char *word)
 {
@@ -37,10 +39,30 @@ void judge_failure(struct tree *t, const struct config *c, const struct config_g
                         g->name, action);
 }
 
+/* A dependent follows the instance on its own node. */
+static void judge_providers(struct tree *t, const struct config *c, const struct config_group *g)
+{
+        for (char *const *name = g->restart_with; name && *name; name++) {
+                int index = config_find_group(c, *name);
+                if (index < 0 || !c->group[index].everywhere)
+                        continue;
+                const struct config_group *provider = &c->group[index];
+                bool local = provider->instances == 0;
+                for (size_t i = 0; i < g->node_count; i++)
+                        local = local && memchr(provider->node, g->node[i], provider->node_count);
+                if (!local)
+                        tree_mistake(
+                                t, judge_place(t, g, "restart-with"),
+                                "group %s cannot restart with group %s, which has several instances but not one on every node of group %s; use 'after' instead of 'restart-with'",
+                                g->name, *name, g->name);
+        }
+}
+
 void judge_instances(struct tree *t, const struct config *c, const struct config_group *g)
 {
         struct config_place place = judge_place(t, g, "instances");
 
+        judge_providers(t, c, g);
         if (g->instances && !g->everywhere)
                 tree_mistake(
                         t, place,

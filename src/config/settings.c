@@ -103,6 +103,15 @@ static void close_with(struct cluster_settings *s)
         }
 }
 
+/* A failure of an everywhere group also stops the everywhere groups that run with it, and so affects their followers. */
+static void close_company(struct cluster_settings *s)
+{
+        for (uint8_t via = 0; via < s->group_count; via++)
+                for (uint8_t g = 0; g < s->group_count; g++)
+                        if (s->group[g].company & 1ULL << via)
+                                s->group[g].company |= s->group[via].company & ~(1ULL << g);
+}
+
 void settings_groups(const struct config *c, struct cluster_settings *s)
 {
         s->node_count = (uint8_t)c->node_count;
@@ -121,4 +130,5 @@ void settings_groups(const struct config *c, struct cluster_settings *s)
                 set_both(s, i, bits(c, c->group[i].with), bits(c, c->group[i].apart));
         }
         close_with(s);
+        close_company(s);
 }
