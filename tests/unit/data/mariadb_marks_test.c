@@ -114,6 +114,17 @@ static void test_crash_markers(void **state)
         assert_false(maria_tables_crashed(&d.settings));
 }
 
+static void test_restored_marker(void **state)
+{
+        assert_int_equal(maria_crash_mark_restored(&d.settings), 0);
+        assert_true(is_empty_file(".haven/restored"));
+        assert_true(maria_crash_announce(&d));
+        assert_string_equal(statement,
+                            "create or replace table mysql.haven_recovery (unused int primary key) "
+                            "engine = innodb comment = 'restored-0000beef0000beef'");
+        assert_int_equal(access(".haven/restored", F_OK), -1);
+}
+
 static void test_redundant_marker(void **state)
 {
         static const char path[] = ".haven/before/haven.redundant";
@@ -134,6 +145,7 @@ static void test_redundant_marker(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {cmocka_unit_test(test_crash_markers),
+                                           cmocka_unit_test(test_restored_marker),
                                            cmocka_unit_test(test_redundant_marker)};
 
         return cmocka_run_group_tests(tests, enter_directory, remove_directory);
