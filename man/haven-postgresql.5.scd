@@ -157,6 +157,17 @@ remain to be archived. haven cannot run an *archive_library*. If the server uses
 archive and remove them, or until the node is the primary again. While the former primary is down, the archive might have a gap, and *haven
 status* on the new primary warns about this gap. If the former primary does not return, take a new base backup.
 
+## Comparison with the primary
+
+A primary that was restored from a backup can reuse a timeline number for different WAL, and PostgreSQL does not detect that. haven
+therefore compares a replica's timeline history, its position and its last WAL page with the primary's before the replica connects. haven
+does so after each start of the replica, and after each promotion if the replica is not synchronous. The comparison is complete when the
+replica has replayed all of its local WAL, so a delayed replica keeps its data for the length of its delay. A replica that has diverged is
+rewound, or replaced by a new copy (see *Data that haven keeps*).
+
+A replica that has not accepted connections 20 seconds after its start may connect before the comparison, because it might need WAL from
+the primary to become consistent. A server that keeps running while havend is down on its node also reconnects before the comparison.
+
 ## Data that haven keeps
 
 haven never rewinds or deletes a data directory that might contain the only copy of some data. This protection applies to a data directory
@@ -236,8 +247,8 @@ _haven.unique_
 	this file exists, haven never rewinds or deletes the data directory on its own.
 
 _haven.promoted_
-	The server has been promoted to primary, or was a replica when its group was stopped. Before this server replicates again, haven
-	compares its WAL with the current primary's WAL to find out whether the two have diverged.
+	The server has been promoted to primary. Before this server replicates again, haven compares its WAL with the current primary's WAL to
+	find out whether the two have diverged.
 
 _haven.promoting_
 	This file exists while haven promotes the server. PostgreSQL removes _standby.signal_ during a promotion. Without _haven.promoting_,

@@ -18,7 +18,7 @@ if pq.found()
                                 'postgresql/archive.c', 'postgresql/commit.c', 'postgresql/files.c', 'postgresql/keep.c', 'postgresql/unlogged.c',
                                 'postgresql/check.c', 'postgresql/compare.c', 'postgresql/conf.c', 'postgresql/hba.c', 'postgresql/limits.c',
                                 'postgresql/delay.c', 'postgresql/overrides.c', 'postgresql/readiness.c', 'postgresql/required_files.c', '../agent/run.c',
-                                'postgresql/adopt.c', 'postgresql/operations.c', 'postgresql/rebuild.c',
+                                'postgresql/adopt.c', 'postgresql/history.c', 'postgresql/operations.c', 'postgresql/rebuild.c',
                                 'postgresql/unlogged_tables.c', 'postgresql/wal.c', 'postgresql/warnings.c', name_prefix: '', dependencies: [data_talk, pq.as_system()],
                                 include_directories: inc, install: true, install_dir: libexecdir)
   # Preloaded into PostgreSQL, which has no sanitizer runtime. The project's other sanitizer options are then unused.

@@ -265,9 +265,6 @@ def test_adopt(request, lab, engine):
     p.wait_rows("beta")
     stop()
 
-    if p.postgresql:  # the restored server reuses the number of the replica's timeline, so the replica must compare first
-        assert p.sh("beta", "ls %s/haven.promoted" % p.data)
-
     # A failed restore must not replace the data with an empty database.
     p.sh("alpha", "find %s -mindepth 1 -delete" % p.data)
     assert "restore the backup into it first" in p.refusal("adopt", "alpha", "--accept-loss", on="beta")

@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "data/postgresql/history.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -17,7 +18,9 @@
 #define CONNECT_MS   2000
 #define STUCK_MS     5000
 #define HISTORY_MAX  (1024 * 1024)
-#define COMPARED     4096 /* bytes of WAL, at most */
+#define COMPARED     8192 /* bytes of WAL, at most: a page */
+#define PAGE_ADDRESS 8    /* offset of a page's own WAL position in its header */
+#define WAL_HEADER   25   /* bytes before the WAL in a message of the replication protocol */
 #define SEGMENT_NAME 24   /* 8 digits of the timeline, 16 of the place */
 
 static uint16_t port_of(const struct data *d, uint8_t node)
@@ -230,42 +233,118 @@ static bool find_fork(struct data *d, PGconn *conn, uint32_t ours, uint32_t thei
         return true;
 }
 
-/* Two nodes that are promoted at the same position without hearing of each other write identical history files. Only the
- * WAL itself differs. This compares the bytes before our position, if the owner still has them. */
+static void segment_name(uint32_t timeline, uint64_t position, uint64_t segment_size,
+                         char to[static PG_WAL_NAME])
+{
+        text_format(to, PG_WAL_NAME, "%08X%08X%08X", timeline, (unsigned int)(position >> 32),
+                    (unsigned int)((position & UINT32_MAX) / segment_size));
+}
+
+bool pg_has_next_segment(struct data *d)
+{
+        uint64_t position = pg_of(d)->seen.replayed, system, segment_size;
+        char name[PG_WAL_NAME], wal[PG_PATH];
+
+        if (!read_own(d, &system, &segment_size))
+                return true;
+        segment_name(own_timeline(d, position, segment_size), position - 1, segment_size, name);
+        return pg_wal_is_complete(pg_path(d, "pg_wal", wal), name);
+}
+
+/* Reads the last used page of the local WAL before `position`, up to that position. The pages after a segment switch are unused.
+ * Returns the number of bytes; 0: there are none. */
+static size_t read_last_page(const struct data *d, uint32_t timeline, uint64_t position,
+                             uint64_t segment_size, char to[static COMPARED], uint64_t *ret_start)
+{
+        char name[PG_WAL_NAME], path[PG_PATH];
+        uint64_t start = (position - 1) / COMPARED * COMPARED, address;
+
+        segment_name(timeline, start, segment_size, name);
+        text_format(path, sizeof(path), "%s/pg_wal/%s", d->settings.data, name);
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        if (fd == -1)
+                return 0;
+        bool used = false;
+        for (; pread(fd, to, COMPARED, (off_t)(start % segment_size)) == COMPARED; start -= COMPARED) {
+                memcpy(&address, to + PAGE_ADDRESS, sizeof(address));
+                used = address == start;
+                if (used || start % segment_size == 0)
+                        break;
+        }
+        close(fd);
+        *ret_start = start;
+        return !used ? 0 : position - start < COMPARED ? position - start : COMPARED;
+}
+
+/* False: the time is over, or the connection is lost. */
+static bool receive(PGconn *conn, uint64_t until)
+{
+        struct pollfd p = {.fd = PQsocket(conn), .events = POLLIN};
+
+        return data_now_ms() < until && (poll(&p, 1, 50) <= 0 || PQconsumeInput(conn) == 1);
+}
+
+/* The primary's reason for sending no WAL, or no more. If it no longer has that WAL, there is nothing to compare. */
+static enum pg_verdict verdict_of_result(PGresult *result)
+{
+        const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+        bool gone = state != NULL && verdict_of_error(state) == PG_LOG_IS_GONE;
+
+        PQclear(result);
+        return gone ? PG_CAN_FOLLOW : PG_OWNER_SILENT;
+}
+
+static enum pg_verdict compare_stream(PGconn *conn, const char *own, size_t n)
+{
+        uint64_t until = data_now_ms() + CONNECT_MS;
+        char *message;
+
+        while (PQisBusy(conn))
+                if (!receive(conn, until))
+                        return PG_OWNER_SILENT;
+        PGresult *result = PQgetResult(conn);
+        if (PQresultStatus(result) != PGRES_COPY_BOTH)
+                return verdict_of_result(result);
+        PQclear(result);
+        while (n > 0) {
+                int size = PQgetCopyData(conn, &message, 1);
+
+                if (size < 0)
+                        return PQisBusy(conn) ? PG_OWNER_SILENT : verdict_of_result(PQgetResult(conn));
+                if (size == 0 && !receive(conn, until))
+                        return PG_OWNER_SILENT;
+                if (size == 0)
+                        continue;
+                size_t sent = message[0] == 'w' && size > WAL_HEADER ? (size_t)size - WAL_HEADER : 0;
+                size_t common = sent < n ? sent : n;
+                bool differs = common > 0 && memcmp(message + WAL_HEADER, own, common) != 0;
+                PQfreemem(message);
+                if (differs)
+                        return PG_SAME_NUMBER;
+                own += common;
+                n -= common;
+        }
+        return PG_CAN_FOLLOW;
+}
+
+/* Two servers that are promoted at the same position write identical history files. Only the WAL itself differs. This compares the
+ * bytes before our position. It uses a replication connection, because waiting clients may occupy all others. */
 static enum pg_verdict compare_wal(struct data *d, uint32_t timeline, uint64_t position,
                                    uint64_t segment_size)
 {
-        uint64_t start = (position - 1) / COMPARED * COMPARED, segment = start / segment_size;
-        uint64_t each = 0x100000000 / segment_size;
-        char name[48], path[PG_PATH], offset[24], length[8], hex[2 * COMPARED + 1] = "", why[DATA_TEXT];
-        const char *values[] = {name, offset, length};
-        unsigned char bytes[COMPARED];
+        char own[COMPARED], sql[96], why[DATA_TEXT] = "the primary did not send its WAL";
+        uint64_t start;
+        size_t n = read_last_page(d, timeline, position, segment_size, own, &start);
 
-        text_format(name, sizeof(name), "pg_wal/%08X%08X%08X", timeline, (unsigned int)(segment / each),
-                    (unsigned int)(segment % each));
-        int fd = open(pg_path(d, name, path), O_RDONLY | O_CLOEXEC);
-        if (fd == -1)
+        if (n == 0)
                 return PG_CAN_FOLLOW;
-        ssize_t n = pread(fd, bytes, position - start, (off_t)(start % segment_size));
-        close(fd);
-        for (ssize_t i = 0; i < n; i++)
-                text_format(hex + 2 * i, 3, "%02x", bytes[i]);
-        text_format(offset, sizeof(offset), "%llu", (unsigned long long)(start % segment_size));
-        text_format(length, sizeof(length), "%zd", n);
-        PGconn *conn = n <= 0 ? NULL : pg_owner_connect(d, false, why, sizeof(why));
-        PGresult *r = pg_ask(conn, DATA_PATIENCE_MS,
-                             "select encode(pg_read_binary_file($1, $2::bigint, $3::bigint, true), 'hex')", 3,
-                             values, NULL);
-        enum pg_verdict verdict = r == NULL ? PG_OWNER_SILENT
-                                  : PQgetisnull(r, 0, 0) || strcmp(pg_value(r, 0, 0), hex) == 0
-                                          ? PG_CAN_FOLLOW
-                                          : PG_SAME_NUMBER;
-        if (r == NULL && n > 0) {
-                if (conn != NULL)
-                        pg_reason(conn, why, sizeof(why));
+        text_format(sql, sizeof(sql), "START_REPLICATION PHYSICAL %X/%X TIMELINE %u",
+                    (unsigned int)(start >> 32), (unsigned int)start, timeline);
+        PGconn *conn = pg_owner_connect(d, true, why, sizeof(why));
+        enum pg_verdict verdict =
+                conn != NULL && PQsendQuery(conn, sql) == 1 ? compare_stream(conn, own, n) : PG_OWNER_SILENT;
+        if (verdict == PG_OWNER_SILENT)
                 data_text(d, "cannot compare this node's WAL with the primary's: %s", why);
-        }
-        PQclear(r);
         PQfinish(conn);
         return verdict;
 }
@@ -309,7 +388,7 @@ static enum pg_verdict compare(struct data *d, PGconn *conn, uint32_t theirs, ui
         enum pg_verdict verdict = same_number ? PG_SAME_NUMBER : try_to_stream(d, conn, ours, from);
         if (verdict == PG_HAS_DIVERGED && ours == theirs) /* we are ahead of the primary of our timeline */
                 verdict = PG_SAME_NUMBER;
-        if (verdict == PG_CAN_FOLLOW && pg_has_mark(d, PG_MARK_PROMOTED))
+        if (verdict == PG_CAN_FOLLOW && (pg_has_mark(d, PG_MARK_PROMOTED) || pg_history_is_due(d)))
                 verdict = compare_wal(d, ours, from, segment_size);
         if (verdict == PG_CAN_FOLLOW && cannot_replay(d) && primary_is_foreign(d))
                 verdict = PG_SAME_NUMBER;

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "data/postgresql/delay.h"
+#include "data/postgresql/history.h"
 #include "data/postgresql/sessions.h"
 
 #include <errno.h>
@@ -440,7 +441,8 @@ static void look(struct data *d)
 
 bool pg_may_replicate(const struct data *d)
 {
-        return pg_has_owner(d) && !pg_has_mark(d, PG_MARK_PROMOTED) && !pg_is_foreign(d);
+        return pg_has_owner(d) && !pg_has_mark(d, PG_MARK_PROMOTED) && !pg_is_foreign(d) &&
+               !pg_history_blocks_connection(d);
 }
 
 /* Decides how data that cannot replicate as it is gets back into the owner's history, and whether it is kept. */
@@ -463,6 +465,7 @@ static enum data_step find_out(struct data *d)
         if (data_now_ms() < pg->ask_due)
                 return DATA_AGAIN;
         pg->ask_due = data_now_ms() + JUDGE_MS;
+        bool replayed = pg_history_is_replayed(d);
         enum pg_verdict verdict = pg_owner_judge(d);
         switch (verdict) {
         case PG_CAN_FOLLOW:
@@ -470,9 +473,10 @@ static enum data_step find_out(struct data *d)
                         plan_repair(d, false);
                         return DATA_AGAIN;
                 }
-                /* Until it has replayed all of its own WAL, the part that differs may be still to come. */
-                if (pg->seen.exhausted)
+                if (replayed) {
                         pg_unmark(d, PG_MARK_PROMOTED);
+                        pg_history_accept(d);
+                }
                 data_text(d, "connecting to the primary %s", owner);
                 pg_do(pg->conn, DATA_PATIENCE_MS, "select pg_reload_conf()"); /* it tries again at once */
                 return DATA_AGAIN;
@@ -533,7 +537,7 @@ static enum data_step follow_running(struct data *d, bool nobody)
                         "replaying the local WAL with a delay; nothing is received from the primary until the local WAL has been replayed");
                 return DATA_DONE;
         }
-        if (!pg->seen.streams)
+        if (!pg->seen.streams || pg_history_is_due(d))
                 return find_out(d);
         if (d->want.mark &&
             d->is.data == DATA_COPY_MARKED) /* a synchronous replica has what the primary has */
@@ -648,6 +652,7 @@ static enum data_step follow(struct data *d)
         if (step != DATA_DONE)
                 return step;
         step = pg_start(d);
+        pg_history_keep(d);
         if (step == DATA_FAILED && pg->starts_failed > 0 && !nobody &&
             (replaces_rewound_data(d) || pg_owner_forget(d)))
                 return DATA_AGAIN;
@@ -659,14 +664,8 @@ static enum data_step follow(struct data *d)
 
 static enum data_step down(struct data *d)
 {
-        const struct pg *pg = pg_of(d);
-
         if (!pg_clone_end(d) || !pg_archive_is_idle(d))
                 return DATA_AGAIN;
-        /* While the group is stopped, another node may be restored from a backup. Its promotion can then reuse the number of this
-         * replica's timeline, and PostgreSQL would stream the different WAL without an error. */
-        if (pg->seen.up && pg->seen.recovery && pg->seen.ours && d->want.delay == 0)
-                (void)pg_mark(d, PG_MARK_PROMOTED);
         enum data_step step = pg_stop(d);
         if (step == DATA_DONE)
                 data_text(d, "stopped");

@@ -4,6 +4,7 @@
 #include "agent/run.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "data/postgresql/history.h"
 #include "data/postgresql/layout.h"
 #include "data/postgresql/sessions.h"
 
@@ -166,6 +167,7 @@ static bool prepare_files(struct data *d, bool *ret_spooled)
                 data_text(d, "cannot create a file in %s: %s", d->settings.data, strerror(-r));
                 return false;
         }
+        pg_history_before_start(d);
         return pg_unlogged_stash(d, state, checkpoint) && pg_settings_write(d) &&
                pg_archive_spool(d, state, ret_spooled);
 }

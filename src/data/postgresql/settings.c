@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "data/postgresql/delay.h"
+#include "data/postgresql/history.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -332,7 +333,7 @@ bool pg_set(struct data *d, const char *name, const char *value)
         return false;
 }
 
-static bool write_role_file(struct data *d)
+bool pg_role_file_write(struct data *d)
 {
         char path[PG_PATH], conninfo[2048] = "", slot[64] = "", delay[PG_DELAY_TEXT];
         struct text t;
@@ -465,7 +466,7 @@ bool pg_settings_write(struct data *d)
                 data_text(d, "cannot write %s/standby.signal: %s", d->settings.data, strerror(errno));
                 return false;
         }
-        if (!write_role_file(d) || write_main_file(d) < 0 || !remove_obsolete(d) || !pg_passfile_write(d))
+        if (!pg_role_file_write(d) || write_main_file(d) < 0 || !remove_obsolete(d) || !pg_passfile_write(d))
                 return false;
         report_overrides(d);
         int r = pg_hba_write(d);

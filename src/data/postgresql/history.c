@@ -1,0 +1,120 @@
+#include "data/postgresql/history.h"
+
+#include "base/file.h"
+#include "base/text.h"
+#include "data/postgresql/settings.h"
+
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+
+#define START_MS 20000
+
+static struct {
+        enum {
+                HISTORY_FOUND,     /* an earlier haven-data has started the server */
+                HISTORY_UNCHECKED, /* this one has started it */
+                HISTORY_COPIED,    /* from a new copy or a rewind, and it is not consistent yet */
+                HISTORY_NEEDS_WAL, /* it does not become consistent, so it may connect before the comparison */
+                HISTORY_ACCEPTED
+        } phase;
+        struct epoch epoch; /* of HISTORY_ACCEPTED */
+} state;
+
+void pg_history_before_start(const struct data *d)
+{
+        char path[PG_PATH];
+
+        if (access(pg_path(d, "backup_label", path), F_OK) == 0)
+                state.phase = HISTORY_COPIED;
+        else if (state.phase != HISTORY_COPIED)
+                state.phase = HISTORY_UNCHECKED;
+}
+
+/* A comparison requires a server that accepts connections. One that lacks WAL, because its first start after a rewind was
+ * interrupted, for example, cannot get that far without the primary. */
+static void help_to_start(struct data *d)
+{
+        const struct pg *pg = pg_of(d);
+
+        if (state.phase != HISTORY_UNCHECKED || pg->running.pid == 0 || pg->start_began == 0 ||
+            data_now_ms() < pg->start_began + START_MS)
+                return;
+        state.phase = HISTORY_NEEDS_WAL;
+        if (!pg_may_replicate(d) || !pg_role_file_write(d) || kill(pg->running.pid, SIGHUP) == -1)
+                state.phase = HISTORY_UNCHECKED;
+}
+
+void pg_history_keep(struct data *d)
+{
+        if (!pg_of(d)->seen.up)
+                help_to_start(d);
+        else if (state.phase == HISTORY_NEEDS_WAL ||
+                 (state.phase == HISTORY_COPIED && (!pg_has_owner(d) || pg_is_unique(d))))
+                state.phase = HISTORY_UNCHECKED; /* a backup that an administrator has restored is unique */
+        else if (pg_has_owner(d) && !pg_history_is_due(d))
+                pg_history_accept(d);
+}
+
+/* A restarted core sets want.mark only after our first report. Until then, a disconnection would stall the primary's commits. */
+static bool was_left_synchronous(const struct data *d)
+{
+        return (d->want.set >> d->settings.self & 1) != 0 && pg_of(d)->seen.conninfo[0] != '\0';
+}
+
+bool pg_history_is_due(const struct data *d)
+{
+        switch (state.phase) {
+        case HISTORY_FOUND: return !was_left_synchronous(d);
+        case HISTORY_UNCHECKED: return true;
+        case HISTORY_ACCEPTED: return !d->want.mark && !epoch_equal(state.epoch, d->want.epoch);
+        default: return false;
+        }
+}
+
+/* An asynchronous replica keeps an existing connection, because it is never counted. A delayed one would not connect again for the
+ * length of its delay. */
+bool pg_history_blocks_connection(const struct data *d)
+{
+        const struct pg_seen *seen = &pg_of(d)->seen;
+        char conninfo[sizeof(seen->conninfo)];
+
+        if (!pg_history_is_due(d))
+                return false;
+        if (!data_is_asynchronous(d) || !seen->streams)
+                return true;
+        pg_owner_conninfo(d, conninfo, sizeof(conninfo));
+        return strcmp(seen->conninfo, conninfo) != 0;
+}
+
+/* A server with a slow restore_command runs it again and again, and never visibly waits at the end of its WAL. That command is the
+ * only child that the startup process can have. */
+static bool waits_for_archive(struct data *d)
+{
+        const struct pg *pg = pg_of(d);
+        PGresult *r =
+                pg_ask(pg->conn, DATA_PATIENCE_MS,
+                       "select pid, pg_wal_lsn_diff(pg_last_wal_replay_lsn(), '0/0') from pg_stat_activity "
+                       "where backend_type = 'startup'",
+                       0, NULL, NULL);
+        int pid = (int)pg_number(r, 0, 0);
+        bool unchanged = r != NULL && pg_number(r, 0, 1) == pg->seen.replayed;
+        char path[64], children[64];
+
+        PQclear(r);
+        text_format(path, sizeof(path), "/proc/%d/task/%d/children", pid, pid);
+        return unchanged && file_read(path, children, sizeof(children)) > 0 && !pg_has_next_segment(d);
+}
+
+bool pg_history_is_replayed(struct data *d)
+{
+        const struct pg_seen *seen = &pg_of(d)->seen;
+
+        return seen->exhausted || seen->streams || waits_for_archive(d);
+}
+
+void pg_history_accept(const struct data *d)
+{
+        state.phase = HISTORY_ACCEPTED;
+        state.epoch = d->want.epoch;
+}
