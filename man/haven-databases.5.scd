@@ -308,10 +308,10 @@ before it became synchronous. To resolve either deadlock, haven disconnects the 
 
 ## Hung primary
 
-Every 5 seconds, haven probes each PostgreSQL and MariaDB server. The probe opens a new connection, runs a query, and reads one block from
-the disks that hold the data and the transaction log. Any answer counts as a response, including a slow answer and an error such as "too
-many connections". If a probe gets no response, *haven health* reports the problem *data-server-hung*. The report appears after 10 seconds
-or half of *hang-timeout*, whichever is shorter.
+Every 5 seconds, haven probes each PostgreSQL and MariaDB server. The probe opens a new connection and runs a query. It then reads one block
+from the data directory, and writes one block to an unnamed temporary file there. For PostgreSQL, it does the same in _pg_wal_. Any answer
+counts as a response, including a slow answer and an error such as "too many connections" or a full disk. If a probe gets no response,
+*haven health* reports the problem *data-server-hung*. The report appears after 10 seconds or half of *hang-timeout*, whichever is shorter.
 
 When a probe of the primary has had no response for *hang-timeout*, haven kills the server, and a synchronous replica takes over. If server
 processes are stuck in disk I/O and cannot exit, the failover proceeds anyway. This is safe, because the former primary cannot acknowledge a
@@ -322,9 +322,9 @@ A primary can also hang while haven is stopping it, for example in a switchover.
 *data-server-hung*, provided that a replica can take over. haven does not fail over from a hung primary to a node that has a known problem
 with running the group, such as a missing program.
 
-The probe does not write. The probe therefore does not detect a disk that serves reads but blocks writes, a frozen file system, or clients
-that wait for each other's locks. If a snapshot or a backup suspends the server's processes, set *hang-timeout* higher than the longest
-suspension.
+A frozen file system (*fsfreeze*(8)) counts as a hang. If a snapshot or a backup freezes the file system or suspends the server's
+processes, set *hang-timeout* higher than the longest suspension. The probe does not write to any database, so commits that wait for a
+replica or for a lock do not count as a hang. The probe does not cover tablespaces, or MariaDB logs outside the data directory.
 
 ## Full disk
 

@@ -37,7 +37,7 @@ static struct {
         char text[DATA_TEXT]; /* and has replaced this one */
 } state = {.pidfd = -1};
 
-/* Bypasses the page cache, which hides a disk that hangs. A read is not blocked by a frozen or full file system. */
+/* Bypasses the page cache, which hides a disk that hangs. */
 static void read_from_disk(const char *directory)
 {
         static _Alignas(BLOCK) char block[BLOCK];
@@ -57,6 +57,20 @@ static void read_from_disk(const char *directory)
         closedir(dir);
 }
 
+/* The file has no name, so no backup sees it and no crash leaves it behind. It is not synced, because that would wait for the writes
+ * of a busy server. An error, such as a full disk, is an answer. A frozen file system blocks the creation of the file, even if the
+ * file system does not support these flags. */
+static void write_to_disk(const char *directory)
+{
+        static _Alignas(BLOCK) const char block[BLOCK] = {0};
+        int fd = open(directory, O_TMPFILE | O_WRONLY | O_DIRECT | O_CLOEXEC, 0600);
+
+        if (fd != -1) {
+                (void)!write(fd, block, sizeof(block));
+                close(fd);
+        }
+}
+
 static _Noreturn void run_probe(struct data *d, pid_t parent)
 {
         char log[2 * DATA_PATH];
@@ -69,9 +83,11 @@ static _Noreturn void run_probe(struct data *d, pid_t parent)
         while (!d->engine->probe(d))
                 usleep(RETRY_US);
         read_from_disk(d->settings.data);
+        write_to_disk(d->settings.data);
         if (d->engine->log != NULL) {
                 text_format(log, sizeof(log), "%s/%s", d->settings.data, d->engine->log);
                 read_from_disk(log);
+                write_to_disk(log);
         }
         _exit(EXIT_SUCCESS);
 }

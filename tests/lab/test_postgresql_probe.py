@@ -1,10 +1,13 @@
 """The probe for a hung PostgreSQL server does not depend on what other sessions and the database's owner do."""
+import os
+import subprocess
 import time
 
 import pytest
 
 import test_data_postgresql
 from data_nodes import WAIT
+from databases_hand import POSTGRESQL
 from lab import wait_for
 
 pytestmark = test_data_postgresql.pytestmark
@@ -46,3 +49,27 @@ def test_a_locked_catalog_is_not_a_hang(group, catalog):
     wait_for(lambda: alpha.seen["at"] > after_next_probe and not alpha.seen["stalled"], WAIT, alpha.story, 0.1)
     assert waiting() > 0
     session.close()
+
+
+def test_a_full_disk_and_a_missing_replica_are_not_a_hang(group):
+    g = group("alpha", "beta")
+    disk = os.path.join(g.place, "disk")
+    os.mkdir(disk)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200M,mode=777", "none", disk], check=True)
+    g.nodes["alpha"].data = disk + "/data"
+    try:
+        alpha, beta = g.first("alpha")
+        beta.kill()
+        session = subprocess.Popen([POSTGRESQL + "/psql", "-X", "-h", "127.0.0.1", "-p", str(alpha.port), "-U", "postgres", "-c",
+                                    "create table waiting (n int)"], stderr=subprocess.DEVNULL)
+        wait_for(lambda: alpha.ask("select pid from pg_stat_activity where wait_event = 'SyncRep'"), WAIT, alpha.story, 0.1)
+        with open(disk + "/ballast", "wb", buffering=0) as f, pytest.raises(OSError):
+            while True:
+                f.write(bytes(1 << 20))
+        after_next_probe = time.monotonic() + 8
+        wait_for(lambda: alpha.seen["at"] > after_next_probe and not alpha.seen["stalled"], WAIT, alpha.story, 0.1)
+        assert alpha.seen["full"] and session.poll() is None
+    finally:
+        g.nodes["alpha"].kill()
+        subprocess.run(["umount", "--lazy", disk], check=True)
+    session.wait(WAIT)

@@ -57,7 +57,8 @@ void pg_unmark(const struct data *d, enum pg_mark mark)
 {
         char path[PG_PATH];
 
-        if (unlink(pg_path(d, marks[mark], path)) == 0 && mark != PG_MARK_PROMOTING)
+        /* On a frozen file system, unlink() blocks even if there is no such file. */
+        if (!pg_is_absent(pg_path(d, marks[mark], path)) && unlink(path) == 0 && mark != PG_MARK_PROMOTING)
                 (void)pg_sync_parent(path);
 }
 

@@ -79,7 +79,7 @@ static void set_mark(const struct data *d, const char *slot, const char *mark)
         char path[PG_PATH];
 
         for (size_t i = 0; i < COUNT(marks); i++)
-                if ((mark == NULL || strcmp(mark, marks[i]) != 0) &&
+                if ((mark == NULL || strcmp(mark, marks[i]) != 0) && has_mark(d, slot, marks[i]) &&
                     unlink(mark_path(d, slot, marks[i], path)) == 0)
                         (void)pg_sync_parent(path);
         if (mark != NULL && !has_mark(d, slot, mark))
