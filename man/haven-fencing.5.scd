@@ -173,7 +173,7 @@ the *delay* otherwise. A node that starts while the other node is unreachable ru
 
 A readiness check finds a faulty fence device before a failover depends on it. For this check, each node periodically asks the fence devices
 for the power status of the other online nodes. The results appear in the list of problems (see *haven health* in *haven*(8)). A failed
-query is repeated after a few seconds, and haven reports a problem if it fails again. If a query takes 15 s or more to fail, haven reports
+query is repeated after a few seconds, and haven reports a problem if it fails again. If a query takes 12 s or more to fail, haven reports
 the problem without waiting for a second failure.
 
 *Action*

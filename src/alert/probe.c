@@ -10,7 +10,7 @@
 /* The interval and the longest probe together are less than a minute. */
 #define INTERVAL span_s(35)
 /* A probe that has failed after this long needs no second probe for confirmation. */
-#define SLOW_FAILURE span_s(10)
+#define SLOW_FAILURE span_s(8)
 /* Repeated failed logins can lock an account, so the interval doubles up to this limit. */
 #define LOGIN_RETRY_MAX span_s(900)
 
@@ -26,7 +26,6 @@ struct probe {
         char name[NAME_SIZE];     /* of the alert; "": the slot is free */
         struct delivery *running; /* NULL: no probe runs */
         struct readiness check;
-        bool failed_slowly;
 };
 
 struct alert_probes {
@@ -76,7 +75,6 @@ static void on_done(void *user, enum delivery_end end, const char *why, const ch
         bool had_failed = p->check.failures > 0;
 
         p->running = NULL;
-        p->failed_slowly = instant_reached(now, instant_add(p->check.started, SLOW_FAILURE));
         p->check.retry = end == DELIVERY_REFUSED && p->check.failures > 1
                                  ? span_min(span_times(p->check.retry, 2), LOGIN_RETRY_MAX)
                                  : INTERVAL;
@@ -120,14 +118,13 @@ void alert_probes_problems(struct alert_probes *probes, const struct config *con
                 if (strcmp(p->name, alert->name) != 0) {
                         release(p);
                         p->probes = probes;
-                        p->check = (struct readiness){.what = "alert delivery", .interval = INTERVAL};
+                        p->check = (struct readiness){
+                                .what = "alert delivery", .interval = INTERVAL, .conclusive = SLOW_FAILURE};
                         text_copy(p->name, sizeof(p->name), alert->name);
                 }
                 if (readiness_due(&p->check, to))
                         start(p, config, alert);
                 text_format(object, sizeof(object), "alert %s", alert->name);
-                struct problem *problem = readiness_report(&p->check, &about);
-                if (problem)
-                        problem->confirmed |= p->failed_slowly;
+                readiness_report(&p->check, &about);
         }
 }

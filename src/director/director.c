@@ -9,9 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define MEND_AGAIN  span_s(3)  /* when the kernel refused something */
-#define READY_AGAIN span_s(30) /* likewise on standby: nobody waits for it */
-#define TOLD_MOST   20         /* changes that are told one by one */
+#define MEND_AGAIN   span_s(3)  /* when the kernel refused something */
+#define READY_AGAIN  span_s(25) /* likewise on standby, where it is the interval of the readiness check too */
+#define SLOW_FAILURE span_s(12)
+#define TOLD_MOST    20 /* changes that are told one by one */
 
 static const struct backend *const backends[] = {&backend_ipvs, &backend_nft};
 
@@ -311,8 +312,10 @@ int director_new(const struct director_setup *setup, struct plan *plan, struct d
                 return -ENOMEM;
         }
         d->setup = *setup;
-        d->readiness =
-                (struct readiness){.what = "the load balancer", .interval = READY_AGAIN, .retry = LOOK_AGAIN};
+        d->readiness = (struct readiness){.what = "the load balancer",
+                                          .interval = READY_AGAIN,
+                                          .retry = LOOK_AGAIN,
+                                          .conclusive = SLOW_FAILURE};
         text_copy(d->name, sizeof(d->name), setup->name);
         text_copy(d->checker_path, sizeof(d->checker_path), setup->checker);
         d->setup.checker = d->checker_path;

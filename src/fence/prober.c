@@ -15,7 +15,7 @@
 #define DEVICE_SPACING   span_s(4) /* mean time between the queries of all nodes to one device, at least */
 #define CONFIRM_AFTER    span_s(4) /* the first failure may be due to the session of another node */
 #define RETRY            span_s(30)
-#define LONG_FAILURE     span_s(15) /* a query that fails after this long needs no second one */
+#define LONG_FAILURE     span_s(12) /* a query that fails after this long needs no second one */
 #define REFUSALS_AT_ONCE 3          /* logins that may be refused before the retries become rare */
 #define REFUSED_RETRY    span_s(900)
 #define FAILOVER_PAUSE   span_s(30) /* after a node has gone offline, because it may be fenced next */
@@ -149,8 +149,6 @@ static void on_answer(void *user, enum agent_result result, const char *text)
                 readiness_passed(&q->check, now);
         else
                 record_failure(q, result, text, now);
-        if (result != AGENT_DONE && took.us >= LONG_FAILURE.us)
-                record_failure(q, result, text, now); /* confirms the problem */
         q->refusals = result == AGENT_FAILED && may_be_refused_login(q, text) ? q->refusals + 1 : 0;
         q->check.retry =
                 q->refusals >= REFUSALS_AT_ONCE
@@ -279,7 +277,7 @@ static struct probe *find_or_add(struct prober *p, const char *device, const cha
                 at = &(*at)->next;
         if (!*at && (*at = calloc(1, sizeof(**at)))) {
                 (*at)->prober = p;
-                (*at)->check.what = "the fence device";
+                (*at)->check = (struct readiness){.what = "the fence device", .conclusive = LONG_FAILURE};
                 text_copy((*at)->device, NAME_SIZE, device);
                 text_copy((*at)->node, NAME_SIZE, node);
         }

@@ -54,9 +54,11 @@ void readiness_passed(struct readiness *c, instant now)
 void readiness_failed(struct readiness *c, instant now, const struct problem_type *type, const char *format,
                       ...)
 {
+        bool slow = c->running && c->conclusive.us &&
+                    instant_reached(now, instant_add(c->started, c->conclusive));
         va_list args;
 
-        record(c, now, c->failures < FAILURES_TO_CONFIRM ? c->failures + 1 : c->failures);
+        record(c, now, slow || c->failures >= FAILURES_TO_CONFIRM ? FAILURES_TO_CONFIRM : c->failures + 1);
         c->type = type;
         va_start(args, format);
         vsnprintf(c->cause, sizeof(c->cause), format, args);
@@ -66,13 +68,17 @@ void readiness_failed(struct readiness *c, instant now, const struct problem_typ
 
 void readiness_reset(struct readiness *c)
 {
-        *c = (struct readiness){.what = c->what, .interval = c->interval, .retry = c->retry};
+        *c = (struct readiness){.what = c->what,
+                                .interval = c->interval,
+                                .retry = c->retry,
+                                .conclusive = c->conclusive,
+                                .usual = c->usual};
 }
 
 struct problem *readiness_report(const struct readiness *c, const struct problem_sink *to)
 {
         /* An owner that skips a probe which is due lets the result age, like a probe that hangs. */
-        instant expected = c->running      ? c->started
+        instant expected = c->running      ? instant_add(c->started, c->usual)
                            : c->has_result ? instant_add(c->answered, pause_of(c))
                                            : to->now;
         bool hangs = instant_reached(to->now, instant_add(expected, UNKNOWN_AFTER));

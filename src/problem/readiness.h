@@ -6,16 +6,21 @@
  *                 start the probe, which later calls readiness_passed() or readiness_failed();
  *         readiness_report(&check, to);
  *
- * A failure is confirmed by a second probe. A check without a recent result is reported as unknown. */
+ * A failure is confirmed by a second probe. A check without a recent result is reported as unknown.
+ *
+ * A fault must be listed within 60 s. That time has to cover the interval, and either a probe that hangs or two probes
+ * that fail just before `conclusive`. */
 #pragma once
 
 #include "problem/problem.h"
 
-/* Set the first three members, and leave the others zero. */
+/* Set the first five members, and leave the others zero. */
 struct readiness {
         const char *what; /* for messages: "the fence device" */
         span interval;    /* between probes that pass */
         span retry;       /* between probes after a confirmed failure; zero means 5 s */
+        span conclusive;  /* a probe that fails after this long needs no second one; zero means never */
+        span usual;       /* a running probe begins to count as late only after this long */
 
         bool running, has_result;
         instant started, answered;

@@ -140,6 +140,33 @@ static void test_an_old_result_becomes_unknown(void **state)
         assert_true(readiness_due(&hung, &to));
 }
 
+static void test_a_slow_failure_needs_no_second_probe(void **state)
+{
+        struct readiness c = {.what = "the disk", .interval = span_s(20), .conclusive = span_s(8)};
+
+        assert_true(readiness_due(&c, &to));
+        finish(7);
+        readiness_failed(&c, to.now, &broken, "cause");
+        report_check(&c, 0, "broken", false);
+        readiness_reset(&c);
+        assert_true(readiness_due(&c, &to));
+        finish(8);
+        readiness_failed(&c, to.now, &broken, "cause");
+        report_check(&c, 0, "broken", true);
+}
+
+static void test_a_probe_is_not_late_within_its_usual_time(void **state)
+{
+        struct readiness c = {.what = "the agent", .interval = span_s(20), .usual = span_s(50)};
+
+        readiness_passed(&c, to.now);
+        finish(20);
+        assert_true(readiness_due(&c, &to));
+        finish(59);
+        report_check(&c, 21, NULL, false);
+        report_check(&c, 0, "readiness-unknown", true);
+}
+
 static void test_the_place_says_how_the_node_relates_to_the_object(void **state)
 {
         struct problem fence = {.code = "fence-device-failed", .object = "fence ipmi", .node = "beta"};
@@ -166,6 +193,9 @@ int main(void)
                 cmocka_unit_test_setup_teardown(test_a_failure_is_confirmed_by_a_second_probe, set_up,
                                                 tear_down),
                 cmocka_unit_test_setup_teardown(test_an_old_result_becomes_unknown, set_up, tear_down),
+                cmocka_unit_test_setup_teardown(test_a_slow_failure_needs_no_second_probe, set_up, tear_down),
+                cmocka_unit_test_setup_teardown(test_a_probe_is_not_late_within_its_usual_time, set_up,
+                                                tear_down),
                 cmocka_unit_test(test_the_place_says_how_the_node_relates_to_the_object),
         };
 
