@@ -129,10 +129,13 @@ started it or found it running there. In addition, one of these conditions must 
 
 # READINESS CHECKS
 
-To find out whether a standby node could start an *ocf* resource, haven probes the resource every 45s on each node where the resource is
+To find out whether a standby node could start an *ocf* resource, haven probes the resource every 35s on each node where the resource is
 stopped. In maintenance mode, haven suspends these periodic probes. Each probe is a single call of the agent's *monitor* action (with
 interval 0 and check level 0). If the agent exits with status 5 (not installed) or 6 (not configured), *haven health* lists the problem
 *agent-cannot-run*. haven then repeats the probe every 20s.
+
+If a probe has not finished after 20s, *haven health* lists the problem *agent-probe-failed*. A slow agent is allowed twice as long as its
+slowest earlier probe on that node. The probe is terminated after *monitor-timeout*, or after 20s if that is longer.
 
 A probe can also fail on a healthy standby node. For example, the agent's configuration file might be on a shared disk that is mounted only
 on the active node. haven therefore tolerates a failed probe of a resource that might need another resource. Such a resource is either not

@@ -256,6 +256,7 @@ static void on_found_to_look(void *user, int error)
         struct ocf *o = user;
 
         o->find = NULL;
+        ocf_probe_time(&o->probe);
         if (!error)
                 error = program_run(&o->p, PROGRAM_LOOKING, PROGRAM_LOOK);
         if (error)

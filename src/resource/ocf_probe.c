@@ -1,13 +1,15 @@
 #include "resource/ocf_probe.h"
 
 #include "agent/agent.h"
+#include "base/duration.h"
 
 #include <errno.h>
 #include <string.h>
 
-#define INTERVAL        span_s(45)
+#define INTERVAL        span_s(35)
 #define RETRY           span_s(20)
 #define TIMEOUT_MIN     span_s(20)
+#define SLOW_FAILURE    span_s(8)
 #define MISSING_COMMAND "couldn't find command: " /* from check_binary in the agents' shell library */
 
 static const struct problem_type agent_cannot_run = {
@@ -49,12 +51,28 @@ static bool misses_system_command(const char *output)
                strncmp(name, "/sbin/", 6) == 0;
 }
 
+void ocf_probe_time(struct ocf_probe *probe)
+{
+        probe->is_timed = true;
+        probe->began = instant_now();
+}
+
+/* An agent may take twice as long as its slowest probe that has returned a result. */
+static void learn_duration(struct ocf_probe *probe, const struct action_result *result)
+{
+        if (probe->is_timed && !result->cut_short && !result->timed_out)
+                probe->readiness.usual = span_max(probe->readiness.usual,
+                                                  span_times(span_between(probe->began, instant_now()), 2));
+        probe->is_timed = false;
+}
+
 void ocf_probe_record(struct ocf_probe *probe, const struct action_result *result)
 {
         int code = program_exit(result);
         bool refuses = code == AGENT_NOT_INSTALLED || code == AGENT_NOT_CONFIGURED;
         char text[AGENT_TEXT];
 
+        learn_duration(probe, result);
         if (result->cut_short)
                 return;
         if (result->timed_out)
@@ -90,6 +108,7 @@ static int start_probe(struct ocf_probe *probe)
 
         config.check_level = 0; /* higher levels may write */
         agent_make_notes();
+        ocf_probe_time(probe);
         struct action_want want = {.argv = (char *[]){(char *)probe->agent, "monitor", NULL},
                                    .env = agent_environment(&call),
                                    .cgroup = "",
@@ -97,6 +116,22 @@ static int start_probe(struct ocf_probe *probe)
         int error = want.env ? action_run(setup->loop, &want, on_probed, probe, &probe->action) : -ENOMEM;
         strings_free((char **)want.env);
         return error;
+}
+
+/* Many agents have a timeout that is too long to wait for. Such a probe is reported, but may still finish. */
+static bool report_hang(const struct ocf_probe *probe, const struct problem_sink *to)
+{
+        const struct readiness *check = &probe->readiness;
+        span allowed = span_max(check->usual, TIMEOUT_MIN);
+        char text[DURATION_TEXT];
+
+        if (!check->running || check->usual.us == 0 ||
+            !instant_reached(to->now, instant_add(check->started, allowed)))
+                return false;
+        problem_raise(to, &agent_probe_failed,
+                      "the probe of agent %s has not finished within %s (monitor action)",
+                      probe->program->r.config.agent, duration_readable(allowed, text));
+        return true;
 }
 
 void ocf_probe_check(struct ocf_probe *probe, const struct problem_sink *to)
@@ -107,6 +142,7 @@ void ocf_probe_check(struct ocf_probe *probe, const struct problem_sink *to)
         check->what = "the agent";
         check->interval = INTERVAL;
         check->retry = RETRY;
+        check->conclusive = SLOW_FAILURE;
         if (r->state == RESOURCE_STARTED)
                 readiness_passed(check, to->now);
         if (r->world->maintenance || (r->state != RESOURCE_STOPPED && !r->unclear))
@@ -115,11 +151,13 @@ void ocf_probe_check(struct ocf_probe *probe, const struct problem_sink *to)
         if (error)
                 readiness_failed(check, to->now, &agent_probe_failed, "cannot run the probe of agent %s: %s",
                                  r->config.agent, strerror(-error));
-        readiness_report(check, to);
+        if (!report_hang(probe, to))
+                readiness_report(check, to);
 }
 
 void ocf_probe_cancel(struct ocf_probe *probe)
 {
+        probe->is_timed = false;
         if (!probe->action)
                 return;
         action_kill(probe->action);

@@ -14,10 +14,14 @@ struct ocf_probe {
 
         struct readiness readiness;
         struct action *action;
+        bool is_timed; /* `began` is the start of the probe whose result comes next */
+        instant began;
 };
 
 /* Starts a probe if one is due, and raises the problem that the last one has found. */
 void ocf_probe_check(struct ocf_probe *probe, const struct problem_sink *to);
+/* Marks the start of a probe that is run for another reason, to learn how long the agent takes. */
+void ocf_probe_time(struct ocf_probe *probe);
 /* Takes the result of a probe that was run for another reason, which postpones the next one. */
 void ocf_probe_record(struct ocf_probe *probe, const struct action_result *result);
 /* Terminates a running probe, because another action is about to begin. */

@@ -1,7 +1,8 @@
 """Readiness matrix: programs, users, directories, systemd units and resource agents."""
+from lab import wait_for
 from lab.hang import Hang
 from lab.haven import CALM
-from lab.health import wait_healthy, wait_problem
+from lab.health import DETECTION, problems, wait_healthy, wait_problem
 from lab.server import SLEEP
 from lab.switch import Switch
 
@@ -21,7 +22,8 @@ stop) umount $2 || true ;;
 status) if mountpoint -q $2; then echo running; else echo stopped; fi ;;
 esac
 """
-# /run/NAME.answer replaces the result of the monitor action with an exit status and a reason; /run/NAME.hangs blocks that action
+# /run/NAME.answer replaces the result of the monitor action with an exit status and a reason; /run/NAME.hangs blocks that action;
+# /run/NAME.takes delays it by a number of seconds
 AGENT = """#!/bin/sh
 [ $1 = meta-data ] && exec echo '<resource-agent name="lab"><parameters/><actions/></resource-agent>'
 echo $OCF_RESOURCE_INSTANCE $1 $OCF_RESKEY_CRM_meta_interval >>/run/calls
@@ -34,6 +36,7 @@ promote) echo 8 >$it.runs ;;
 demote) echo 0 >$it.runs ;;
 stop) rm -f $it.runs ;;
 monitor) while [ -e $it.hangs ]; do sleep 1; done
+         [ -e $it.takes ] && sleep $(cat $it.takes)
          [ -e $it.answer ] && read -r status reason <$it.answer && echo "ocf-exit-reason:$reason" >&2 && exit $status
          exit $(cat $it.runs || echo 7) ;;
 esac
@@ -181,15 +184,30 @@ def test_agents_that_cannot_work_are_reported(cluster):
 
 
 def test_an_agent_that_hangs_on_the_standby_is_reported(cluster):
-    c = cluster(timing=CALM, service=None, groups=[group("web", "ocf slow { agent = lab:slow  monitor-interval = 1s }")])
-    install_agents(c, ["slow"])
-    c.start()
-    c.wait_group("web", "alpha")
+    """The hangs begin right after a probe, which is the worst moment. An agent that is always slow does not hang."""
+    c = cluster(timing=CALM, service=None, groups=[
+        group("web", "ocf short { agent = lab:short }", "ocf long { agent = lab:long  monitor-timeout = 10m }"),
+        group("other", "ocf slow { agent = lab:slow  monitor-timeout = 10m }")])
+    install_agents(c, ["short", "long", "slow"])
+    sh(c, "beta", "echo 23 >/run/slow.takes")
+    c.start(wait=False)
+    c.wait_status(lambda s: all(g["state"] == "started" for g in s["groups"]), "the groups have started", timeout=120)
     wait_healthy(c)
-    sh(c, "beta", "touch /run/slow.hangs")
+    c.move_when_fit("web", "alpha")
+    wait_healthy(c)
+
+    sh(c, "beta", ": >/run/calls")
     c["beta"].haven("reload")  # repeats the readiness checks at once
-    assert "timed out" in wait_problem(c, "agent-probe-failed", object="ocf slow", node="beta")["cause"]
-    sh(c, "beta", "rm /run/slow.hangs")
+    wait_for(lambda: {"short", "long"} <= set(c.machine("beta").run("cat", "/run/calls").stdout.split()), 60, "the probes have run")
+    sh(c, "beta", "touch /run/short.hangs /run/long.hangs")
+
+    def names_both(status):
+        assert not problems(status, object="ocf slow")
+        return {p["object"] for p in problems(status, "agent-probe-failed", node="beta")} == {"ocf short", "ocf long"}
+
+    c.wait_status(names_both, "both hangs are listed", timeout=DETECTION)
+    sh(c, "beta", "rm /run/short.hangs /run/long.hangs")
+    c["beta"].haven("reload")
     wait_healthy(c)
 
 
