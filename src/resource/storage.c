@@ -17,6 +17,7 @@
 #define INTERVAL     span_s(25)
 #define RETRY        span_s(10)
 #define HANGS_AFTER  span_s(25)
+#define SLOW_FAILURE span_s(12)
 
 /* A problem that a helper program has printed. */
 struct finding {
@@ -35,6 +36,8 @@ struct storage {
         size_t count;
         struct finding finding[FINDINGS_MAX]; /* of the last health check */
         bool repeated[FINDINGS_MAX];          /* the check before it had the same finding */
+        instant repeat_at;                    /* of an early health check that confirms a new finding */
+        instant overdue_at;                   /* of the result of the health check in progress */
 };
 
 static const struct problem_type device_unusable = {
@@ -192,11 +195,15 @@ void storage_monitored(struct storage *s, const struct action_result *result)
         struct finding now[FINDINGS_MAX];
         size_t count = parse_findings(result->output, now, FINDINGS_MAX);
 
+        s->repeat_at = s->overdue_at = INSTANT_NEVER;
         for (size_t i = 0; i < count; i++) {
                 s->repeated[i] = false;
                 for (size_t k = 0; k < s->count; k++)
                         s->repeated[i] |= s->finding[k].type == now[i].type &&
                                           strcmp(s->finding[k].node, now[i].node) == 0;
+                if (!s->repeated[i] && now[i].type->delay_s > 0)
+                        s->repeat_at = instant_min(s->repeat_at,
+                                                   instant_add(instant_now(), span_s(now[i].type->delay_s)));
         }
         memcpy(s->finding, now, count * sizeof(*now));
         s->count = count;
@@ -223,6 +230,23 @@ static void raise_findings(const struct storage *s, const struct problem_sink *t
                 problem_raise(&about, f->type, "%s", f->cause)->confirmed &=
                         f->type->delay_s == 0 || s->repeated[i];
         }
+}
+
+/* Two intervals of a GlusterFS volume, or its timeout, would be too long to wait for a problem. */
+static void follow_health_check(struct storage *s, const struct problem_sink *to)
+{
+        struct program *p = s->p;
+
+        if (p->step == PROGRAM_WATCHING) {
+                s->overdue_at = instant_min(s->overdue_at, instant_add(to->now, HANGS_AFTER));
+        } else if (instant_reached(to->now, s->repeat_at)) {
+                s->repeat_at = INSTANT_NEVER;
+                program_check_now(&p->r);
+        }
+        if (p->r.config.kind == RESOURCE_GLUSTER && instant_reached(to->now, s->overdue_at))
+                problem_raise(to, &status_unknown,
+                              "the health check of the volume has returned no result for more than 25 s")
+                        ->confirmed = true;
 }
 
 /* --- a resource that is stopped --- */
@@ -404,8 +428,12 @@ static void check_prerequisites(struct storage *s, const struct problem_sink *to
 
 void storage_readiness(struct storage *s, const struct problem_sink *to)
 {
-        if (s->p->r.state != RESOURCE_STARTED)
+        if (s->p->r.state == RESOURCE_STARTED) {
+                follow_health_check(s, to);
+        } else {
                 s->count = 0;
+                s->repeat_at = s->overdue_at = INSTANT_NEVER;
+        }
         raise_findings(s, to);
         check_prerequisites(s, to);
         if (s->p->r.config.kind != RESOURCE_GLUSTER)
@@ -417,10 +445,14 @@ struct storage *storage_new(struct program *p, const char *helper)
         struct storage *s = malloc(sizeof(*s));
 
         if (s)
-                *s = (struct storage){
-                        .p = p,
-                        .helper = helper,
-                        .standby = {.what = "the storage resource", .interval = INTERVAL, .retry = RETRY}};
+                *s = (struct storage){.p = p,
+                                      .helper = helper,
+                                      .standby = {.what = "the storage resource",
+                                                  .interval = INTERVAL,
+                                                  .retry = RETRY,
+                                                  .conclusive = SLOW_FAILURE},
+                                      .repeat_at = INSTANT_NEVER,
+                                      .overdue_at = INSTANT_NEVER};
         return s;
 }
 
