@@ -152,20 +152,22 @@ static void describe_primary(struct data *d)
 {
         struct maria *m = maria_of(d);
         char filter[DATA_TEXT] = "", tables[DATA_TEXT] = "";
+        bool is_filtered = m->readiness.filter_server == m->now.pid && m->readiness.filter[0] != '\0';
 
         maria_scan_tables(d, false);
-        if (m->config.unlogged[0] != '\0')
-                text_format(
-                        filter, sizeof(filter),
-                        m->now.unfiltered
-                                ? "; haven ignores %s in %s, because all changes must be replicated"
-                                : "; %s in %s excludes changes from replication until the server is restarted",
-                        m->config.unlogged, m->config.file);
+        if (is_filtered)
+                text_format(filter, sizeof(filter),
+                            "; the server was started with %s, which excludes changes from replication",
+                            m->readiness.filter);
+        else if (m->config.unlogged[0] != '\0')
+                text_format(filter, sizeof(filter),
+                            "; haven ignores %s in %s, because all changes must be replicated",
+                            m->config.unlogged, m->config.file);
         if (m->table_names[0] != '\0')
                 text_format(tables, sizeof(tables),
                             "; non-transactional tables can lose rows in a crash or failover: %s",
                             m->table_names);
-        if (filter[0] != '\0' && !m->now.unfiltered)
+        if (is_filtered)
                 data_warn(d, DATA_WARN_FILTER, filter + strlen("; "));
         if (tables[0] != '\0')
                 data_warn(d, DATA_WARN_TABLES, tables + strlen("; "));

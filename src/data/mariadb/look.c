@@ -403,12 +403,9 @@ static bool ask_server(struct data *d)
 static void look_at_server(struct data *d)
 {
         struct maria *m = maria_of(d);
-        char option[DATA_PATH + 32];
 
         m->on_disk_read = false;
         m->now.ours = m->now.pid == d->server.pid || has_argument(m->now.pid, "--relay-log=" MARIA_RELAY);
-        text_format(option, sizeof(option), "--defaults-file=%s", m->options);
-        m->now.unfiltered = m->config.unlogged[0] != '\0' && has_argument(m->now.pid, option);
         if (m->settled != m->now.pid)
                 m->settled = 0;
         m->now.answers = ask_server(d);

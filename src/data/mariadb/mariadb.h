@@ -68,7 +68,6 @@ struct maria_server {
         bool hidden; /* somebody whose number cannot be seen from here */
         bool answers;
         bool ours;        /* runs with the options that we start it with */
-        bool unfiltered;  /* was started with the copy of the option file that has no filters */
         char changed[32]; /* a variable that no longer has the value that haven requires; "": none */
         bool read_only;
         bool leads; /* takes writes, or has not let go yet of those that it took */

@@ -12,6 +12,7 @@
 
 #define CHECK_MS    10000
 #define COMPARED_MS 35000 /* an older comparison is no longer reported */
+#define FLOWING_MS  100   /* commits are not stuck if one was acknowledged this recently */
 #define CHECKSUM    "options-checksum"
 #define VALIDATION  "options-validation"
 
@@ -80,6 +81,32 @@ static void close_unencrypted(struct maria *m)
         mysql_free_result(result);
 }
 
+/* The option files may have changed since the server started, so only the server knows its filters. They are fixed at
+ * startup. The statement would block behind commits that are stuck waiting for a replica. */
+static void read_filter(struct maria *m)
+{
+        struct maria_readiness *r = &m->readiness;
+
+        if (r->filter_server == m->now.pid ||
+            (m->now.waiting > 0 && data_now_ms() > m->confirmed_at + FLOWING_MS))
+                return;
+        MYSQL_RES *result = maria_ask(m, "show master status");
+        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        if (row != NULL) {
+                const char *only = maria_column(result, row, "Binlog_Do_DB");
+                const char *ignored = maria_column(result, row, "Binlog_Ignore_DB");
+
+                r->filter_server = m->now.pid;
+                r->filter[0] = '\0';
+                if (only[0] != '\0')
+                        text_format(r->filter, sizeof(r->filter), "binlog-do-db = %s", only);
+                else if (ignored[0] != '\0')
+                        text_format(r->filter, sizeof(r->filter), "binlog-ignore-db = %s", ignored);
+                text_clean(r->filter);
+        }
+        mysql_free_result(result);
+}
+
 static void check_server(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -106,6 +133,7 @@ static void check_server(struct data *d)
                 else if (r->server != m->now.pid)
                         r->restart[0] = '\0';
                 r->server = m->now.pid;
+                read_filter(m);
         }
         mysql_free_result(result);
 }

@@ -24,11 +24,13 @@
 
 struct maria_readiness {
         uint64_t next,
-                files_next; /* data_now_ms() of the next checks of the server and of its option files */
-        uint64_t compared;  /* when `different` was determined */
-        pid_t server;       /* the process that `promotion` and `restart` describe */
-        pid_t job;          /* our process in d->side; 0: none */
-        char checksum[48];  /* of the options that were validated last */
+                files_next;     /* data_now_ms() of the next checks of the server and of its option files */
+        uint64_t compared;      /* when `different` was determined */
+        pid_t server;           /* the process that `promotion` and `restart` describe */
+        pid_t filter_server;    /* the process that `filter` describes */
+        char filter[DATA_TEXT]; /* its binary log filter, as an option; "": none */
+        pid_t job;              /* our process in d->side; 0: none */
+        char checksum[48];      /* of the options that were validated last */
         char config[DATA_TEXT], promotion[DATA_TEXT], restart[DATA_TEXT],
                 different[DATA_TEXT]; /* "": no warning */
 };
