@@ -90,8 +90,8 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 	Lists the health checks of every group, with the state of each check and how long it has been in that state. Next, it lists the checks
 	in this node's own *node* section. The command then lists the services that *watch* sections monitor on each host. For each service, it
 	shows any *ack*, *silence* or *disable* command that suppresses its alerts, with the operator's comment. The state *unknown* means that
-	the check has no result yet; it does not mean that the check has failed. For checks that run on another node, the output shows only
-	failures.
+	the check has no result yet; it does not mean that the check has failed. If another node runs the checks of a *watch* section, the
+	output shows the age and the text of a result only for failures.
 
 *checks* *--try* _CHECK_ [*--json*]
 	Runs a health check once and prints the result. _CHECK_ is written as described in *haven-checks*(7). havend need not be running. The

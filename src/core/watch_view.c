@@ -117,15 +117,17 @@ static enum watched_state state_seen(const struct watching *w, const struct watc
                        : WATCHED_UNKNOWN;
 }
 
-static bool knows_age(const struct watching *w, const struct watched *t)
+/* Only failures are shared in detail. Of any other result, a node that no longer runs the watch has an outdated copy. */
+static bool knows_details(const struct watching *w, const struct watched *t)
 {
-        return t->since.us != 0 && (watches_runs(w->watches, t->watch) || watched_fails(t));
+        return watches_runs(w->watches, t->watch) || watched_fails(t);
 }
 
 static json_t *report_watched(const struct watching *w, const struct watched *t, const int *blind,
                               const struct watch_time *time)
 {
         const struct config_watch *c = &w->core->config->watch[t->watch];
+        bool knows_age = knows_details(w, t) && t->since.us != 0;
         json_t *one = json_object();
 
         set_text(one, "watch", c->name);
@@ -133,9 +135,9 @@ static json_t *report_watched(const struct watching *w, const struct watched *t,
         set_text(one, "host", c->host[t->host]);
         set_text(one, "state", state_names[state_seen(w, t, blind)]);
         json_object_set_new(one, "age_us",
-                            json_integer(knows_age(w, t) ? span_between(t->since, time->now).us : -1));
+                            json_integer(knows_age ? span_between(t->since, time->now).us : -1));
         json_object_set_new(one, "failures", json_integer(watched_failures(t)));
-        set_text(one, "text", t->text);
+        set_text(one, "text", knows_details(w, t) ? t->text : "");
         set_text(one, "quiet", quiet_of(w, t, time));
         return one;
 }

@@ -64,7 +64,7 @@ STAND_INS = {
 FOLDED = [(r" \(resource pressure on this node: [^)]*\)", ""),  # said on a busy machine only
           (r"(?m)^ *privileges .*\n", ""),  # printed only on a machine that withholds privileges
           (r"(weak tiebreaker \(arbiter ping\)): .*", r"\1: ASKED OR NOT"),  # it was, where one node came up well before the other
-          (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+", "DATE"), (r"\b\d+(\.\d+)? ?(us|ms|s)\b", "TIME"),
+          (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+", "DATE"), (r"\b(\d+ min )?\d+(\.\d+)? ?(us|ms|s|min)\b", "TIME"),
           (r"\bverified by \S+", "verified by A NEIGHBOUR"),
           (r"\bterm \d+", "term N"),
           (r"\bpid \d+", "pid N"), (JOIN, "haven join ADDRESS WORD")]
@@ -149,12 +149,20 @@ class Play:
         last = (self.hosts(step.head)[-1], step.body[-1])
         self.printed = lambda: self.type(*last).stdout
 
+    def expected(self, step):
+        """The page shows web2 running the watches. Which node runs them depends on the election, and only that node has the
+        details of a service that is up."""
+        def has_details(line):
+            return not line.startswith("router:ping@") or self.status("web2")["watches"][0]["node"] == "web2"
+
+        return [line if has_details(line) else line.partition(" for ")[0] for line in step.body]
+
     def text(self, step):
-        wanted, seen = pattern_of(step.body), [""]
+        seen = [""]
 
         def printed():
             seen[0] = self.printed()
-            return wanted.fullmatch(fold(seen[0]) + "\n")
+            return pattern_of(self.expected(step)).fullmatch(fold(seen[0]) + "\n")
 
         wait_for(printed, PATIENCE, lambda: "%s:%d says:\n%s\nprinted:\n%s" % (
             PAGE, step.line, "\n".join(step.body), seen[0]), 0.1)
