@@ -10,6 +10,7 @@ endif
 
 lab_tools += shared_library('lab-wallclock', 'wallclock.c', name_prefix: '')
 lab_tools += shared_library('lab-slowsync', 'slowsync.c', name_prefix: '')
+lab_tools += shared_library('lab-watchdog', 'watchdog.c', name_prefix: '')
 lab_tools += shared_library('lab-password-policy', 'password_policy.c', name_prefix: '')
 
 # A release that knows more than this one: the very same core, but for what it says of itself.

@@ -9,7 +9,7 @@ from lab import wait_for
 from lab.haven import NO_DEATH, group_text, haven_program
 from lab.health import problems, wait_cleared, wait_healthy, wait_problem
 from lab.switch import Switch
-from lab.tools import run
+from lab.tools import run, tool
 
 pytestmark = pytest.mark.memory
 
@@ -144,6 +144,22 @@ def test_faults_of_the_poison_pill_and_the_watchdog_are_reported(lab, cluster):
     beta.kill(receiver, signal.SIGCONT)
     c["alpha"].haven("reload")
     wait_cause("beta", "no armed watchdog")
+
+
+def test_a_watchdog_that_closing_disarms_is_reported(lab, cluster):
+    device = os.path.join(lab.directory, "watchdog")
+    write(device)
+    c = cluster(timing=NO_DEATH, extra="watchdog { device = %s }\n" % device)
+    driver = ["env", "LD_PRELOAD=" + tool("watchdog.so")]
+    c["alpha"].wrap = driver + ["LAB_MAGIC_CLOSE=1"]
+    c["beta"].wrap = driver
+    c.start()
+    assert "Lab Watchdog" in wait_problem(c, "watchdog-unreliable", node="beta", object="watchdog " + device)["cause"]
+    assert not problems(c["alpha"].status(), "watchdog-unreliable", node="alpha")
+    c["beta"].stop()
+    c["beta"].wrap = c["alpha"].wrap
+    c["beta"].start()
+    wait_healthy(c)
 
 
 @pytest.mark.parametrize("gate, code", [("try", "lease-filter-incomplete"), ("require", "lease-filter-required")])

@@ -8,19 +8,37 @@ import subprocess
 
 import pytest
 
+from lab import wait_for
 from lab.health import problems, wait_healthy, wait_problem
 from lab.switch import Switch
 from lab.tools import built, run
 
 from mirror_site import WWW, Site
 from test_copies import DATA, HOME, Copies
-from test_gluster import BRICK, GROUP, PATIENCE, PREPARE, wait_mounted
+from test_gluster import BRICK, GROUP, PATIENCE, PLACE, PREPARE, wait_mounted
 from test_mirror_losses import BUSY, service, settle
 from test_ready_monitoring import wait_answer
 from test_web import let_others_in
 
 DISKS = ["missing", "protected", "unreadable", "blank", "file", "busy"]
 VFS_MODULES = glob.glob("/usr/lib*/ganesha/libfsalvfs.so") + glob.glob("/usr/lib/*/ganesha/libfsalvfs.so")
+
+# A new /dev is mounted over the machine's own, whose files belong to the host.
+HIDE_FUSE = """mkdir /run/dev; mount -t tmpfs none /run/dev
+find /dev -maxdepth 1 ! -type d ! -name fuse -exec cp -a -t /run/dev {} +
+mount --bind /run/dev /dev"""
+# Marks a file on a brick as having changes that other bricks lack, in the way that GlusterFS records it. Arguments: the brick,
+# the file, and the numbers of those other bricks.
+MARK_PENDING = """import os, struct, sys, uuid
+brick, path = sys.argv[1], os.path.join(*sys.argv[1:3])
+for other in sys.argv[3:]:
+    os.setxattr(path, "trusted.afr.pictures-client-" + other, struct.pack(">III", 1, 0, 0))
+open("%s/.glusterfs/indices/xattrop/%s" % (brick, uuid.UUID(bytes=os.getxattr(path, "trusted.gfid"))), "a").close()
+"""
+# Starts MariaDB with an option that haven cannot find in the option files.
+FILTERING_SERVER = """touch /srv/mariadbd; mount --bind /usr/sbin/mariadbd /srv/mariadbd
+printf '%s\\n' '#!/bin/bash' 'exec -a "$0" /srv/mariadbd "$@" --binlog-ignore-db=logs' >/srv/wrapper
+chmod 755 /srv/wrapper; mount --bind /srv/wrapper /usr/sbin/mariadbd"""
 
 
 def sh(c, name, script):
@@ -102,6 +120,22 @@ def test_the_standby_checks_its_disks_and_mount_points(shared, attach):
     check_switchover(c, "files", "beta")
 
 
+def test_the_disk_heartbeat_fails_and_the_helper_crashes(shared, attach):
+    """Two intervals exceed the detection limit, so the fault must be confirmed by an early health check."""
+    attach("heartbeat", mkfs=False)
+    c = shared("filesystem /mnt/data { device = /run/disk  guard = lease  lease = /run/heartbeat  monitor-interval = 40s }",
+               ["disk", "heartbeat"])
+    helper = built("haven-mount")
+    sh(c, "beta", "printf '#!/bin/sh\\nkill -KILL $$\\n' >/mnt/crash; chmod 755 /mnt/crash; mount --bind /mnt/crash " + helper)
+    sh(c, "alpha", "mv /run/heartbeat /run/saved")
+    assert "/run/heartbeat" in wait_problem(c, "filesystem-guard-failing", node="alpha")["cause"]
+    sh(c, "alpha", "mv /run/saved /run/heartbeat")
+    wait_problem(c, "storage-check-failed", node="beta", object="filesystem /mnt/data")
+    sh(c, "beta", "umount -l " + helper)
+    wait_healthy(c)
+    assert c.owner("files") == "alpha"
+
+
 @pytest.mark.skipif(not shutil.which("ganesha.nfsd"), reason="nfs-ganesha is not installed")
 def test_an_nfs_server_needs_its_program_and_space_for_client_records(shared):
     c = shared("""filesystem /mnt/data { device = /run/disk  monitor-interval = 2s }
@@ -141,7 +175,7 @@ def test_an_nfs_server_needs_its_module_and_its_port(shared):
 
 
 @pytest.mark.skipif(not shutil.which("glusterd"), reason="glusterfs-server is not installed")
-def test_a_gluster_brick_is_offline(servers):
+def test_faults_of_a_gluster_volume(servers):
     c = servers(nodes=3, groups=[GROUP], var="256M", prepare=PREPARE)
     c.start(timeout=PATIENCE)
     wait_mounted(c, "alpha", "beta", "gamma")
@@ -150,6 +184,38 @@ def test_a_gluster_brick_is_offline(servers):
     gamma.kill(pid for pid, (_, _, arguments) in gamma.processes().items() if "--brick-name" in arguments)
     assert BRICK in wait_problem(c, "gluster-brick-offline", node="gamma")["cause"]
     c["alpha"].sh("gluster --mode=script volume start pictures force")
+    wait_healthy(c)
+
+    def mark_pending(name, file, *others):
+        c.machine(name).run("/usr/bin/python3", "-c", MARK_PENDING, BRICK, file, *others)
+
+    def gluster(command):
+        wait_for(lambda: c["alpha"].sh("gluster --mode=script volume " + command, check=False).returncode == 0, PATIENCE, command, 1)
+
+    gluster("heal pictures disable")
+    c["alpha"].sh("echo 1 >{0}/pending; echo 2 >{0}/split".format(PLACE))
+    mark_pending("alpha", "pending", "1")
+    mark_pending("alpha", "split", "1", "2")
+    mark_pending("beta", "split", "0", "2")
+    mark_pending("gamma", "split", "0", "1")
+    sh(c, "beta", HIDE_FUSE)
+    assert wait_problem(c, "gluster-split-brain", severity="service-down")["cause"].endswith(": 1")
+    wait_problem(c, "gluster-heal-pending", severity="warning")
+    assert "/dev/fuse" in wait_problem(c, "device-missing", node="beta", object="gluster pictures")["cause"]
+    sh(c, "beta", "umount -l /dev")
+    gluster("heal pictures enable")
+    gluster("heal pictures split-brain source-brick 10.77.0.1:%s /split" % BRICK)
+    wait_healthy(c)
+
+    # The executable of glusterd is glusterfsd, like that of the bricks.
+    daemon = [pid for pid, (_, _, arguments) in gamma.processes().items() if os.path.basename(arguments[0]) == "glusterd"]
+    assert daemon
+    gamma.kill(daemon, signal.SIGSTOP)
+    sh(c, "beta", "mount --bind /bin/false /usr/sbin/gluster")
+    assert "does not report" in wait_problem(c, "gluster-status-unknown", node="beta")["cause"]
+    sh(c, "beta", "umount -l /usr/sbin/gluster")
+    assert "no result" in wait_problem(c, "gluster-status-unknown", node="gamma")["cause"]
+    gamma.kill(daemon, signal.SIGCONT)
     wait_healthy(c)
 
 
@@ -243,7 +309,17 @@ def test_mariadb_reports_its_lag_and_its_local_faults(lab, cluster):
     import pymysql
     d = Copies(lab, cluster, 2, engine="mariadb")
     let_others_in(d.c)
+    for name in d.names:
+        sh(d.c, name, FILTERING_SERVER)
     d.start(data=(), text=lambda d: d.c.text + "web { }\n")
+    d.wait_current()
+    assert "binlog-ignore-db = logs" in wait_problem(d.c, "data-changes-filtered", node=d.c.owner("db"))["cause"]
+    for name in d.names:
+        sh(d.c, name, "umount -l /usr/sbin/mariadbd")
+    d.c.haven("stop", "db")
+    wait_for(lambda: not any(machine.pids("mariadbd") for machine in d.c.machines()), 120, "the servers have stopped")
+    d.c.haven("start", "db")
+    d.c.wait_group("db", timeout=120)
     d.wait_current()
     wait_healthy(d.c)
     primary = d.c.owner("db")
