@@ -66,8 +66,7 @@ static void go_back(uv_timer_t *timer)
                 forget(core);
                 core_tell(
                         core, "config", CODE_REVERT_FAILED, "", ALERT_BLOCKED,
-                        fits ? "the reload was not confirmed, but cannot be reverted: groups that exist "
-                               "only in the new configuration are running"
+                        fits ? "no operator confirmed the reload in time, but the new configuration stays in effect, because groups that it added are running; to revert it, stop those groups, restore the previous file and run 'haven reload'"
                              : "the reload was not confirmed, but cannot be reverted, because the previous configuration's groups plus the cluster locks now in use would exceed the limit for groups and locks");
                 config_free(before);
                 return;

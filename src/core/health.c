@@ -277,7 +277,7 @@ void core_health_open(struct core *core, const struct config *old)
                                   strerror(-error));
         }
         core_reading_look(core);
-        judge(core, "the node's health checks have changed");
+        judge(core, "the configuration of this node's health checks was reloaded");
         if (core->unwell) /* the brain takes a group that has just come for fit */
                 tell_all(core, "a health check of this node is failing");
 }

@@ -24,7 +24,7 @@ static const struct problem_type replica_ineligible = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .delay_s = 20,
         .remedy =
-                "correct the cause, and wait until the replica has caught up; run 'haven files' on that node to see the progress",
+                "a scan or transfer ends by itself, and 'haven files' on that node shows its progress; 'haven mirror list' shows the files that cannot be replicated",
 };
 
 static const struct problem_type replication_stalled = {

@@ -291,8 +291,10 @@ void address_announce(struct address *a)
 
         if (!address_is_held(a) || lease_over(a, now))
                 return;
-        address_set_state(a, ADDRESS_HELD,
-                          "assigned to %s and announced again; no neighbor has confirmed it yet", a->device);
+        address_set_state(
+                a, ADDRESS_HELD,
+                "assigned to %s and announced again; haven has not yet verified that another host can reach it",
+                a->device);
         announce_again(a, now);
 }
 

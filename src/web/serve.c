@@ -117,9 +117,10 @@ static void open_at(struct server *s, const struct ip *ip, uint16_t port, bool t
         if (d)
                 s->daemon[s->count++] = d;
         else
-                lifecycle_fail("cannot listen on %s port %u: %s", ip_format(ip, text), port,
-                               fd < 0 ? privilege_explain(CAP_NET_BIND_SERVICE, fd, cause)
-                                      : "the HTTP server could not be started");
+                lifecycle_fail(
+                        "cannot listen on %s port %u: %s", ip_format(ip, text), port,
+                        fd < 0 ? privilege_explain(CAP_NET_BIND_SERVICE, fd, cause)
+                               : "the HTTP library failed to start; check the certificate and key if this is the TLS port, and the limits on open files and threads");
 }
 
 bool serve_open(struct server *s)

@@ -32,7 +32,9 @@ static bool on_heard(void *user, const uint8_t *bytes, size_t n, struct ending *
                 return true;
         case RADIUS_CHALLENGE:
                 e->reason = REASON_DENIED;
-                ending_say(e, "the RADIUS server sent an Access-Challenge, which the check does not support");
+                ending_say(
+                        e,
+                        "the RADIUS server sent an Access-Challenge, which the check does not support; use a test account that needs only a password");
                 return true;
         case RADIUS_UNSIGNED: p->unsigned_came = true; return false;
         case RADIUS_FOREIGN: return false;
