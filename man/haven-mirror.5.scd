@@ -116,7 +116,7 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 	replica uses its own ID for the name, also in ACLs. An ID that has no name on the primary is replicated unchanged. The same applies
 	to a name that does not exist on the replica, and *haven health* reports that name. After you create or renumber a user, the replica
 	corrects its files. With *name*, replication pauses if a user or group is seen for the first time and the name service does not answer.
-	Default: number.
+	With *number*, at most 65536 IDs are compared. Default: number.
 
 *security-attributes* = _KEYWORD_
 	Whether to *report* or to *replicate* extended attributes in the _security_ namespace, such as SELinux labels and Samba's

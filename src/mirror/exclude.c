@@ -5,6 +5,7 @@
 #include "mirror/pattern.h"
 
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -27,16 +28,17 @@ bool exclude_has(const struct exclude *e, const char *dir, const char *name, boo
                (strcmp(e->own, e->primary) != 0 && pattern_excludes(e->primary, path, is_directory));
 }
 
+/* The path is on the heap, because a tree can be 2000 levels deep. */
 bool exclude_is_inside(const struct exclude *e, const struct tree *t, const char *dir)
 {
         struct listing names = {0};
-        char below[ITEM_PATH];
         struct stat st;
 
         if (is_empty(e))
                 return false;
+        char *below = malloc(ITEM_PATH);
         int fd = tree_directory(t, dir);
-        bool found = fd < 0 || listing_read(fd, dir, &names) < 0;
+        bool found = !below || fd < 0 || listing_read(fd, dir, &names) < 0;
         for (size_t i = 0; i < names.count && !found; i++) {
                 if (fstatat(fd, names.name[i], &st, AT_SYMLINK_NOFOLLOW) == -1)
                         continue;
@@ -45,21 +47,26 @@ bool exclude_is_inside(const struct exclude *e, const struct tree *t, const char
                          exclude_is_inside(e, t, below));
         }
         listing_free(&names);
+        free(below);
         if (fd >= 0)
                 close(fd);
         return found;
 }
 
-static void forget_excluded(const struct exclude *e, struct manifest *m, const char *dir)
+/* `dir` is extended for each subdirectory, and is unchanged on return. */
+static void forget_excluded(const struct exclude *e, struct manifest *m, char dir[static ITEM_PATH])
 {
-        char below[ITEM_PATH];
+        size_t length = strlen(dir);
         struct rows rows;
 
         manifest_children(m, dir, &rows);
         for (size_t i = 0; i < rows.count; i++) {
                 const struct row *r = &rows.row[i];
-                if (r->is.kind == ITEM_DIRECTORY && item_path(dir, r->name, below))
-                        forget_excluded(e, m, below);
+                if (r->is.kind == ITEM_DIRECTORY && length + strlen(r->name) + 2 <= ITEM_PATH) {
+                        text_format(dir + length, ITEM_PATH - length, "%s%s", length ? "/" : "", r->name);
+                        forget_excluded(e, m, dir);
+                        dir[length] = '\0';
+                }
                 /* The entry of a mount point or database does not show whether it is a directory. */
                 if (exclude_has(e, dir, r->name, r->is.kind == ITEM_DIRECTORY) ||
                     (r->is.kind == ITEM_LEFT && !item_is_file(&r->is) && exclude_has(e, dir, r->name, true)))
@@ -96,7 +103,7 @@ int exclude_apply(struct exclude *e, struct manifest *m, const char *own, const 
         if (changed) {
                 manifest_set_bytes(m, OWN, now.own, strlen(now.own));
                 manifest_set_bytes(m, PRIMARY, now.primary, strlen(now.primary));
-                forget_excluded(&now, m, "");
+                forget_excluded(&now, m, (char[ITEM_PATH]){""});
         }
         /* The position says nothing about paths that were excluded. As after a rebuild of the manifest, a replica therefore compares
          * all entries, and a primary makes the replicas quarantine the files that it does not have. */

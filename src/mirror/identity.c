@@ -31,6 +31,7 @@ static struct {
         bool started;
         void *index;
         struct question *first, *last, *unasked;
+        size_t count;
         uint64_t generation;
 } cache = {.lock = PTHREAD_MUTEX_INITIALIZER, .news = PTHREAD_COND_INITIALIZER};
 
@@ -136,6 +137,7 @@ static struct question *add(const struct question *key)
         }
         *(cache.last ? &cache.last->next : &cache.first) = q;
         cache.last = q;
+        cache.count++;
         cache.unasked = cache.unasked ? cache.unasked : q;
         pthread_cond_broadcast(&cache.news);
         return q;
@@ -153,7 +155,9 @@ static enum identity_result find(bool by_name, struct identity *i, bool wait)
                 cache.started = true;
         }
         struct question **known = tfind(&key, &cache.index, compare);
-        const struct question *q = known ? *known : add(&key);
+        const struct question *q = known                                           ? *known
+                                   : wait || by_name || cache.count < IDENTITY_MAX ? add(&key)
+                                                                                   : NULL;
         while (q && wait && q->result == IDENTITY_PENDING)
                 wait = pthread_cond_clockwait(&cache.news, &cache.lock, CLOCK_MONOTONIC, &until) == 0;
         enum identity_result result = q ? q->result : IDENTITY_PENDING;

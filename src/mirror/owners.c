@@ -21,6 +21,7 @@ struct owner {
         struct identity primary;     /* the name is "" if the ID has none */
         enum identity_result result; /* on a replica: of the lookup of that name */
         uint32_t local;
+        uint32_t number; /* 1 for the first one that was added */
 };
 
 static int by_id(const void *x, const void *y)
@@ -46,8 +47,10 @@ static struct owner *add(struct owners *o, bool is_group, uint32_t id)
         struct owner *owner = malloc(sizeof(*owner));
 
         if (owner)
-                *owner = (struct owner){
-                        .next = o->first, .primary = {.is_group = is_group, .id = id}, .local = id};
+                *owner = (struct owner){.next = o->first,
+                                        .primary = {.is_group = is_group, .id = id},
+                                        .local = id,
+                                        .number = o->first ? o->first->number + 1 : 1};
         if (!owner || !tsearch(owner, &o->index, by_id)) {
                 free(owner);
                 o->unresolved = true;
@@ -114,7 +117,9 @@ static void send_name(struct owners *o, struct wire *w, struct owner *owner)
 static uint32_t send_id(void *user, bool is_group, uint32_t id)
 {
         const struct sender *s = user;
-        struct owner *owner = id == 0 || find(s->owners, is_group, id) ? NULL : add(s->owners, is_group, id);
+        bool full = !s->owners->by_name && s->owners->first && s->owners->first->number >= IDENTITY_MAX;
+        struct owner *owner =
+                id == 0 || full || find(s->owners, is_group, id) ? NULL : add(s->owners, is_group, id);
 
         if (owner)
                 send_name(s->owners, s->wire, owner);

@@ -22,6 +22,7 @@ struct candidate {
         int64_t deleted_ns, mtime, inode;
         const struct candidate *link; /* an earlier one that is the same file, or NULL */
         bool restored;
+        struct restored_file file;
 };
 
 struct restore {
@@ -191,7 +192,8 @@ static size_t fetch_batch(struct restore *s, size_t first)
         int error = call ? 0 : -ENOTCONN;
         for (size_t i = first; i < end && may_continue(s); i++) {
                 if (error != -ENOTCONN)
-                        error = restore_receive(s->request->m, &s->tree, call, &owners, c[i].path);
+                        error = restore_receive(s->request->m, &s->tree, call, &owners, c[i].path,
+                                                &c[i].file);
                 report(s, &c[i], error);
         }
         wire_close(call);
@@ -208,7 +210,7 @@ static void restore_all(struct restore *s)
                 if (restore_exists(&s->tree, c->path))
                         report(s, c, -EEXIST);
                 else if (c->link && c->link->restored &&
-                         restore_link(s->request->m, &s->tree, c->link->path, c->path) == 0)
+                         restore_link(s->request->m, &s->tree, c->link->path, &c->link->file, c->path) == 0)
                         report(s, c, 0);
                 else
                         i = fetch_batch(s, i) - 1;

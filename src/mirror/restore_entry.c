@@ -4,6 +4,7 @@
 #include "mirror/copy.h"
 #include "mirror/deleted.h"
 #include "mirror/lead_requests.h"
+#include "mirror/listing.h"
 #include "mirror/say.h"
 
 #include <errno.h>
@@ -25,12 +26,24 @@ bool restore_exists(const struct tree *tree, const char *path)
         return exists;
 }
 
+/* The owner of the parent could have renamed another user's directory to the name of the new one. */
+static bool is_new_directory(int fd, const char *name)
+{
+        struct listing names = {0};
+        struct stat st;
+        bool is_new = fstat(fd, &st) == 0 && st.st_uid == geteuid() && listing_read(fd, name, &names) == 0 &&
+                      names.count == 0;
+
+        listing_free(&names);
+        return is_new;
+}
+
 static int make_directory(int at, const char *name, const struct item *is)
 {
         if (mkdirat(at, name, 0700) == -1)
                 return -errno;
         int fd = openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        int error = fd == -1 ? -errno : copy_dress(fd, is);
+        int error = fd == -1 ? -errno : is_new_directory(fd, name) ? copy_dress(fd, is) : -EEXIST;
         if (fd != -1)
                 close(fd);
         return error;
@@ -80,9 +93,9 @@ static int make_link(int at, const char *name, const struct item *is)
         int fd = openat(at, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
         if (fd == -1)
                 return -errno;
-        int error = fstat(fd, &st) == -1 || !S_ISLNK(st.st_mode)              ? -EEXIST
-                    : fchownat(fd, "", is->uid, is->gid, AT_EMPTY_PATH) == -1 ? -errno
-                                                                              : 0;
+        int error = fstat(fd, &st) == -1 || !S_ISLNK(st.st_mode) || st.st_uid != geteuid() ? -EEXIST
+                    : fchownat(fd, "", is->uid, is->gid, AT_EMPTY_PATH) == -1              ? -errno
+                                                                                           : 0;
         close(fd);
         if (!error)
                 (void)utimensat(at, name, times, AT_SYMLINK_NOFOLLOW);
@@ -90,11 +103,18 @@ static int make_link(int at, const char *name, const struct item *is)
 }
 
 /* The file appears only when it is complete and on disk. */
-static int publish_file(int fd, int at, const char *name, const struct item *is)
+static int publish_file(int fd, int at, const char *name, const struct item *is,
+                        struct restored_file *ret_file)
 {
         int error = copy_dress(fd, is);
+        struct stat st;
 
-        return error ? error : fsync(fd) == -1 || linkat(fd, "", at, name, AT_EMPTY_PATH) == -1 ? -errno : 0;
+        if (error)
+                return error;
+        if (fsync(fd) == -1 || fstat(fd, &st) == -1)
+                return -errno;
+        *ret_file = (struct restored_file){.device = st.st_dev, .inode = st.st_ino, .uid = st.st_uid};
+        return copy_name_file(fd, at, name);
 }
 
 /* Returns the tag of the first message that does not name an owner, or 0 if the connection is lost. */
@@ -126,7 +146,8 @@ static int receive_content(struct wire *call, int fd, int error)
         return tag != DELETED_DONE ? -ENOTCONN : error ? error : -(int)get_u32(&message);
 }
 
-static int receive_entry(struct wire *call, int at, const char *name, const struct item *is)
+static int receive_entry(struct wire *call, int at, const char *name, const struct item *is,
+                         struct restored_file *ret_file)
 {
         int error = at < 0 ? at : 0, fd = -1;
 
@@ -136,7 +157,7 @@ static int receive_entry(struct wire *call, int at, const char *name, const stru
         }
         error = receive_content(call, fd, error);
         if (!error)
-                error = is->kind == ITEM_FILE   ? publish_file(fd, at, name, is)
+                error = is->kind == ITEM_FILE   ? publish_file(fd, at, name, is, ret_file)
                         : is->kind == ITEM_LINK ? make_link(at, name, is)
                                                 : make_directory(at, name, is);
         if (fd != -1)
@@ -145,7 +166,7 @@ static int receive_entry(struct wire *call, int at, const char *name, const stru
 }
 
 int restore_receive(struct mirror *m, const struct tree *tree, struct wire *call, struct owners *owners,
-                    const char *path)
+                    const char *path, struct restored_file *ret_file)
 {
         char dir[ITEM_PATH];
         const char *name = item_split(path, dir);
@@ -162,7 +183,7 @@ int restore_receive(struct mirror *m, const struct tree *tree, struct wire *call
         int at = message.failed       ? -EBADMSG
                  : owners->unresolved ? -EAGAIN
                                       : open_directory(m, tree, dir),
-            error = receive_entry(call, at, name, &is);
+            error = receive_entry(call, at, name, &is, ret_file);
         if (at >= 0) {
                 lead_request_scan(m, dir, name);
                 close(at);
@@ -171,12 +192,29 @@ int restore_receive(struct mirror *m, const struct tree *tree, struct wire *call
         return error;
 }
 
-int restore_link(struct mirror *m, const struct tree *tree, const char *existing, const char *path)
+/* The owner of the first directory could have replaced the file, and might have no access to the second one. */
+static int link_restored(int from, const char *from_name, const struct restored_file *file, int at,
+                         const char *name)
+{
+        int fd = openat(from, from_name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        struct stat st;
+
+        if (fd == -1)
+                return -errno;
+        bool same = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_dev == file->device &&
+                    st.st_ino == file->inode && st.st_uid == file->uid;
+        int error = same ? copy_name_file(fd, at, name) : -ESTALE;
+        close(fd);
+        return error;
+}
+
+int restore_link(struct mirror *m, const struct tree *tree, const char *existing,
+                 const struct restored_file *file, const char *path)
 {
         char from_dir[ITEM_PATH], dir[ITEM_PATH];
         const char *from_name = item_split(existing, from_dir), *name = item_split(path, dir);
         int from = tree_directory(tree, from_dir), at = open_directory(m, tree, dir);
-        int error = from < 0 ? from : at < 0 ? at : linkat(from, from_name, at, name, 0) == -1 ? -errno : 0;
+        int error = from < 0 ? from : at < 0 ? at : link_restored(from, from_name, file, at, name);
 
         if (!error) {
                 lead_request_scan(m, from_dir, from_name);

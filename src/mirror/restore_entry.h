@@ -6,11 +6,19 @@
 #include "mirror/mirror.h"
 #include "mirror/owners.h"
 
+/* Identifies a regular file that was restored. The owner is included because inode numbers are reused. */
+struct restored_file {
+        dev_t device;
+        ino_t inode;
+        uid_t uid;
+};
+
 /* Reads one entry of a `fetch-deleted` reply (deleted.h), and creates it as `path`. -ENOTCONN: the connection is
- * lost. */
+ * lost. `ret_file` is set only for a regular file. */
 int restore_receive(struct mirror *m, const struct tree *tree, struct wire *call, struct owners *owners,
-                    const char *path);
-/* Creates `path` as another name of the file `existing`. */
-int restore_link(struct mirror *m, const struct tree *tree, const char *existing, const char *path);
+                    const char *path, struct restored_file *ret_file);
+/* Creates `path` as another name of the file `existing`. -ESTALE: that name no longer refers to `file`. */
+int restore_link(struct mirror *m, const struct tree *tree, const char *existing,
+                 const struct restored_file *file, const char *path);
 /* Whether the name is in use. */
 bool restore_exists(const struct tree *tree, const char *path);

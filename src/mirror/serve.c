@@ -4,6 +4,7 @@
 #include "mirror/attributes.h"
 #include "mirror/exclude.h"
 #include "mirror/owners.h"
+#include "mirror/pattern.h"
 #include "mirror/renames.h"
 #include "mirror/serve_file.h"
 #include "mirror/talk.h"
@@ -348,6 +349,7 @@ struct connection {
         struct snapshot_reader snapshots;
         uint32_t features; /* of the replica */
         struct owners owners;
+        char exclude[MIRROR_EXCLUDE_BYTES]; /* the primary's patterns */
 };
 
 static int place_for(struct serve *s, struct wire *w)
@@ -435,6 +437,7 @@ static int welcome(struct connection *c)
         error = manifest_commit(c->manifest);
         if (error)
                 return error;
+        text_copy(c->exclude, sizeof(c->exclude), w.exclude);
         say_welcome(c->wire, &w);
         manifest_begin(c->manifest);
         manifest_content(c->manifest, CONTENT_LACKED, say_wanting, c->wire);
@@ -601,6 +604,15 @@ static int answer(struct connection *c, const struct say_ask *a)
         return wire_flush(c->wire);
 }
 
+/* Excluded files are never announced, but a receiver could guess their names. */
+static bool is_excluded(const struct connection *c, const struct say_get *g)
+{
+        char path[ITEM_PATH];
+
+        return c->exclude[0] &&
+               (!item_path(g->dir, g->name, path) || pattern_excludes(c->exclude, path, false));
+}
+
 static int talk(struct connection *c)
 {
         int error = welcome(c);
@@ -623,7 +635,9 @@ static int talk(struct connection *c)
                         error = r.failed ? -EBADMSG : answer(c, &a);
                 } else if (tag == SAY_GET || tag == SAY_SUMS || tag == SAY_CHUNKS || tag == SAY_PART) {
                         hear_get(&r, &g);
-                        if (!r.failed)
+                        if (!r.failed && is_excluded(c, &g))
+                                say_got(c->wire, false);
+                        else if (!r.failed)
                                 serve_file(&sender, tag, &g);
                         /* the questions of one frame are answered together */
                         error = r.failed ? -EBADMSG : wire_wait(c->wire, 0) ? 0 : wire_flush(c->wire);

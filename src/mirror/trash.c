@@ -146,6 +146,20 @@ static void fill_queue(struct trash *t)
                 free(t->queue[--t->count].id);
 }
 
+/* Follows no symbolic link, because kept directories belong to their users. False: the entry still exists. */
+static bool remove_victim(const struct trash *t, const struct victim *v)
+{
+        char dir[ITEM_PATH];
+        const char *name = item_split(v->id, dir);
+        int at = trash_directory(t->dir, dir);
+
+        if (at < 0)
+                return at == -ENOENT;
+        bool removed = unlinkat(at, name, v->directory ? AT_REMOVEDIR : 0) == 0 || errno == ENOENT;
+        close(at);
+        return removed;
+}
+
 /* Removes the oldest entry, if that was deleted at `until_ns` or earlier. False: there is no such entry. */
 static bool remove_oldest(struct trash *t, int64_t until_ns)
 {
@@ -157,8 +171,7 @@ static bool remove_oldest(struct trash *t, int64_t until_ns)
                 const struct victim *v = &t->queue[t->next];
                 if (v->deleted_ns > until_ns)
                         return false;
-                bool removed =
-                        unlinkat(t->dir, v->id, v->directory ? AT_REMOVEDIR : 0) == 0 || errno == ENOENT;
+                bool removed = remove_victim(t, v);
                 t->progress |= removed;
                 if (removed)
                         t->used = t->used > v->cost ? t->used - v->cost : 0;
@@ -352,8 +365,8 @@ static int copy_file_to(int at, const char *file, int dir, const char *name)
         int to = is.kind == ITEM_FILE ? openat(dir, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600) : -1;
         int error = to == -1 ? -EOPNOTSUPP : copy_content(from, to, (off_t)is.size);
         error = error ? error : copy_dress(to, &is);
-        if (!error && (fsync(to) == -1 || linkat(to, "", dir, name, AT_EMPTY_PATH) == -1))
-                error = -errno;
+        if (!error)
+                error = fsync(to) == -1 ? -errno : copy_name_file(to, dir, name);
         if (to != -1)
                 close(to);
         close(from);

@@ -45,7 +45,7 @@ typedef bool trash_entry_fn(void *user, const struct trash_entry *e); /* false: 
 #define TRASH_DIRECTORY "deleted"
 #define TRASH_RECORD    "trusted.haven.deleted"
 
-/* A descriptor of the directory, or a negative errno. */
+/* A descriptor of the directory, or a negative errno. A directory that another user can write to is quarantined first. */
 int trash_open(const struct tree *tree, bool create);
 /* As tree_directory(), for a directory below `trash`. */
 int trash_directory(int trash, const char *id);

@@ -1,12 +1,14 @@
 /* Reads the deleted files that a node keeps. Files may be removed meanwhile. */
 #include "mirror/trash.h"
 
+#include "base/log.h"
 #include "base/text.h"
 #include "mirror/request_format.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/xattr.h>
@@ -16,7 +18,7 @@
 #define MINUTE_FORMAT "%Y-%m-%d_%H.%M."
 #define NS            1000000000LL
 
-int trash_open(const struct tree *tree, bool create)
+static int open_directory(const struct tree *tree, bool create)
 {
         if (create)
                 (void)mkdirat(tree->part[TREE_ASIDE], "../" TRASH_DIRECTORY, 0700);
@@ -24,6 +26,43 @@ int trash_open(const struct tree *tree, bool create)
                         O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
         return fd == -1 ? -errno : fd;
+}
+
+/* A user who can write to the directory above the work area can replace the work area, and so forge deleted files. */
+static bool is_trusted(int fd)
+{
+        struct stat st;
+
+        return fstat(fd, &st) == 0 && st.st_uid == geteuid() && !(st.st_mode & (S_IWGRP | S_IWOTH));
+}
+
+static bool quarantine(const struct tree *tree)
+{
+        int aside = tree->part[TREE_ASIDE];
+        time_t now = time(NULL);
+        char name[64];
+        struct tm tm;
+
+        strftime(name, sizeof(name), "%Y-%m-%d_%H.%M.%S-" TRASH_DIRECTORY, localtime_r(&now, &tm));
+        if (renameat2(aside, "../" TRASH_DIRECTORY, aside, name, RENAME_NOREPLACE) == -1)
+                return false;
+        log_warning(
+                "%s: moved the kept deleted files to %s/aside/%s, because another user could change them; they cannot be restored with 'haven mirror restore'",
+                tree->path, tree->work, name);
+        return true;
+}
+
+int trash_open(const struct tree *tree, bool create)
+{
+        for (int attempt = 0;; attempt++) {
+                int fd = open_directory(tree, create);
+
+                if (fd < 0 || is_trusted(fd))
+                        return fd;
+                close(fd);
+                if (attempt > 0 || !quarantine(tree))
+                        return -EPERM;
+        }
 }
 
 int trash_directory(int trash, const char *id)

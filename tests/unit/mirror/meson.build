@@ -11,6 +11,8 @@ if sqlite.found() and zstd.found() and xxhash.found()
     test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
          timeout: 120)
   endforeach
+  test('mirror-untrusted', executable('test-mirror-untrusted', 'untrusted_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
+       timeout: 120)
   test('mirror-program', executable('test-mirror-program', 'program_test.c', c_args: release, dependencies: [mirror, cmocka]),
        args: haven_mirror, timeout: 120)
   mirror_random = executable('test-mirror-random', 'random_test.c', 'play.c', dependencies: mirror)
