@@ -286,8 +286,13 @@ static void begin(enum mirror_goal goal)
         if (goal != self.ran)
                 backlog_reset();
         self.runs = self.ran = goal;
-        if (pthread_create(&self.thread, NULL, run, NULL) != 0)
+        /* Tree walks recurse with up to two path buffers per level, and a path can have ITEM_PATH / 2 levels. */
+        pthread_attr_t attributes;
+        pthread_attr_init(&attributes);
+        pthread_attr_setstacksize(&attributes, (size_t)(ITEM_PATH / 2) * 4 * ITEM_PATH);
+        if (pthread_create(&self.thread, &attributes, run, NULL) != 0)
                 self.runs = MIRROR_REST;
+        pthread_attr_destroy(&attributes);
 }
 
 /* Nobody else writes on a copy; where nobody has the group, a person may have to. */
