@@ -253,13 +253,18 @@ def test_a_damaged_manifest_is_rebuilt_without_a_failover(cluster):
     epoch = s.group("alpha")["epoch"]
     for node in ("beta", "alpha"):
         path = manifest(s, node)
+        if node == "beta":  # A running replica is almost always in a transaction, which blocks the checkpoint.
+            s.c[node].stop()
         with contextlib.closing(sqlite3.connect(path, timeout=PATIENCE)) as db:
-            db.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+            assert db.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()[0] == 0
             page = db.execute("SELECT rootpage FROM sqlite_master WHERE name = 'entry'").fetchone()[0]
         with open(path, "r+b") as f:
             f.seek((page - 1) * 4096)
             f.write(bytes(4096))
-        restart_mirror(s, node)
+        if node == "beta":
+            s.c[node].start()
+        else:
+            restart_mirror(s, node)
         s.sh("alpha", "echo later >after-" + node)
         s.wait_alike("alpha")
         s.wait_replicated("alpha", time.monotonic())
