@@ -395,8 +395,8 @@ content is not replicated. A mismatch has one of these states:
 
 *ambiguous*
 	The file is either damaged or was written without a new timestamp. This state applies if a process has the file open for writing, on
-	btrfs without data checksums, and on other file systems. A replica is repaired from the primary. On the primary, you must decide:
-	*touch* the file to replicate its content, or overwrite it with the copy from a replica.
+	btrfs without data checksums, on ext4 with 128-byte inodes, and on other file systems. A replica is repaired from the primary. On the
+	primary, you must decide: *touch* the file to replicate its content, or overwrite it with the copy from a replica.
 
 A change of permissions, owner or name makes the primary read a file again. On Linux 5.17 and later, the primary recognizes damage at that
 moment, because the kernel has reported no write. Without that evidence, the content is replicated, and the replicas quarantine their

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <sys/vfs.h>
 
 #define PATH_SHOWN 80 /* bytes at the end of a path that the cause of a problem has room for */
@@ -167,16 +168,18 @@ static bool any_btrfs_lacks_checksums(void)
 }
 
 /* btrfs fails a read of damaged data, so a readable content is the one that was written. ext4 and XFS update the timestamps for every
- * write, so a different content is damage. Other file systems, such as tmpfs, may miss a write through a memory mapping. */
+ * write, so a different content is damage. Other file systems, such as tmpfs, may miss a write through a memory mapping. With
+ * 128-byte inodes, ext4 stores whole seconds, and misses a second write within the same second. */
 enum damage_kind damage_classify(int fd)
 {
         struct statfs fs;
+        struct stat st;
         int flags = 0;
 
         if (fstatfs(fd, &fs) == -1 || content_is_written(fd))
                 return DAMAGE_AMBIGUOUS;
         if (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == XFS_SUPER_MAGIC)
-                return DAMAGE_CORRUPT;
+                return fstat(fd, &st) == 0 && st.st_ctim.tv_nsec != 0 ? DAMAGE_CORRUPT : DAMAGE_AMBIGUOUS;
         bool checksummed = (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC &&
                            ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL) &&
                            !any_btrfs_lacks_checksums();

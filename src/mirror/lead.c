@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "mirror/busy_problem.h"
 #include "mirror/copy.h"
+#include "mirror/copy_move.h"
 #include "mirror/growth.h"
 #include "mirror/lead_requests.h"
 #include "mirror/repair.h"
@@ -337,6 +338,19 @@ static bool look_first(struct lead *l)
         return !atomic_load(&m->stop);
 }
 
+void lead_recover(struct mirror *m)
+{
+        struct copy c = {.tree = &m->tree, .manifest = m->manifest};
+
+        copy_recover(&c);
+        manifest_begin(m->manifest);
+        move_settle(&c, true);
+        (void)manifest_commit(m->manifest);
+        pthread_mutex_lock(&m->lock);
+        m->is.kept_aside += c.kept_aside;
+        pthread_mutex_unlock(&m->lock);
+}
+
 /* M14: of what the node held back for the former owner nobody will say any more where it went. */
 static void put_aside(struct lead *l)
 {
@@ -412,6 +426,7 @@ void lead_prepare(struct lead *l, struct mirror *m)
                                     .manifest = m->manifest,
                                     .hash = m->hash,
                                     .watch = m->watch,
+                                    .events = &m->marks,
                                     .stop = &m->stop,
                                     .exclude = &m->exclude,
                                     .busy = m->busy,

@@ -35,6 +35,8 @@ struct lead {
         bool begun; /* the first look is done, and receivers are answered */
 };
 
+/* Ends the appends and renames that a replica has left incomplete (M25, M26). Applications must not write to the tree before that. */
+void lead_recover(struct mirror *m);
 void lead_prepare(struct lead *l, struct mirror *m);
 /* Opens a timeline, looks at everything, and begins to answer. 0 or a negative errno; -ECANCELED: told to stop. */
 int lead_open(struct lead *l);

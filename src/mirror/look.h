@@ -18,6 +18,7 @@ struct look {
         struct manifest *manifest;
         struct hash *hash;
         struct watch *watch;     /* of the primary; may be NULL */
+        struct marks *events;    /* with `watch`: receives the events that are read during a scan */
         const atomic_bool *stop; /* ends it soon; NULL: nothing does */
         uint64_t line;           /* whose versions are given; 0: not the owner */
         uint64_t version;        /* the newest given */

@@ -8,6 +8,7 @@
 #include "mirror/content.h"
 #include "mirror/deletions.h"
 #include "mirror/door.h"
+#include "mirror/lead.h"
 #include "mirror/mirror.h"
 #include "mirror/on_change.h"
 #include "mirror/own_state.h"
@@ -50,7 +51,8 @@ static struct {
         enum mirror_goal runs; /* the role that has a thread */
         enum mirror_goal ran;  /* the last role that had one */
         pthread_t thread;
-        atomic_bool ended; /* its thread has nothing left to do */
+        atomic_bool ended;      /* its thread has nothing left to do */
+        atomic_bool recovering; /* lead_recover() has not ended */
         enum mirror_mark mark;
         struct own_state own;
         bool found;                  /* it has files */
@@ -248,10 +250,14 @@ static void report_manifest(char *text, size_t size)
 
 static void *run(void *user)
 {
-        if (self.runs == MIRROR_LEAD)
+        if (self.runs == MIRROR_LEAD) {
+                lead_recover(&self.m);
+                atomic_store(&self.recovering, false);
+                mirror_ring(&self.m);
                 lead_run(&self.m);
-        else
+        } else {
                 follow_run(&self.m);
+        }
         atomic_store(&self.ended, true);
         mirror_ring(&self.m);
         return NULL;
@@ -283,6 +289,7 @@ static void begin(enum mirror_goal goal)
         atomic_store(&m->stop, false);
         atomic_store(&m->finish, false);
         atomic_store(&self.ended, false);
+        atomic_store(&self.recovering, goal == MIRROR_LEAD);
         if (goal != self.ran)
                 backlog_reset();
         self.runs = self.ran = goal;
@@ -433,7 +440,7 @@ static void say(void)
                  : self.runs == MIRROR_FOLLOW ? MIRROR_FOLLOWS
                  : self.why[0]                ? MIRROR_FAILED
                                               : MIRROR_IDLE;
-        if (!is_as_wanted() && self.runs != MIRROR_REST)
+        if ((!is_as_wanted() || atomic_load(&self.recovering)) && self.runs != MIRROR_REST)
                 s.order = 0; /* it is on its way there */
         s.line = is.reach.line;
         s.version = is.reach.version;

@@ -164,6 +164,25 @@ static int replace_names(struct copy *c, const struct damage *d, const struct ma
         return error;
 }
 
+/* A directory may have been replaced since the last scan. That leaves no trace on a file that was in it. */
+static bool has_all_names(const struct copy *c, const struct marks *names)
+{
+        bool has = true;
+        struct row r;
+
+        for (size_t i = 0; has && i < names->count; i++) {
+                if (!manifest_get(c->manifest, names->dir[i], marks_name(names->dir[i]), &r))
+                        return false;
+                int parent = tree_directory(c->tree, names->dir[i]);
+                struct stat st;
+                has = parent >= 0 && tree_stat(c->tree, parent, r.name, &st) == 0 && st.st_ino == r.inode;
+                if (parent >= 0)
+                        close(parent);
+                row_done(&r);
+        }
+        return has;
+}
+
 const char *repair_place(struct copy *c, const struct damage *d, int fd, struct marks *rescan)
 {
         manifest_begin(c->manifest);
@@ -177,6 +196,8 @@ const char *repair_place(struct copy *c, const struct damage *d, int fd, struct 
                         failure = prepare(c, names.dir[0], &r, fd, names.count, rescan != NULL);
                 row_done(&r);
         }
+        if (!failure && !has_all_names(c, &names))
+                failure = CHANGED;
         int error = failure ? 0 : replace_names(c, d, &names, fd, rescan);
         marks_clear(&names);
         c->ahead |= manifest_commit(c->manifest) < 0;

@@ -42,7 +42,7 @@ static bool is_certain_damage(struct look *l, int at, const char *name, bool lin
         if (fd == -1)
                 return false;
         bool corrupt = damage_classify(fd) == DAMAGE_CORRUPT;
-        watch_read(l->watch, &l->again);
+        watch_read(l->watch, l->events); /* not into `again`, whose changes may be older than `after_ms` */
         corrupt = corrupt &&
                   writes_none_since(watch_writes(l->watch), fd, since - (linked ? LINKED_MARGIN : MARGIN));
         close(fd);

@@ -257,6 +257,31 @@ static void names_that_are_no_text(void **state)
         while (!strstr(self.said.text, "caf? is a socket, FIFO or device"));
 }
 
+/* The core starts the services as soon as its command is confirmed (M26). */
+static void an_interrupted_rename_is_settled_before_the_services_start(void **state)
+{
+        char text[600];
+        struct stat st;
+
+        want(MIRROR_REST, false);
+        wait_for(MIRROR_IDLE, MIRROR_EMPTY);
+        text_format(
+                text, sizeof(text),
+                "cd '%s' && head -c 20M /dev/zero >log && ln log log.1 && printf 'Rlog.1\\0log\\0' >../.haven/www/new/.moves",
+                self.tree);
+        assert_int_equal(system(text), 0);
+        want(MIRROR_LEAD, true);
+        do {
+                char said[MIRROR_TALK_MAX];
+                ssize_t n = recv(self.socket, said, sizeof(said), 0);
+                assert_true(n > 0 && mirror_said_read(said, (size_t)n, &self.said));
+        } while (self.said.order < self.order);
+        assert_int_equal(self.said.role, MIRROR_LEADS);
+        text_format(text, sizeof(text), "%s/log", self.tree);
+        assert_int_equal(stat(text, &st), 0);
+        assert_int_equal(st.st_nlink, 1);
+}
+
 int main(int argc, char **argv)
 {
         const struct CMUnitTest tests[] = {
@@ -266,6 +291,8 @@ int main(int argc, char **argv)
                 cmocka_unit_test_setup_teardown(a_disk_comes_back_without_a_file, begin, end),
                 cmocka_unit_test_setup_teardown(a_deploy_replaces_the_directory, begin, end),
                 cmocka_unit_test_setup_teardown(names_that_are_no_text, begin, end),
+                cmocka_unit_test_setup_teardown(an_interrupted_rename_is_settled_before_the_services_start,
+                                                begin, end),
         };
 
         if (argc < 2)

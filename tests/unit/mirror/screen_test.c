@@ -1,10 +1,16 @@
 /* A scan tells damage from a change, and the state of the verification survives a restart. */
 #include "scene.h"
 
+#include "base/text.h"
+#include "mirror/repair.h"
 #include "mirror/scrub.h"
+#include "mirror/watch.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mount.h>
+#include <unistd.h>
 
 #define REWRITE "touch -r a/x ../time; echo rot >a/x; touch -r ../time a/x; chmod 600 a/x"
 #define DAY     86400
@@ -60,6 +66,69 @@ static void known_damage_is_never_published(void **state)
         play_level(&p);
         sh(1, "grep -q new b/z");
         damage_remove(d.inode);
+}
+
+/* With no event waiting, the primary assumes that all further changes are new, and would take an earlier write for damage. */
+static void an_event_that_a_scan_reads_is_still_waiting(void **state)
+{
+        struct mirror *m = &p.node[0].m;
+        struct marks marks = {0};
+
+        p.watches = true;
+        play_lead(&p, 0);
+        play_level(&p);
+        sh(0, REWRITE "; sleep 0.05");
+        assert_non_null(m->watch);
+        watch_read(m->watch, &marks);
+        sh(0, "echo new >b/y");
+        manifest_begin(m->manifest);
+        look_at_marked(&p.node[0].lead.look, &marks);
+        assert_int_equal(manifest_commit(m->manifest), 0);
+        assert_true(marks_any(&m->marks));
+        play_level(&p);
+        sh(1, "grep -q rot a/x; grep -q new b/y");
+}
+
+static void a_repair_spares_a_new_file_at_the_name_of_a_hard_link(void **state)
+{
+        struct mirror *m = &p.node[0].m;
+        struct copy c = {.tree = &m->tree, .manifest = m->manifest, .hash = m->hash};
+        struct row r;
+
+        sh(0, "ln a/x b/x");
+        play_level(&p);
+        assert_true(manifest_get(m->manifest, "a", "x", &r));
+        struct damage d = {.inode = r.inode, .ctime = r.ctime, .size = r.is.size};
+        memcpy(d.recorded, r.is.hash, MIRROR_HASH);
+        row_done(&r);
+        int fd = repair_create_replacement(&m->tree, &d);
+        assert_int_equal(write(fd, "one\n", 4), 4);
+
+        sh(0, "mv b b.old; mkdir b; echo new >b/x");
+        assert_non_null(repair_place(&c, &d, fd, &m->marks));
+        sh(0, "grep -q new b/x; rm -r b; mv b.old b");
+        assert_null(repair_place(&c, &d, fd, &m->marks));
+        marks_clear(&c.touched);
+        close(fd);
+}
+
+static void timestamps_of_whole_seconds_prove_no_damage(void **state)
+{
+        char text[512];
+
+        text_format(
+                text, sizeof(text),
+                "cd '%s' && mkdir disk && truncate -s 4M image && mkfs.ext4 -q -I 128 image >/dev/null 2>&1 && mount -o loop image disk",
+                p.place);
+        if (system(text) != 0)
+                skip();
+        text_format(text, sizeof(text), "%s/disk/file", p.place);
+        int fd = open(text, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+        text_format(text, sizeof(text), "%s/disk", p.place);
+        assert_int_equal(umount2(text, MNT_DETACH), 0);
+        assert_int_not_equal(fd, -1);
+        assert_int_equal(damage_classify(fd), DAMAGE_AMBIGUOUS);
+        close(fd);
 }
 
 static void assert_dumps_as(json_t *json, const char *sample)
@@ -121,6 +190,9 @@ int main(int argc, char **argv)
                 TEST(a_write_that_restores_the_time_is_replicated),
                 TEST(without_events_the_replica_keeps_its_version),
                 TEST(known_damage_is_never_published),
+                TEST(an_event_that_a_scan_reads_is_still_waiting),
+                TEST(a_repair_spares_a_new_file_at_the_name_of_a_hard_link),
+                TEST(timestamps_of_whole_seconds_prove_no_damage),
                 cmocka_unit_test(the_stored_damage_is_read_and_written),
                 cmocka_unit_test(the_stored_progress_is_read_and_written),
                 cmocka_unit_test(the_first_pass_comes_soon_and_later_ones_at_the_interval),
