@@ -2,6 +2,7 @@
  * anything by itself. What counts of a group is its exclusive part: warm services may run before and after
  * it. */
 #include "cluster/brain.h"
+#include "cluster/policies.h"
 
 static bool started_on(const struct cluster *c, uint8_t node, uint8_t g)
 {

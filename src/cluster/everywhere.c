@@ -7,6 +7,7 @@
  * to everywhere when all who had it have let go, to one node when every node has been heard to run none of
  * it. */
 #include "cluster/brain.h"
+#include "cluster/policies.h"
 
 #include "cluster/placement.h"
 

@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "cluster/brain.h"
 #include "cluster/fence_limit.h"
+#include "cluster/policies.h"
 
 #include <stdio.h>
 

@@ -2,6 +2,7 @@
  * belong, and writes the next version if something must change. One version is in flight at a time: until a
  * quorum has it, nothing else is decided (rules 11-17). */
 #include "cluster/brain.h"
+#include "cluster/policies.h"
 
 #include <assert.h>
 #include <stdio.h>

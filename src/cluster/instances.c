@@ -4,6 +4,7 @@
  * on the first idle node of the group's list. Nothing in such a group is exclusive, so a surplus instance on a node without a
  * quorum is no safety problem. */
 #include "cluster/brain.h"
+#include "cluster/policies.h"
 
 static bool runs(const struct cluster *c, uint8_t g, uint8_t node)
 {

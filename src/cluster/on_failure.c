@@ -3,6 +3,7 @@
  * Every decision follows from the state that the node keeps reporting, so a new leader continues where the last one stopped. */
 #include "cluster/brain.h"
 #include "cluster/fence_limit.h"
+#include "cluster/policies.h"
 
 static bool has_failed_on(const struct cluster *c, uint8_t g, uint8_t node)
 {

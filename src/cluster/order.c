@@ -1,5 +1,6 @@
 /* Operators' orders: given on any node, done by the leader, answered when a quorum has the result on disk. */
 #include "cluster/brain.h"
+#include "cluster/policies.h"
 
 #define ORDER_WAIT_S 5 /* for a leader to be there and to answer */
 

@@ -4,6 +4,7 @@
  * leader then assigns it again, and it starts when its providers have started. No safety rule depends on this file. A node that
  * merely cannot hear a provider's node stops nothing. */
 #include "cluster/brain.h"
+#include "cluster/policies.h"
 
 /* The node and the assignment under which a provider with a single owner serves. */
 struct service {

@@ -6,6 +6,7 @@
  * An epoch is sealed before its stop begins and is never started again (rule 12). Without a lease nothing
  * exclusive is held, whatever the document says. */
 #include "cluster/brain.h"
+#include "cluster/policies.h"
 
 #include "base/text.h"
 

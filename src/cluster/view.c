@@ -1,5 +1,6 @@
 /* What is known, for people. */
 #include "cluster/brain.h"
+#include "cluster/policies.h"
 
 #include "base/duration.h"
 #include "base/text.h"
