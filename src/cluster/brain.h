@@ -637,8 +637,6 @@ void tenure_adopt(struct cluster *c);
 struct tenure tenure_unknown(void);
 void tenure_start(struct cluster *c, uint8_t g, struct epoch epoch);
 void tenure_stop(struct cluster *c, uint8_t g, const char *why);
-/* Stops the started group if its setting `restart-with` requires a restart. */
-void tenure_follow_providers(struct cluster *c, uint8_t g);
 /* Given what nobody here wants any more: it is over before it begins (rule 12). */
 void tenure_forgo(struct cluster *c, uint8_t g);
 /* Given what our file says runs everywhere: we do not start it, and say so. */

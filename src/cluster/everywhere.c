@@ -148,7 +148,7 @@ void everywhere_settle(struct cluster *c, uint8_t g)
                 if (!wanted && may_stop(c, g, a))
                         tenure_stop(c, g, "the group should no longer run on this node");
                 else
-                        tenure_follow_providers(c, g);
+                        restart_with_settle(c, g);
                 return;
         case HOLD_STUCK: tenure_stop_again(c, g); return;
         case HOLD_WARM: /* it was to be the one, by the file of before */

@@ -8,8 +8,8 @@
 /* Whether the provider has started and is not about to stop. */
 bool restart_with_ready(const struct cluster *c, uint8_t provider);
 struct providers restart_with_providers(const struct cluster *c, uint8_t g);
-/* Why this node must stop the running group so that it restarts, or NULL. */
-const char *restart_with_reason(struct cluster *c, uint8_t g);
+/* Stops the running group if it has to restart. */
+void restart_with_settle(struct cluster *c, uint8_t g);
 /* Whether a planned stop of the provider must wait for a dependent. */
 bool restart_with_delays_stop(const struct cluster *c, uint8_t provider);
 void restart_with_announce(struct cluster *c, uint8_t provider);

@@ -101,7 +101,8 @@ static bool is_moving_away(const struct cluster *c, uint8_t g)
         return a && a->from != NODE_NONE && is_self(c, a->from);
 }
 
-const char *restart_with_reason(struct cluster *c, uint8_t g)
+/* Why this node must stop the running group, or NULL. */
+static const char *restart_reason(struct cluster *c, uint8_t g)
 {
         struct providers *known = &c->tenure[g].providers;
 
@@ -125,6 +126,14 @@ const char *restart_with_reason(struct cluster *c, uint8_t g)
         return now.epochs == known->epochs
                        ? NULL
                        : "a group that it depends on has restarted (setting 'restart-with')";
+}
+
+void restart_with_settle(struct cluster *c, uint8_t g)
+{
+        const char *why = c->tenure[g].hold == HOLD_FAILED ? NULL : restart_reason(c, g);
+
+        if (why)
+                tenure_stop(c, g, why);
 }
 
 /* Whether a dependent is in one of the `states` (a mask). Nodes with another configuration might lack the setting. */

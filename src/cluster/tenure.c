@@ -311,14 +311,6 @@ static bool dependents_go_too(const struct cluster *c, uint8_t g)
         return restart_with_delays_stop(c, g);
 }
 
-void tenure_follow_providers(struct cluster *c, uint8_t g)
-{
-        const char *why = c->tenure[g].hold == HOLD_FAILED ? NULL : restart_with_reason(c, g);
-
-        if (why)
-                tenure_stop(c, g, why);
-}
-
 static const char MOVING_AWAY[] = "the group is moving to another node";
 
 static void settle_held(struct cluster *c, uint8_t g, const struct assignment *a)
@@ -338,7 +330,7 @@ static void settle_held(struct cluster *c, uint8_t g, const struct assignment *a
                             a->owner == NODE_NONE ? "the cluster leader told this node to stop the group"
                                                   : MOVING_AWAY);
         else
-                tenure_follow_providers(c, g);
+                restart_with_settle(c, g);
 }
 
 void tenure_seal_unheld(struct cluster *c, uint8_t g, const struct assignment *a)
