@@ -103,8 +103,7 @@ static void announce_end(struct watching *w, const struct problem *p)
         char place[PROBLEM_PLACE_SIZE], text[TITLE_SIZE];
 
         board_erase(w->board, key_of(p), (uint32_t)(wall_now_us() / 1000000));
-        text_format(text, sizeof(text), "the problem '%s' has cleared for %s", p->code,
-                    problem_place(p, place));
+        text_format(text, sizeof(text), "%s has cleared for %s", p->code, problem_place(p, place));
         record_event(w, p, CODE_PROBLEM_CLEARED, text);
         core_watch_raise(w->core, ALERT_RESOLVED, "problem", subject_of(p), text);
 }
