@@ -226,8 +226,8 @@ GlusterFS traffic is not encrypted. Give the nodes a private network, and block 
 	unmounts and mounts the volume. Default: none.
 
 *monitor-interval* = _TIME_
-	The interval between health checks. A check that finds a new fault is repeated after at most 15s, to confirm the fault. Range: 1s to
-	24h. Default: 30s.
+	The interval between health checks. A check that finds a new fault is repeated after at most 15s, to confirm the fault.
+	Range: 1s to 24h. Default: 30s.
 
 *monitor-timeout* = _TIME_
 	Timeout for one health check. haven treats the volume as failed after two consecutive checks that time out or give no clear

@@ -52,7 +52,7 @@ static void provider_restarts_unheard(struct stage *s)
 
 static void provider_keeps_running(struct stage *s)
 {
-        for (uint8_t node = ALPHA; node <= GAMMA; node++) {
+        for (uint8_t node = 0; node < 3; node++) {
                 stage_wait_some(s, span_ms(100));
                 world_kill_core(s->w, node, span_ms(20));
                 stage_run(s, span_s(2));
@@ -80,7 +80,7 @@ static void provider_ran_twice(struct stage *s)
 static void expect_instances(struct stage *s, unsigned nodes)
 {
         stage_run(s, span_s(3));
-        for (uint8_t node = ALPHA; node <= GAMMA; node++)
+        for (uint8_t node = 0; node < 3; node++)
                 expect(s, world_runs(s->w, node, 2) == (bool)(nodes >> node & 1), "group2 is %s on node %u",
                        nodes >> node & 1 ? "missing" : "running", node);
 }

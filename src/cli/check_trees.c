@@ -64,11 +64,10 @@ void check_tree(const struct config_resource *mirror)
 
         mirror_options_from_config(&mirror->mirror, &options);
         for (int i = 0; tree && i < NAMES && (e = fts_read(tree)) != NULL; i++) {
-                if (e->fts_info == FTS_D && strcmp(e->fts_name, ".haven") == 0) {
-                        fts_set(tree, e, FTS_SKIP); /* what was kept aside */
-                } else if (e->fts_level > 0 &&
-                           pattern_excludes_entry(options.exclude, e->fts_path + strlen(path) + 1,
-                                                  e->fts_info == FTS_D)) {
+                bool directory = e->fts_info == FTS_D;
+                if ((directory && strcmp(e->fts_name, ".haven") == 0) || /* haven's work area */
+                    (e->fts_level > 0 &&
+                     pattern_excludes_entry(options.exclude, e->fts_path + strlen(path) + 1, directory))) {
                         fts_set(tree, e, FTS_SKIP);
                 } else if (e->fts_info == FTS_F && is_run(e)) {
                         say(path, e->fts_path, FOREIGN_RUN);

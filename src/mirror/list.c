@@ -104,6 +104,7 @@ static void send_unconfirmed(struct listing *l)
                             (unsigned long long)r->state.unfinished, r->state.unfinished > 1 ? "s" : "");
                 send_pending(l, "", reason);
         }
+        l->replica = NULL;
 }
 
 void list_serve(struct mirror_request *r)
