@@ -56,6 +56,10 @@ static struct cost follow(void)
 static struct cost replicate(const char *change)
 {
         sh(0, change);
+        busy_wake(
+                p.node[0]
+                        .m
+                        .busy); /* a file that was read just after its last change is not read again at once */
         play_look(&p);
         struct cost cost = follow();
         follow(); /* releases what was held back */
