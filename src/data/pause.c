@@ -14,15 +14,18 @@
 #include <time.h>
 
 #define REASON 128
+#define CANCEL_MS                                                                                            \
+        3000 /* for the cluster to give the group back to the primary after this node has declined it */
 
 static struct {
         bool loaded;
         bool active;
         bool requested; /* by `haven database pause`; stays set after an early end, until `resume` has reported it */
-        struct epoch epoch;  /* of the primary */
-        long long until;     /* UTC; 0: no limit */
-        char reason[REASON]; /* why it is ending or has ended; "": it lasts */
-        bool holds;          /* in this turn */
+        struct epoch epoch;        /* of the primary */
+        long long until;           /* UTC; 0: no limit */
+        char reason[REASON];       /* why it is ending or has ended; "": it lasts */
+        bool holds;                /* in this turn */
+        uint64_t switchover_until; /* a switchover to this node is announced, or is being canceled */
         bool runs,
                 steady; /* replication ran at the last look; and the step after that look changed nothing */
 } state;
@@ -88,7 +91,7 @@ static const char *reason_to_end(const struct data *d, enum data_replay replay)
         if (d->want.goal == DATA_LEAD)
                 return "this node was chosen as the primary";
         /* While a switchover to this node is only announced, the primary still serves, and the switchover may be canceled. */
-        if (epoch_none(d->want.switchover) &&
+        if (data_now_ms() >= state.switchover_until &&
             (!data_has_primary(d) || !epoch_equal(d->want.epoch, state.epoch)))
                 return "the primary failed or changed";
         if (data_replay_applies(replay))
@@ -118,6 +121,8 @@ void data_pause_look(struct data *d, enum data_replay replay)
                 begin(d);
         if (replay != DATA_REPLAY_UNKNOWN)
                 state.runs = replay == DATA_REPLAY_RUNS;
+        if (!epoch_none(d->want.switchover))
+                state.switchover_until = data_now_ms() + CANCEL_MS;
         const char *reason = state.active && state.reason[0] == '\0' ? reason_to_end(d, replay) : NULL;
         if (reason != NULL)
                 text_copy(state.reason, sizeof(state.reason), reason);

@@ -30,6 +30,11 @@ void data_text(struct data *of, const char *format, ...)
         vsnprintf(of->is.text, sizeof(of->is.text), format, args);
         va_end(args);
 }
+uint64_t data_now_ms(void)
+{
+        return 0;
+}
+
 void data_event(struct data *of, const char *format, ...)
 {
 }
