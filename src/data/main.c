@@ -3,6 +3,7 @@
 #include "base/privilege.h"
 #include "base/text.h"
 #include "data/engine.h"
+#include "data/error_text.h"
 #include "data/operation.h"
 #include "data/run.h"
 #include "data/turn.h"
@@ -105,7 +106,7 @@ static void make_place(uid_t uid, gid_t gid)
                 fail(why);
         }
         if (access(path, F_OK) == -1) {
-                text_format(why, sizeof(why), "cannot create %s: %s", path, strerror(errno));
+                text_format(why, sizeof(why), "cannot create %s: %s", path, data_error_text(errno));
                 fail(why);
         }
 }
@@ -156,8 +157,10 @@ static void load_engine(const char *name)
         void *object = dlopen(path, RTLD_NOW | RTLD_LOCAL);
         data.engine = object == NULL ? NULL : dlsym(object, "data_engine");
         if (data.engine == NULL) {
-                text_format(why, sizeof(why), "cannot load haven's support module for %s: %s", name,
-                            dlerror());
+                text_format(
+                        why, sizeof(why),
+                        "cannot load haven's support module for %s: %s; check that the module and the database's client library are installed",
+                        name, dlerror());
                 fail(why);
         }
 }
@@ -172,7 +175,7 @@ static void begin(const char *engine)
         if (message != DATA_MESSAGE_SETTINGS) {
                 text_format(
                         why, sizeof(why),
-                        "internal error: cannot manage the replicated data, because havend passed invalid settings to its helper process: %s",
+                        "internal error: cannot manage the replicated data, because havend passed invalid settings to its helper process: %s; if haven was upgraded, restart havend",
                         read.why);
                 fail(why);
         }
@@ -184,10 +187,12 @@ static void begin(const char *engine)
         load_engine(engine);
         int r = data_memory_load(&data.settings, &data.memory);
         if (r != 0) {
-                text_format(why, sizeof(why), "cannot load the replication state from %s: %s",
-                            data.settings.memory,
-                            r == -EBADMSG ? "the state file is damaged, or belongs to another node or group"
-                                          : strerror(-r));
+                text_format(
+                        why, sizeof(why), "cannot load the replication state from %s: %s",
+                        data.settings.memory,
+                        r == -EBADMSG
+                                ? "the state file is damaged, or belongs to another node or group; if another node is the primary, move the file away so that this node can rejoin as a replica"
+                                : data_error_text(-r));
                 fail(why);
         }
         /* one of an earlier release does not say where the data lies */
@@ -211,7 +216,9 @@ static bool take_orders(void)
                 } else if (message == DATA_MESSAGE_CALL) {
                         any = true;
                 } else {
-                        log_error("ignoring an invalid internal message from havend: %s", read.why);
+                        log_error(
+                                "ignoring an invalid internal message from havend: %s; if haven was upgraded, restart havend",
+                                read.why);
                 }
         }
         return any;

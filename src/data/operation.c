@@ -92,7 +92,7 @@ static const char *obstacle(const struct data *d, const struct data_call *call, 
         if (operation != DATA_OP_CHECK && (w->goal == DATA_LEAD || d->is.role == DATA_ROLE_LEADER))
                 return "this node is the primary; choose a replica, or move the group to another node first";
         if (operation != DATA_OP_CHECK && !data_has_primary(d))
-                return "the group has no primary";
+                return "the group has no primary; 'haven explain GROUP' shows why";
         if (operation == DATA_OP_PAUSE)
                 return data_replay_applies(replay) || data_pause_holds()
                                ? NULL
@@ -168,7 +168,8 @@ static void continue_pause(struct data *d, enum data_replay replay)
                 fail("the server has not paused within 60 s, but it might still do so",
                      "; run 'haven database resume' to cancel the pause");
         } else if (d->is.full) {
-                fail("cannot pause replay, because the disk is almost full", "");
+                fail("cannot pause replay, because the disk is almost full; free space on that node first",
+                     "");
         } else if (data_replay_applies(replay) && d->engine->operations->pause(d) == DATA_FAILED) {
                 fail(d->is.text, "");
         }

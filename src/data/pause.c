@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -46,7 +47,7 @@ static void save(const struct data *d)
         int r = file_replace(file_path(d, path), text, n, 0600);
 
         if (r != 0)
-                log_error("cannot write %s: %s", path, strerror(-r));
+                log_error("cannot write %s: %s", path, data_error_text(-r));
 }
 
 static void load(const struct data *d)

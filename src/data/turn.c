@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "data/catch_up.h"
+#include "data/error_text.h"
 #include "data/hang.h"
 #include "data/operation.h"
 #include "data/room.h"
@@ -64,7 +65,7 @@ static int save(struct data *d)
         int r = data_memory_save(&d->settings, &d->memory);
 
         if (r != 0)
-                log_error("cannot write %s: %s", d->settings.memory, strerror(-r));
+                log_error("cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
         return r;
 }
 
@@ -75,7 +76,7 @@ int data_lead_begin(struct data *d)
         int r = d->want.mark && d->want.committed ? data_mark_write(&d->settings, &d->memory, &d->want) : 0;
 
         if (r != 0) {
-                log_error("cannot write %s/%s: %s", d->settings.data, DATA_MARK_FILE, strerror(-r));
+                log_error("cannot write %s/%s: %s", d->settings.data, DATA_MARK_FILE, data_error_text(-r));
                 return r;
         }
         const struct data_memory before = d->memory;
@@ -189,7 +190,8 @@ static void keep_mark(struct data *d)
                 if (r == 0)
                         d->is.data = DATA_COPY_MARKED;
                 else
-                        log_error("cannot write %s/%s: %s", d->settings.data, DATA_MARK_FILE, strerror(-r));
+                        log_error("cannot write %s/%s: %s", d->settings.data, DATA_MARK_FILE,
+                                  data_error_text(-r));
         }
 }
 
@@ -211,7 +213,7 @@ static enum data_step refuse_to_lead(struct data *d)
         d->is.left = d->memory.led;
         data_text(
                 d,
-                "cannot become the primary: the data was restored or replaced on this node, and might lack acknowledged writes");
+                "cannot become the primary: the data was restored or replaced on this node, and might lack acknowledged writes; haven promotes another node if one has up-to-date data");
         return DATA_DONE;
 }
 
@@ -256,7 +258,7 @@ static enum data_step step_to_follow(struct data *d)
         if (order < 0) {
                 data_text(
                         d,
-                        "not replicating from %s, because that node might no longer be the primary; this node has already replicated from a more recently promoted primary",
+                        "not replicating from %s, because that node might no longer be the primary; this node has already replicated from a more recently promoted primary; replication resumes when this node has received the current cluster state",
                         d->settings.node[w->owner].name);
                 return DATA_FAILED;
         }
@@ -268,7 +270,8 @@ static enum data_step step_to_follow(struct data *d)
                 int r = save(d);
                 if (r != 0) { /* K8: the next turn must try to save it again */
                         text_copy(m->followed, sizeof(m->followed), before);
-                        data_text(d, "cannot write %s: %s", d->settings.memory, strerror(-r));
+                        data_text(d, "cannot write the state file %s: %s", d->settings.memory,
+                                  data_error_text(-r));
                         return DATA_FAILED;
                 }
         }
@@ -282,7 +285,9 @@ static enum data_step take_step(struct data *d)
         if (!d->wanted)
                 return DATA_DONE;
         if (w->alone && w->goal != DATA_DOWN && d->is.role == DATA_ROLE_DOWN) {
-                data_text(d, "the server is stopped; haven does not start it in maintenance mode");
+                data_text(
+                        d,
+                        "the server is stopped; haven does not start it in maintenance mode; to let haven start it, run 'haven maintenance off'");
                 return DATA_DONE;
         }
         switch (w->goal) {

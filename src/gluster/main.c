@@ -137,7 +137,7 @@ static void detach(const struct work *w)
                         continue;
                 if (errno != EBUSY)
                         fail(AGENT_FAILED, "cannot unmount %s: %s", w->mount, strerror(errno));
-                progress("%s is busy", w->mount);
+                progress("%s is busy; retrying the unmount", w->mount);
                 usleep(PAUSE);
         }
 }
@@ -170,10 +170,11 @@ static void await_healing(const struct work *w)
 
         while (heal_ask(w, &h) && heal_describe(w, &h, text, sizeof(text))) {
                 if (instant_reached(instant_now(), w->end)) {
-                        printf("haven-event:stopping although healing is incomplete: %s\n", text);
+                        printf("haven-event:stopping although healing is incomplete: %s; waiting any longer would make the stop time out\n",
+                               text);
                         return;
                 }
-                progress("waiting: %s", text);
+                progress("waiting for the volume to heal before stopping: %s", text);
                 usleep(2 * PAUSE);
         }
 }
@@ -227,8 +228,9 @@ static void monitor(struct work *w)
         volume_look(w);
         pool_complete(w);
         if (!heal_ask(w, &h))
-                fail_degraded("gluster-status-unknown",
-                              "glusterd does not report the heal status of the volume");
+                fail_degraded(
+                        "gluster-status-unknown",
+                        "glusterd does not report the heal status of the volume, so haven cannot tell whether all bricks are up to date");
         heal_hurry(w, &h);
         report_health(w, &h);
         if (heal_describe(w, &h, text, sizeof(text)))

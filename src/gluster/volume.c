@@ -71,7 +71,7 @@ void daemon_start_locked(void)
         while (!daemon_answers()) {
                 if (!began && tries++ == SECOND)
                         fail(AGENT_FAILED, "glusterd failed to start: %.300s", text);
-                progress("waiting for glusterd");
+                progress("waiting for glusterd to start");
                 usleep(PAUSE);
         }
 }
@@ -298,7 +298,8 @@ static void order(char *const *words)
 
         for (int i = 0; ask(text, words) != 0; i++) {
                 if (i == TRIES)
-                        fail(AGENT_FAILED, "gluster %s %s: %.300s", words[0], words[1], text);
+                        fail(AGENT_FAILED, "the command 'gluster %s %s' failed: %.300s", words[0], words[1],
+                             text);
                 usleep(PAUSE);
         }
 }
@@ -359,7 +360,9 @@ void volume_prepare(struct work *w)
                         if (w->self == 0)
                                 make(w);
                         else
-                                progress("waiting for %s to create the volume", w->name[0]);
+                                progress(
+                                        "waiting for %s to create the volume; only that node creates the volume, so check that the node is online",
+                                        w->name[0]);
                 }
                 usleep(PAUSE);
         }
@@ -368,7 +371,9 @@ void volume_prepare(struct work *w)
         if (w->self == 0 && is_made(w, info))
                 settle(w, info);
         while (!is_made(w, info) || !strstr(info, "Status: Started")) {
-                progress("waiting for %s to create the volume", w->name[0]);
+                progress(
+                        "waiting for %s to create the volume; only that node creates the volume, so check that the node is online",
+                        w->name[0]);
                 usleep(PAUSE);
         }
 }

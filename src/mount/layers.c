@@ -107,7 +107,9 @@ static void take_number(struct work *w)
         struct stat st;
 
         if (stat(w->device, &st) == -1 || !S_ISBLK(st.st_mode))
-                fail(AGENT_FAILED, "%s does not exist, although LVM has activated the volume", w->device);
+                fail(AGENT_FAILED,
+                     "%s does not exist, although LVM has activated the volume; check that udev is running, or run 'vgmknodes'",
+                     w->device);
         w->number = st.st_rdev;
 }
 

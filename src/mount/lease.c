@@ -138,7 +138,8 @@ void lease_take(const struct work *w)
         usleep(OTHERS_COME);
         now = look(w, fd);
         if (now.claim != w->claim)
-                refuse(w, &now, "which claimed the disk heartbeat partition at the same time as this node");
+                refuse(w, &now,
+                       "which claimed the disk heartbeat partition at the same time as this node; this node does not mount the file system");
         close(fd);
 }
 

@@ -226,8 +226,9 @@ static void monitor(struct work *w)
                      "the mount of %s on %s is hidden by %s, which is mounted on %s; unmount that file system",
                      w->device, listed->point, cover->source, cover->point);
         if (!is_here && elsewhere)
-                fail(AGENT_FAILED, "%s is mounted on %s instead of %s", w->device, elsewhere->point,
-                     w->directory);
+                fail(AGENT_FAILED,
+                     "%s is mounted on %s instead of %s; it was probably mounted there outside of haven",
+                     w->device, elsewhere->point, w->directory);
         if (!is_here)
                 be_gone(w);
         if (text_has_word(e->super, "ro") || text_has_word(e->options, "ro") ||

@@ -98,11 +98,15 @@ static const char *check_device(const struct work *w, uint8_t *head, bool test_k
                     0)
                         found = signatures[i].type;
         if (!found[0] && lease_is_blank(fd))
-                NOT_READY(TYPE, "%s contains no file system", w->device);
+                NOT_READY(TYPE, "%s contains no file system; if the disk is new, create one with mkfs",
+                          w->device);
         close(fd);
         if (crypt_is_wanted(w)) {
                 if (strcmp(found, "LUKS") != 0)
-                        NOT_READY(TYPE, "a key is configured, but %s is not encrypted with LUKS", w->device);
+                        NOT_READY(
+                                TYPE,
+                                "a key is configured, but %s is not encrypted with LUKS; correct 'device', or remove 'key' and 'key-command'",
+                                w->device);
                 if (test_key && !crypt_key_works(w, head, said))
                         NOT_READY(KEY, "cannot unlock %s with the key file %s: %s", w->device, w->key, said);
                 return "";
@@ -112,7 +116,10 @@ static const char *check_device(const struct work *w, uint8_t *head, bool test_k
                           "%s is encrypted with LUKS, but no key is configured; set 'key' or 'key-command'",
                           w->device);
         if (strcmp(found, "LVM") == 0)
-                NOT_READY(TYPE, "%s is an LVM physical volume, not a file system", w->device);
+                NOT_READY(
+                        TYPE,
+                        "%s is an LVM physical volume, not a file system; set 'device' to the logical volume, in the form /dev/GROUP/NAME",
+                        w->device);
         if (above_describe(w->number, user, sizeof(user)))
                 NOT_READY(DEVICE, "%s is in use on this node: %s", w->device, user);
         return found;
@@ -127,7 +134,8 @@ static bool kernel_lists(const char *type)
         FILE *f = fopen("/proc/filesystems", "re");
 
         if (!f)
-                NOT_READY(TYPE, "cannot read /proc/filesystems: %s", strerror(errno));
+                NOT_READY(TYPE, "cannot read /proc/filesystems: %s; check that /proc is mounted",
+                          strerror(errno));
         text_format(wanted, sizeof(wanted), "\t%s\n", type);
         while (!listed && fgets(line, sizeof(line), f))
                 listed = strstr(line, wanted);
@@ -185,7 +193,8 @@ static void check_unused(const struct work *w, const char *directory)
         int error = mount_table_read("/proc/self/mountinfo", &t);
 
         if (error)
-                NOT_READY(MOUNT_POINT, "cannot read the mount table: %s", strerror(-error));
+                NOT_READY(MOUNT_POINT, "cannot read the mount table: %s; check that /proc is mounted",
+                          strerror(-error));
         const struct mount_entry *at = cover_visible_at(&t, directory);
         if (at && !(w->number && mount_is_of(at, w->number)))
                 NOT_READY(MOUNT_POINT, "the mount point %s is already in use by %s", directory, at->source);

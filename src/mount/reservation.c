@@ -254,7 +254,7 @@ void reservation_give(const struct work *w)
                 return;
         /* CLEAR: of us alone, that is: a next owner who is just coming registers anew */
         if (w->owing[0] && read_keys(&p, &keys) == 0 && has(&keys, w->claim))
-                tell("%s stays reserved by this node, because it is not confirmed that %s has unmounted the file system",
+                tell("%s stays reserved by this node, because it is not confirmed that %s has unmounted the file system; the next node that starts the group takes over the reservation",
                      w->device, w->owing);
         else if (!w->owing[0] && change(&p, SCSI_CLEAR, w->claim, 0) != 0)
                 forget_all(&p, w->claim);

@@ -87,7 +87,9 @@ static int open_device(const struct work *w)
         if (fd == -1)
                 fail(AGENT_FAILED, "cannot open %s: %s", w->device, strerror(errno));
         if (ioctl(fd, BLKROGET, &read_only) == 0 && read_only)
-                fail(AGENT_ARGUMENTS, "%s is write-protected", w->device);
+                fail(AGENT_ARGUMENTS,
+                     "%s is write-protected; make the disk writable on the storage system or with 'blockdev --setrw'",
+                     w->device);
         (void)ioctl(fd, BLKFLSBUF, 0); /* what cannot be written any more is forgotten while it cannot */
         return fd;
 }
@@ -218,7 +220,7 @@ static void mount_it(const struct work *w)
         char *more = strstr(said, "dmesg(1)"); /* two lines of it say less than one */
         if (more)
                 *more = '\0';
-        fail(AGENT_FAILED, "%s", said[0] ? said : "mount failed without an error message");
+        fail(AGENT_FAILED, "%s", said[0] ? said : "mount failed without an error message; see dmesg");
 }
 
 /* It is mounted, by us: an earlier start. Its reservation is never taken anew: what this kernel has not written
@@ -277,7 +279,9 @@ void start(struct work *w)
         if (!is_there(w)) /* asked again: another group may have mounted something during a long check */
                 mount_it(w);
         if (!is_there(w))
-                fail(AGENT_FAILED, "%s is not mounted, although mount reported success", w->directory);
+                fail(AGENT_FAILED,
+                     "%s is not mounted, although mount reported success; check dmesg, and whether systemd or another program unmounts it",
+                     w->directory);
         if (w->claim)
                 keeper_start(w);
         printf("haven-state:%s\n", guard);

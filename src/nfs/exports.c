@@ -50,8 +50,8 @@ static bool is_exported(const struct server *s, const char *path, char *why, siz
 
         if (status == -1)
                 fail(AGENT_FAILED,
-                     "the NFS server (ganesha) does not answer a lookup of the export %s on port %d", path,
-                     s->port);
+                     "the NFS server (ganesha) does not answer a lookup of the export %s on port %d; check whether the exported file system hangs",
+                     path, s->port);
         /* The probe is an anonymous user, and may not be allowed to reach an export inside another export. */
         if (status == NFS4_OK || status == NFS4ERR_ACCESS || status == NFS4ERR_DELAY ||
             status == NFS4ERR_GRACE)

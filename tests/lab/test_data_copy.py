@@ -23,7 +23,7 @@ def test_strangers_call_where_a_copy_is_awaited(tmp_path):
         return subprocess.Popen([COPY, *map(str, words)], env={"HAVEN_COPY": SECRET}, stdout=subprocess.PIPE, text=True)
 
     with start("receive", "127.0.0.1", port, data, "keep", unpack, "/bin/true") as receiver:
-        assert receiver.stdout.readline() == "waiting for the primary to connect and send a copy of the data\n"
+        assert receiver.stdout.readline() == "the transfer begins as soon as the primary connects to this replica\n"
         strangers = [socket.create_connection(("127.0.0.1", port)) for _ in range(3)]
         strangers[1].sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\n")  # less than the owner says
         strangers[2].sendall(b"x" * 1000)

@@ -390,7 +390,7 @@ def test_full_disk(group):
     os.kill(alpha.server(), signal.SIGKILL)
     alpha.until("ended", left=g.epoch)
     g.give(alpha)
-    alpha.until("waits for room", text="the server cannot start: the disk is full")
+    alpha.until("waits for room", text="the server cannot start: the disk is full; free space on the file system of the data directory")
     os.remove(alpha.data + "/filler")
     writer.more()
     writer.check()

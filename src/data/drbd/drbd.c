@@ -3,6 +3,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -78,7 +79,7 @@ static int begin(struct data *d)
         m->adjust = m->at.changed;
         int r = drbd_ask_open(&m->ask, m->at.socket);
         if (r != 0) {
-                data_text(d, "cannot create socket %s: %s", m->at.socket, strerror(-r));
+                data_text(d, "cannot create socket %s: %s", m->at.socket, data_error_text(-r));
                 return -1;
         }
         d->gone = m->ask.listens;
@@ -305,7 +306,7 @@ static enum data_step start(struct data *d, char *const argv[], const char *name
 
         if (r == 0)
                 return DATA_AGAIN;
-        data_text(d, "cannot run %s: %s", argv[0], strerror(-r));
+        data_text(d, "cannot run %s: %s", argv[0], data_error_text(-r));
         return DATA_FAILED;
 }
 
@@ -356,7 +357,7 @@ static bool find_earlier_data(struct data *d, struct drbd *m)
                 return true;
         int blank = drbd_disk_is_blank(d->settings.disk, false);
         if (blank < 0)
-                data_text(d, "cannot read %s: %s", d->settings.disk, strerror(-blank));
+                data_text(d, "cannot read %s: %s", d->settings.disk, data_error_text(-blank));
         m->holds = blank != 1;
         return blank >= 0;
 }
@@ -461,7 +462,7 @@ static enum data_step prepare(struct data *d, struct drbd *m)
         }
         m->probed = false; /* somebody may prepare it by hand */
         if (blank < 0)
-                data_text(d, "cannot read %s: %s", d->settings.disk, strerror(-blank));
+                data_text(d, "cannot read %s: %s", d->settings.disk, data_error_text(-blank));
         else if (data_memory_knows(&d->memory))
                 data_text(d,
                           "%s contains data but no DRBD metadata at its end. If the disk was "
@@ -505,8 +506,9 @@ static enum data_step promote(struct data *d, struct drbd *m, enum drbd_deed dee
                 data_lead_failed(d);
                 return DATA_FAILED;
         }
-        if (!d->leading && data_lead_begin(d) != 0) {
-                data_text(d, "cannot write the state file %s", d->settings.memory);
+        int r = d->leading ? 0 : data_lead_begin(d);
+        if (r != 0) {
+                data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
                 return DATA_FAILED;
         }
         m->formats = d->want.begin == DATA_EMPTY && d->settings.filesystem[0] != '\0' &&
@@ -609,14 +611,14 @@ static enum data_step enter_next(struct data *d, const struct drbd *m, const str
                 data_lead_failed(d);
                 data_text(
                         d,
-                        "cannot remain primary: DRBD is not replicating writes to %s, but the cluster still "
-                        "regards that node as a synchronous replica, so a failover could lose writes",
+                        "cannot remain primary: DRBD is not replicating writes to %s, but the cluster still regards that node as a synchronous replica, so a failover could lose writes; haven stops the group on this node",
                         peer_name(d));
                 return DATA_FAILED;
         }
-        if (data_lead_begin(d) == 0)
+        int r = data_lead_begin(d);
+        if (r == 0)
                 return DATA_AGAIN;
-        data_text(d, "cannot write the state file %s", d->settings.memory);
+        data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
         return DATA_FAILED;
 }
 

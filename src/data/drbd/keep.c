@@ -3,6 +3,7 @@
 #include "data/drbd/drbd.h"
 
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -75,7 +76,7 @@ static enum data_step run(struct data *d, const char *name, char *const argv[])
         if (r == 0)
                 return DATA_AGAIN;
         data_text(d, "cannot create a snapshot of the data that only this node has: cannot run %s: %s",
-                  argv[0], strerror(-r));
+                  argv[0], data_error_text(-r));
         return DATA_FAILED;
 }
 
@@ -183,7 +184,7 @@ static enum data_step make(struct data *d, char *lvm, struct drbd_keep *k)
         snprintf(origin, sizeof(origin), "%s/%s", k->volume.group, k->volume.name);
         int r = note_begun(d, k);
         if (r != 0) {
-                data_text(d, "cannot write the state file %s: %s", d->settings.memory, strerror(-r));
+                data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
                 return DATA_FAILED;
         }
         data_text(d, "creating snapshot %s/%s of the data that only this node has", k->volume.group, k->name);

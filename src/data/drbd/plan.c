@@ -15,7 +15,8 @@ static struct drbd_plan wait_for(const char *why)
 static const char *lacks(const struct drbd_state *s, const struct drbd_wish *w)
 {
         switch (s->disk) {
-        case DRBD_NO_DISK: return "cannot become primary: the backing disk is detached or has failed";
+        case DRBD_NO_DISK:
+                return "cannot become primary: the backing disk is detached or has failed; see dmesg";
         case DRBD_COMING: return "attaching the backing disk";
         case DRBD_INCONSISTENT:
                 return w->chosen && s->fresh
@@ -24,7 +25,7 @@ static const char *lacks(const struct drbd_state *s, const struct drbd_wish *w)
         case DRBD_OUTDATED:
                 return w->chosen
                                ? NULL
-                               : "cannot become primary: the data on this node is outdated; the other node might have newer data";
+                               : "cannot become primary: the data on this node is outdated; the other node might have newer data, so bring that node online";
         default: return NULL;
         }
 }

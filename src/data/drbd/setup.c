@@ -4,6 +4,7 @@
 #include "agent/run.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -106,7 +107,7 @@ static int write_resource(struct data *d, struct drbd_setup *m, const struct drb
                             path);
         int r = file_replace(path, text, n, 0600);
         if (r != 0)
-                return fail(d, "cannot write %s: %s", path, strerror(-r));
+                return fail(d, "cannot write %s: %s", path, data_error_text(-r));
         m->changed = had != -ENOENT;
         return 0;
 }
@@ -122,7 +123,7 @@ static int write_config(struct data *d, struct drbd_setup *m)
                 text_format(text, sizeof(text), "global { usage-count no; }\ninclude \"" FILES "/%s.res\";\n",
                             d->settings.resource);
         int r = file_replace(m->config, text, n, 0600);
-        return r == 0 ? 0 : fail(d, "cannot write %s: %s", m->config, strerror(-r));
+        return r == 0 ? 0 : fail(d, "cannot write %s: %s", m->config, data_error_text(-r));
 }
 
 /* One of its own: DRBD's programs have it among their arguments, which all users of the machine can see. */
@@ -148,7 +149,7 @@ static int write_files(struct data *d, struct drbd_setup *m)
         if (slash == NULL || uname(&host) == -1)
                 return fail(
                         d,
-                        "cannot generate the DRBD configuration: cannot read /proc/self/exe or the host name");
+                        "cannot generate the DRBD configuration: cannot read /proc/self/exe or the host name; check that /proc is mounted");
         snprintf(slash, sizeof(program) - (size_t)(slash - program), "/haven-drbd");
         make_secret(&d->settings, secret);
         const struct drbd_file file = {.version = find_version(),

@@ -109,7 +109,8 @@ static bool begin_changes(struct pass *p)
                 return false;
         p->changed = strcmp(count, "0") != 0;
         if (!p->changed)
-                text_copy(m->sql_error, sizeof(m->sql_error), "the table mysql.global_priv is empty");
+                text_copy(m->sql_error, sizeof(m->sql_error),
+                          "the table mysql.global_priv, which holds MariaDB's accounts, is empty");
         return p->changed;
 }
 
@@ -284,10 +285,14 @@ static bool repair_now(struct data *d)
         if (good && was_open && !maria_of(d)->accounts.any_host)
                 data_event(d, "restricted haven's database accounts to the addresses of the nodes");
         else if (good && created)
-                data_event(d,
-                           "created haven's database accounts again, because some were missing or changed");
+                data_event(
+                        d,
+                        "created haven's database accounts again, because some were missing or changed; do not drop or alter the accounts whose names begin with 'haven:'");
         else if (created && m->sql_code != m->accounts.error)
-                data_event(d, "cannot repair haven's database accounts: %s", m->sql_error);
+                data_event(
+                        d,
+                        "cannot repair haven's database accounts: %s; replicas might be unable to connect until this error is fixed",
+                        m->sql_error);
         m->accounts.error = good ? 0 : m->sql_code;
         m->accounts.next = data_now_ms() + CHECK_MS;
         return good;

@@ -15,6 +15,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -95,7 +96,7 @@ int maria_clone_resume(struct data *d)
 
         if (r != 0)
                 data_text(d, "cannot replace the contents of %s with the new data: %s", d->settings.data,
-                          strerror(-r));
+                          data_error_text(-r));
         return r;
 }
 
@@ -106,7 +107,7 @@ int maria_take_new(struct data *d, const char *name)
         text_format(word, sizeof(word), "out %s", name);
         int r = file_replace(maria_own(&d->settings, "replace", state), word, strlen(word), 0600);
         if (r != 0)
-                data_text(d, "cannot write %s: %s", state, strerror(-r));
+                data_text(d, "cannot write %s: %s", state, data_error_text(-r));
         return r != 0 ? r : maria_clone_resume(d);
 }
 
@@ -198,7 +199,7 @@ static int start_receiving(struct data *d)
         text_format(port, sizeof(port), "%u", number != 0 ? number : m->config.port);
         int r = data_job_start(d, "clone", argv, environment);
         if (r != 0)
-                data_text(d, "cannot run %s: %s", h.program, strerror(-r));
+                data_text(d, "cannot run %s: %s", h.program, data_error_text(-r));
         return r;
 }
 
@@ -269,8 +270,9 @@ static enum data_step learn_end(struct data *d)
         char path[MARIA_PATH], text[GTID_TEXT * 2], position[GTID_TEXT];
 
         if (m->end.file[0] == '\0' && !read_end(d)) {
-                data_text(d,
-                          "cannot read the binary log position of the data that was copied from the primary");
+                data_text(
+                        d,
+                        "cannot read the binary log position of the data that was copied from the primary; copying the data again");
                 return DATA_FAILED;
         }
         if (d->want.owner != m->end.owner && d->want.owner != DATA_NOBODY) {
@@ -295,7 +297,7 @@ static enum data_step learn_end(struct data *d)
                     gtid_set_write(&m->end.position, position, sizeof(position)));
         int r = file_replace(maria_own(&d->settings, "new/" POSITION, path), text, strlen(text), 0600);
         if (r != 0)
-                data_text(d, "cannot write %s: %s", path, strerror(-r));
+                data_text(d, "cannot write %s: %s", path, data_error_text(-r));
         return r == 0 ? DATA_DONE : DATA_FAILED;
 }
 
@@ -350,7 +352,7 @@ static enum data_step finish(struct data *d)
         if (good && !has_position(&d->settings)) {
                 data_text(
                         d,
-                        "the copied data has no binary log position file; this version of mariadb-backup is not supported");
+                        "the copied data has no binary log position file; this version of mariadb-backup is not supported; install the mariadb-backup release that matches the server on all nodes");
                 good = false;
         }
         if (good) {
@@ -404,7 +406,7 @@ static enum data_step begin(struct data *d, const char *why)
         if (r == 0)
                 r = maria_note_forget(d);
         if (r != 0) {
-                data_text(d, "cannot write %s: %s", d->settings.memory, strerror(-r));
+                data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
                 return DATA_FAILED;
         }
         /* Even if no copy can be taken, the replica must not acknowledge transactions or become synchronous again. */
@@ -480,7 +482,10 @@ static bool choose_backup_options(struct data *d, char option[static MARIA_PATH]
         text_format(option, MARIA_PATH, "--defaults-file=%s", path);
         if (maria_config_write_server_options(&d->settings, &m->config, path, why))
                 return true;
-        data_event(d, "could not send a copy of the data to a replica: %s", why);
+        data_event(
+                d,
+                "could not send a copy of the data to a replica: %s; the replica will ask for the copy again",
+                why);
         m->give_next = data_now_ms() + 5000;
         return false;
 }
@@ -496,8 +501,10 @@ void maria_give_copies(struct data *d)
                 return;
         if (d->job.name != NULL) {
                 if (d->job.status != 0)
-                        data_event(d, "could not send a copy of the data to a replica: %s",
-                                   failure_of(d->job.said, line));
+                        data_event(
+                                d,
+                                "could not send a copy of the data to a replica: %s; the replica will ask for the copy again",
+                                failure_of(d->job.said, line));
                 /* who has it lets go of the lock a moment later */
                 m->give_next = data_now_ms() + (d->job.status == 0 ? 5000 : 1000);
                 data_job_clear(d);
@@ -508,7 +515,10 @@ void maria_give_copies(struct data *d)
         uint8_t node = (uint8_t)__builtin_ctzll(m->now.clone_wanted);
         const struct data_node *to = &d->settings.node[node];
         if (!maria_accounts_prepare_copy(d, node)) {
-                data_event(d, "could not send a copy of the data to a replica: %s", m->sql_error);
+                data_event(
+                        d,
+                        "could not send a copy of the data to a replica: %s; the replica will ask for the copy again",
+                        m->sql_error);
                 m->give_next = data_now_ms() + 5000;
                 return;
         }

@@ -3,6 +3,7 @@
 #include "agent/run.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -305,7 +306,7 @@ static int read_options(struct reading *r, const char *program, char why[static 
         int fd = ask_options(program, r->config->file, r->filtered == NULL, &pid);
 
         if (fd < 0) {
-                text_format(why, DATA_TEXT, "cannot run %s: %s", program, strerror(-fd));
+                text_format(why, DATA_TEXT, "cannot run %s: %s", program, data_error_text(-fd));
                 return fd;
         }
         FILE *from = fdopen(fd, "r");
@@ -342,7 +343,7 @@ static int choose_file(const struct data_settings *s, struct maria_config *c, ch
                 if (access(c->file, R_OK) == 0)
                         return 0;
                 text_format(why, DATA_TEXT, "cannot read the option file %s as user %s: %s", s->config,
-                            s->user, strerror(errno));
+                            s->user, data_error_text(errno));
                 return -errno;
         }
         for (size_t i = 0; i < COUNT(usual) && c->file[0] == '\0'; i++)
@@ -415,7 +416,7 @@ static int filter_options(const struct data_settings *s, struct maria_config *no
         if (e == 0 && (always || r.omitted)) {
                 e = written != 0 ? written : file_rewrite(path, text, size, size, 0600);
                 if (e != 0)
-                        text_format(why, DATA_TEXT, "cannot write %s: %s", path, strerror(-e));
+                        text_format(why, DATA_TEXT, "cannot write %s: %s", path, data_error_text(-e));
         }
         free(text);
         return e != 0 ? e : r.omitted;
@@ -516,10 +517,13 @@ int maria_config_identify(const struct data_settings *s, const char *server, uns
         const char *at = r == 0 ? strstr(output, " Ver ") : NULL;
 
         if (at == NULL || sscanf(at, " Ver %4u.%2u.%3u", &major, &minor, &patch) != 3) {
-                text_format(why, DATA_TEXT, "cannot determine the version of %s: %s", server,
-                            r != 0              ? strerror(-r)
-                            : output[0] != '\0' ? output
-                                                : "the program printed nothing");
+                text_format(
+                        why, DATA_TEXT,
+                        "cannot determine the version of %s: %s; check that this program runs with --version",
+                        server,
+                        r != 0              ? strerror(-r)
+                        : output[0] != '\0' ? output
+                                            : "the program printed nothing");
                 return -EINVAL;
         }
         if (strstr(at, "MariaDB") == NULL) {

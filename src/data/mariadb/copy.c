@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/ip.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -80,10 +81,10 @@ static int run(char *const argv[], int fd, pid_t *ret_pid)
         bool writes = fd == STDOUT_FILENO;
 
         if (pipe2(ends, O_CLOEXEC) == -1)
-                fail("cannot run %s: %s", argv[0], strerror(errno));
+                fail("cannot run %s: %s", argv[0], data_error_text(errno));
         *ret_pid = fork();
         if (*ret_pid == -1)
-                fail("cannot run %s: %s", argv[0], strerror(errno));
+                fail("cannot run %s: %s", argv[0], data_error_text(errno));
         if (*ret_pid == 0) {
                 prctl(PR_SET_PDEATHSIG, SIGTERM);
                 signal(SIGPIPE, SIG_DFL);
@@ -118,7 +119,7 @@ static void empty(const char *directory)
         int r = files_empty(directory);
 
         if (r != 0)
-                fail("cannot empty the directory %s: %s", directory, strerror(-r));
+                fail("cannot empty the directory %s: %s", directory, data_error_text(-r));
 }
 
 static uint64_t room_in(const char *directory)
@@ -151,7 +152,8 @@ static int call(const char *address, const char *port)
         if (fd != -1)
                 setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
         if (fd == -1 || connect(fd, (struct sockaddr *)&to, size) == -1)
-                fail("cannot connect to the replica at %s port %s: %s", address, port, strerror(errno));
+                fail("cannot connect to the replica at %s port %s: %s; check the firewall between the nodes",
+                     address, port, strerror(errno));
         return fd;
 }
 
@@ -193,7 +195,7 @@ static void send_copy(char **argument)
         for (unsigned i = 0; i < sizeof(size); i++)
                 size[i] = (uint8_t)(n >> 8 * i);
         if (!stream_send_begin(&s, call(argument[0], argument[1]), secret, size))
-                fail("the program that listens at %s did not identify itself as the replica that requested the copy",
+                fail("the program that listens at %s did not identify itself as the replica that requested the copy; check that both nodes have the same cluster key",
                      argument[0]);
         int from = run(program, STDOUT_FILENO, &pid);
         pump_out(&s, from);
@@ -214,7 +216,8 @@ static int listen_at(const char *address, const char *port)
         if (fd != -1)
                 setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
         if (fd == -1 || bind(fd, (struct sockaddr *)&at, size) == -1 || listen(fd, 8) == -1)
-                fail("cannot listen on %s port %s to receive the data: %s", address, port, strerror(errno));
+                fail("cannot listen on %s port %s to receive the data: %s; check that this node has that address and that the port is free",
+                     address, port, strerror(errno));
         return fd;
 }
 
@@ -289,7 +292,7 @@ struct places {
 static void make_directory(const char *path)
 {
         if (mkdir(path, 0700) == -1 && errno != EEXIST)
-                fail("cannot create the directory %s: %s", path, strerror(errno));
+                fail("cannot create the directory %s: %s", path, data_error_text(errno));
 }
 
 static void remove_old(const char *data)
@@ -300,7 +303,7 @@ static void remove_old(const char *data)
         /* Partly deleted data must never pass for a copy of the group's. */
         text_format(path, sizeof(path), "%s/" OWN "/group", data);
         if (unlink(path) == -1 && errno != ENOENT)
-                fail("cannot delete %s: %s", path, strerror(errno));
+                fail("cannot delete %s: %s", path, data_error_text(errno));
         text_format(path, sizeof(path), "%s/" OWN, data);
         (void)files_sync_directory(path);
         for (struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;) {
@@ -311,7 +314,7 @@ static void remove_old(const char *data)
                 if (e->d_type == DT_DIR)
                         empty(path);
                 if (remove(path) == -1 && errno != EBUSY)
-                        fail("cannot delete %s: %s", path, strerror(errno));
+                        fail("cannot delete %s: %s", path, data_error_text(errno));
         }
         if (dir != NULL)
                 closedir(dir);
@@ -348,7 +351,7 @@ static void pump_in(struct stream *s, int to)
 
         while (!last) {
                 if (!stream_receive(s, bytes, &n, &last))
-                        fail("the transfer of the data from the primary was interrupted after %llu MB: %s",
+                        fail("the transfer of the data from the primary was interrupted after %llu MB: %s; havend's log on the primary might show why",
                              (unsigned long long)got / MEGA, strerror(errno));
                 for (size_t done = 0; done < n;) {
                         ssize_t w = write(to, bytes + done, n - done);
@@ -449,7 +452,7 @@ static void receive_copy(char **argument)
         make_directory(p.before);
         make_directory(p.new);
         int listening = listen_at(argument[0], argument[1]);
-        say("waiting for the primary to connect and send a copy of the data");
+        say("the transfer begins as soon as the primary connects to this replica");
         accept_owner(listening, secret, &s, &size);
         close(listening);
         make_room(&p, size, strcmp(argument[3], "may-remove") == 0);
@@ -461,7 +464,7 @@ static void receive_copy(char **argument)
         prepare(p.new, argument[5]);
         int fd = open(p.new, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (fd == -1 || syncfs(fd) == -1)
-                fail("cannot sync %s: %s", p.new, strerror(errno));
+                fail("cannot sync %s: %s", p.new, data_error_text(errno));
         empty(p.before); /* what was kept there is older than what comes there now */
 }
 
@@ -469,7 +472,7 @@ int main(int argc, char **argv)
 {
         signal(SIGPIPE, SIG_IGN);
         if (sodium_init() < 0)
-                fail("cannot initialize libsodium");
+                fail("cannot initialize libsodium, the library that encrypts the transfer; check its installation");
         if (argc > 6 && strcmp(argv[1], "send") == 0)
                 send_copy(argv + 2);
         else if (argc == 8 && strcmp(argv[1], "receive") == 0)

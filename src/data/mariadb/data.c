@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -130,7 +131,7 @@ bool maria_invalidate(struct data *d)
         int r = data_copy_void(d);
 
         if (r != 0)
-                data_text(d, "cannot write %s: %s", d->settings.memory, strerror(-r));
+                data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
         return r == 0;
 }
 
@@ -175,7 +176,7 @@ static enum data_step start_creating(struct data *d)
         }
         int r = prepare_new(&d->settings, new);
         if (r != 0) {
-                data_text(d, "cannot prepare the directory %s: %s", new, strerror(-r));
+                data_text(d, "cannot prepare the directory %s: %s", new, data_error_text(-r));
                 return DATA_FAILED;
         }
         if (m->config.file[0] != '\0')
@@ -187,7 +188,7 @@ static enum data_step start_creating(struct data *d)
         char *environment[] = {maria_tmpdir(&d->settings, tmpdir), NULL};
         r = data_job_start(d, "create", argv, environment);
         if (r != 0) {
-                data_text(d, "cannot run %s: %s", program, strerror(-r));
+                data_text(d, "cannot run %s: %s", program, data_error_text(-r));
                 return DATA_FAILED;
         }
         data_text(d, "creating an empty database");

@@ -58,10 +58,15 @@ void maria_events_begin(struct data *d)
                             quote_account(row[2], account, sizeof(account)) &&
                             maria_do(m, "alter definer = %s event %s.%s enable", account, database, name);
                 if (!done)
-                        data_event(d, "cannot enable the scheduled event %s.%s on the new primary: %s",
-                                   row[0], row[1], m->sql_error);
+                        data_event(
+                                d,
+                                "cannot enable the scheduled event %s.%s on the new primary: %s; enable it manually with ALTER EVENT",
+                                row[0], row[1], m->sql_error);
         }
         mysql_free_result(result);
         if (!maria_do(m, "set global event_scheduler = on"))
-                data_event(d, "cannot start MariaDB's event scheduler: %s", m->sql_error);
+                data_event(
+                        d,
+                        "cannot start MariaDB's event scheduler: %s; scheduled events do not run until you run SET GLOBAL event_scheduler = ON",
+                        m->sql_error);
 }

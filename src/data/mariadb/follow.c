@@ -3,6 +3,7 @@
 #include "data/mariadb/note.h"
 
 #include "base/text.h"
+#include "data/error_text.h"
 #include "data/operation.h"
 
 #include <string.h>
@@ -87,7 +88,7 @@ static enum data_step begin_to_follow(struct data *d, const char *user)
                 return DATA_FAILED;
         int r = maria_note_follows(d);
         if (r != 0) {
-                data_text(d, "cannot write %s: %s", d->settings.memory, strerror(-r));
+                data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
                 return DATA_FAILED;
         }
         if ((!m->now.slave.io_runs || maria_stop_receiving(m)) && maria_do(m, "stop slave") &&
@@ -149,9 +150,10 @@ static enum data_step try_to_execute(struct data *d)
                 m->sql_tries = 0;
         if (m->sql_tries >= (s->sql_error == OUT_OF_ORDER ? 1 : TRIES) && s->sql_error != 1021 &&
             s->sql_error != 1114) {
-                text_format(why, sizeof(why),
-                            "a transaction from %s conflicts with the data on this replica: %s",
-                            d->settings.node[d->want.owner].name, s->sql_text);
+                text_format(
+                        why, sizeof(why),
+                        "a transaction from %s conflicts with the data on this replica (check both nodes for writes made with sql_log_bin = 0): %s",
+                        d->settings.node[d->want.owner].name, s->sql_text);
                 m->conflicts = s->sql_error != OUT_OF_ORDER;
                 return maria_clone(d, why);
         }
@@ -226,8 +228,11 @@ static enum data_step see_to_receiving(struct data *d)
                         return see_to_surplus(d);
                 break; /* it asks again */
         case SAME_NUMBER:
-                if (!maria_do(m, "set global server_id = %u", maria_number()))
+                if (!maria_do(m, "set global server_id = %u", maria_number())) {
+                        data_text(d, "cannot give this replica a server_id that differs from that of %s: %s",
+                                  owner, m->sql_error);
                         return DATA_FAILED;
+                }
                 break;
         default: data_text(d, "cannot connect to %s for replication: %s", owner, s->io_text); break;
         }
@@ -305,8 +310,10 @@ static enum data_step follow_owner(struct data *d)
                 return step == DATA_DONE ? begin_to_follow(d, user) : step;
         }
         if (same && s->by_gtid && !asks_rightly(d, user) && s->sql_runs && !maria_relay_is_applied(m)) {
-                if (s->io_runs && !maria_stop_receiving(m))
+                if (s->io_runs && !maria_stop_receiving(m)) {
+                        data_text(d, "cannot stop replication: %s", m->sql_error);
                         return DATA_FAILED;
+                }
                 data_text(d, "applying the relay log");
                 return DATA_AGAIN;
         }

@@ -33,7 +33,9 @@ bool maria_starts_asleep(struct data *d)
 
         if (data_room_is_full(d->settings.data, NULL, false)) {
                 m->starts_full = true;
-                data_text(d, "the server cannot start: the disk is full");
+                data_text(
+                        d,
+                        "the server cannot start: the disk is full; free space on the file system of the data directory");
         } else if (m->starts_full) {
                 m->starts_full = false;
                 maria_kill(d);

@@ -5,6 +5,7 @@
 #include "data/mariadb/validate.h"
 
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <errno.h>
 #include <glob.h>
@@ -66,7 +67,7 @@ static void find_tls_obstacles(const struct data *d, const struct maria_file_opt
                         "the setting 'replication-tls' requires TLS, but MariaDB's option files do not enable it; set ssl_cert and ssl_key in an option file");
         if (d->settings.tls == DATA_TLS_VERIFY && access(d->settings.ca, R_OK) == -1)
                 text_format(next_obstacle(o), DATA_TEXT, "user %s cannot read the replication-ca file %s: %s",
-                            d->settings.user, d->settings.ca, strerror(errno));
+                            d->settings.user, d->settings.ca, data_error_text(errno));
 }
 
 static bool has_other_nodes(const struct data_settings *s)

@@ -9,6 +9,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -72,7 +73,7 @@ bool maria_keep_tail(struct data *d)
                 r = files_sync_directory(maria_own(&d->settings, "", prefix));
         if (r != 0) {
                 data_text(d, "cannot save the end of the binary log to %s before crash recovery: %s", path,
-                          strerror(-r));
+                          data_error_text(-r));
                 return false;
         }
         m->tail_saved = true;
@@ -126,7 +127,7 @@ bool maria_keep_earlier(struct data *d)
         if (rmdir(maria_own(&d->settings, "before", before)) == 0 || errno == ENOENT)
                 return true;
         if (rename(before, unused_path(maria_own(&d->settings, "kept", prefix), path)) == -1) {
-                data_text(d, "cannot rename %s to %s: %s", before, path, strerror(errno));
+                data_text(d, "cannot rename %s to %s: %s", before, path, data_error_text(errno));
                 return false;
         }
         (void)files_sync_directory(maria_own(&d->settings, "", prefix));
@@ -214,7 +215,7 @@ bool maria_keep_relay_log(struct data *d)
         if (dir != NULL)
                 closedir(dir);
         if (r != 0)
-                data_text(d, "cannot move the relay log to %s: %s", kept, strerror(-r));
+                data_text(d, "cannot move the relay log to %s: %s", kept, data_error_text(-r));
         else if (files_sync_directory(kept) == 0)
                 data_event(d, "the relay log that could not be applied is saved in %s", kept);
         return r == 0;

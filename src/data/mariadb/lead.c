@@ -4,6 +4,7 @@
 #include "data/mariadb/strict.h"
 
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <errno.h>
 #include <string.h>
@@ -182,7 +183,9 @@ static void describe_primary(struct data *d)
         else if (m->now.sleeping > 0)
                 data_text(d, "primary; the disk is full: writes are waiting for free space");
         else if (d->want.strict && (d->want.wait & ~d->want.may_join) == 0)
-                data_text(d, "primary; no synchronous replica, so commits are waiting");
+                data_text(
+                        d,
+                        "primary; no synchronous replica, so commits are waiting until a replica is synchronous again (setting 'synchronous-strict')");
         else if (m->now.waiting > 0 && (m->now.confirms & m->waits) == 0)
                 data_text(d, "primary; %u commits are waiting for a replica that is not connected",
                           m->now.waiting);
@@ -199,9 +202,10 @@ static enum data_step lead_on(struct data *d)
 
         if (step != DATA_DONE)
                 return step;
-        if (epoch_compare(d->want.epoch, d->is.epoch) > 0 && data_lead_begin(d) != 0) {
-                data_text(d, "cannot continue as the primary: cannot write the state file %s",
-                          d->settings.memory);
+        int r = epoch_compare(d->want.epoch, d->is.epoch) > 0 ? data_lead_begin(d) : 0;
+        if (r != 0) {
+                data_text(d, "cannot continue as the primary: cannot write the state file %s: %s",
+                          d->settings.memory, data_error_text(-r));
                 return DATA_FAILED;
         }
         maria_give_copies(d);
@@ -267,7 +271,7 @@ static enum data_step promote(struct data *d)
                 data_text(
                         d,
                         "cannot promote the server, because the promotion cannot be recorded in %s or %s: %s",
-                        d->settings.data, d->settings.memory, strerror(-r));
+                        d->settings.data, d->settings.memory, data_error_text(-r));
                 return DATA_FAILED;
         }
         if (!maria_do(m, "set global read_only = 0")) {

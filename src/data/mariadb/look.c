@@ -372,8 +372,10 @@ static void tell_stray_write(struct data *d)
                         "a client wrote directly to this replica (transaction %s), and the primary does not have that "
                         "change; send writes to the group's virtual IP",
                         text);
-                text_format(m->differs, sizeof(m->differs),
-                            "transaction %s was written directly to this replica", text);
+                text_format(
+                        m->differs, sizeof(m->differs),
+                        "transaction %s was written directly to this replica (clients must write only to the primary)",
+                        text);
         }
 }
 

@@ -57,7 +57,9 @@ static int begin(struct data *d)
         /* The client library would parse the system's certificate authorities for each connection, and never use them. */
         setenv("SSL_CERT_FILE", "/dev/null", 1);
         if (sodium_init() < 0 || mysql_library_init(0, NULL, NULL) != 0) {
-                data_text(d, "cannot initialize the MariaDB client library or libsodium");
+                data_text(
+                        d,
+                        "cannot initialize the MariaDB client library or libsodium; check the installation of these libraries");
                 return -ENOTSUP;
         }
         /* A server from before haven is refused while it still runs. Later, such faults are only reported. */

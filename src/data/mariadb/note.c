@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -58,7 +59,7 @@ static int write_note(struct data *d, const struct note *n)
         text_copy(memory.note, sizeof(memory.note), text);
         int r = data_memory_save(&d->settings, &memory);
         if (r != 0)
-                log_error("cannot write %s: %s", d->settings.memory, strerror(-r));
+                log_error("cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
         else
                 d->memory = memory;
         return r;

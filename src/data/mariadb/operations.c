@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <errno.h>
 #include <string.h>
@@ -189,7 +190,7 @@ static enum data_step adopt(struct data *d)
                 r = maria_crash_mark_restored(&d->settings);
         if (r != 0) {
                 data_text(d, "cannot write to %s or %s: %s", d->settings.data, d->settings.memory,
-                          strerror(-r));
+                          data_error_text(-r));
                 return DATA_FAILED;
         }
         maria_clone_settled(&d->settings);

@@ -58,7 +58,7 @@ static void connect_failed(struct data *d, struct maria_peer *p)
                         r->text, sizeof(r->text), "cannot connect to the server on %s: %s",
                         d->settings.node[node].name,
                         lacks_tls
-                                ? "the setting 'replication-tls' requires TLS, but that server has no certificate"
+                                ? "the setting 'replication-tls' requires TLS, but that server has no certificate; set ssl_cert and ssl_key in its option file, and restart it"
                                 : mysql_error(p->sql));
                 data_event(d, "%s", r->text);
         }

@@ -4,6 +4,7 @@
 #include "data/mariadb/validate.h"
 
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -52,22 +53,24 @@ static void check_files(struct data *d)
                 r->job = d->side.pid;
         else
                 text_format(r->config, sizeof(r->config), "cannot check the options in %s: %s",
-                            m->config.file, strerror(-error));
+                            m->config.file, data_error_text(-error));
 }
 
 static void find_obstacle(struct data *d, const char *variable, bool has_tls, char text[static DATA_TEXT])
 {
         text[0] = '\0';
         if (variable[0] != '\0')
-                text_format(text, DATA_TEXT,
-                            "%s is set, so clients cannot write when this server is the primary", variable);
+                text_format(
+                        text, DATA_TEXT,
+                        "%s is set, so clients cannot write when this server is the primary; turn that variable off in the server and in its option files",
+                        variable);
         else if (d->settings.tls != DATA_TLS_PREFER && !has_tls)
                 text_copy(
                         text, DATA_TEXT,
                         "the setting 'replication-tls' requires TLS, but the server has no certificate; set ssl_cert and ssl_key in MariaDB's option file");
         else if (d->settings.tls == DATA_TLS_VERIFY && access(d->settings.ca, R_OK) == -1)
                 text_format(text, DATA_TEXT, "user %s cannot read the replication-ca file %s: %s",
-                            d->settings.user, d->settings.ca, strerror(errno));
+                            d->settings.user, d->settings.ca, data_error_text(errno));
 }
 
 /* Connections that were opened before TLS was required would stay unencrypted. */
@@ -128,8 +131,10 @@ static void check_server(struct data *d)
                         close_unencrypted(m);
                 if (r->server != m->now.pid &&
                     maria_listener_lacks(&d->settings, (uint16_t)atoi(row[2]), lacking))
-                        text_format(r->restart, sizeof(r->restart),
-                                    "the server does not listen on %s until it is restarted", lacking);
+                        text_format(
+                                r->restart, sizeof(r->restart),
+                                "the server does not listen on %s until it is restarted, because it was started without that address in bind-address",
+                                lacking);
                 else if (r->server != m->now.pid)
                         r->restart[0] = '\0';
                 r->server = m->now.pid;

@@ -257,8 +257,11 @@ static enum data_step give_up(struct data *d, const char *why)
         if (!m->relay_lost)
                 data_event(
                         d,
-                        "cannot apply the relay log, so this replica might lack acknowledged transactions: %s",
-                        why);
+                        "cannot apply the relay log, so this replica might lack acknowledged transactions: %s; %s",
+                        why,
+                        loss_is_accepted(d)
+                                ? "continuing, because an operator has accepted the loss"
+                                : "haven fetches them from a primary again, and until then promotes this replica only with --accept-loss");
         m->relay_lost = true;
         if (loss_is_accepted(d) || !data_memory_knows(&d->memory))
                 return DATA_DONE;
@@ -324,6 +327,6 @@ bool maria_relay_may_discard(struct data *d)
                 return true;
         data_event(
                 d,
-                "discarding a relay log that is not fully applied; this replica cannot be promoted until it has received the discarded transactions again");
+                "discarding a relay log that is not fully applied; this replica cannot be promoted until it has received the discarded transactions again, which happens automatically");
         return maria_invalidate(d);
 }

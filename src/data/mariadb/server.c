@@ -4,6 +4,7 @@
 #include "data/mariadb/options.h"
 
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <errmsg.h>
 #include <errno.h>
@@ -81,7 +82,7 @@ static bool prepare_start(struct data *d, bool *ret_filtered)
         r = maria_crash_before_start(d);
         if (r != 0)
                 data_text(d, "cannot start the server: cannot write to %s/" MARIA_OWN ": %s",
-                          d->settings.data, strerror(-r));
+                          d->settings.data, data_error_text(-r));
         m->idempotent = m->relay_pending = m->relay_lost = false;
         return r == 0;
 }
@@ -128,7 +129,7 @@ enum data_step maria_start(struct data *d, bool keep_tail)
                 environment[environment[0] != NULL] = MARIA_RESOLVER;
         int r = data_server_start(d, o.argv, environment, m->log);
         if (r != 0) {
-                data_text(d, "cannot run %s: %s", m->server, strerror(-r));
+                data_text(d, "cannot run %s: %s", m->server, data_error_text(-r));
                 return DATA_FAILED;
         }
         m->since = data_now_ms();
@@ -360,7 +361,7 @@ enum data_step maria_demote(struct data *d)
         if (data_now_ms() > m->since + DEMOTE_MS) {
                 data_event(
                         d,
-                        "killing the server: it cannot become read-only while commits are waiting for a replica's acknowledgment");
+                        "killing the server: it cannot become read-only while commits are waiting for a replica's acknowledgment; the clients of these commits get an error");
                 maria_kill(d);
         }
         return DATA_AGAIN;

@@ -7,6 +7,7 @@
 #include "agent/run.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -119,7 +120,7 @@ bool maria_validate(const struct data *d, char why[static DATA_TEXT])
         if (r == 0 && run.status != -1)
                 return judge(d, run.status, output, why);
         text_format(why, DATA_TEXT, "cannot check the options in %s: %s", m->config.file,
-                    strerror(r != 0 ? -r : ETIMEDOUT));
+                    data_error_text(r != 0 ? -r : ETIMEDOUT));
         return false;
 }
 

@@ -21,13 +21,15 @@ struct known {
 
 static const struct known known[] = {
         {"Address already in use", "port %u is in use"},
-        {"No space left on device", "the disk is full"},
-        {"Disk is full", "the disk is full"},
+        {"No space left on device", "the disk is full; free space on it"},
+        {"Disk is full", "the disk is full; free space on it"},
         {"Permission denied",
-         "the database server's system user lacks permission to access a file or directory"},
-        {"unknown variable", "the option file contains an option that this server version does not support"},
-        {"unknown option", "the option file contains an option that this server version does not support"},
-        {"Can't lock aria control file", "another server is using the data directory"},
+         "the database server's system user lacks permission to access a file or directory; correct its owner or mode"},
+        {"unknown variable",
+         "the option file contains an option that this server version does not support; remove or correct that option"},
+        {"unknown option",
+         "the option file contains an option that this server version does not support; remove or correct that option"},
+        {"Can't lock aria control file", "another server is using the data directory; stop that server"},
 };
 
 static void explain(struct data *d, const char *said, const char *log, char why[static DATA_TEXT])
@@ -47,7 +49,8 @@ static void explain(struct data *d, const char *said, const char *log, char why[
                 }
         if (means[0] == '\0' && m->damaged)
                 text_copy(means, sizeof(means), "the data is damaged");
-        text_format(why, DATA_TEXT, "%s%s%s (see %s)", means, means[0] != '\0' ? ": " : "", said, log);
+        text_format(why, DATA_TEXT, "%s%s%s (see %s)", means, means[0] != '\0' ? ". The server logged: " : "",
+                    said, log);
 }
 
 void maria_why_ended(struct data *d, char why[static DATA_TEXT])

@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -75,7 +76,7 @@ static bool forget_previous_data(struct data *d)
                 r = data_copy_void(d);
         if (r != 0)
                 data_text(d, "cannot write to %s or %s: %s", d->settings.data, d->settings.memory,
-                          strerror(-r));
+                          data_error_text(-r));
         return r == 0;
 }
 
@@ -102,7 +103,7 @@ static enum data_step start_recovery(struct data *d)
         (void)unlink(pg_path(d, "standby.signal", path));
         int r = data_job_start(d, JOB, argv, NULL);
         if (r != 0) {
-                data_text(d, "cannot run %s: %s", program, strerror(-r));
+                data_text(d, "cannot run %s: %s", program, data_error_text(-r));
                 return DATA_FAILED;
         }
         data_text(d, "starting the recovery");
@@ -145,7 +146,7 @@ static bool disable_recovery_settings(struct data *d)
         free(text);
         free(old);
         if (r != 0)
-                data_text(d, "cannot remove the recovery settings from %s: %s", path, strerror(-r));
+                data_text(d, "cannot remove the recovery settings from %s: %s", path, data_error_text(-r));
         return r == 0;
 }
 
@@ -159,7 +160,10 @@ static enum data_step end_recovery(struct data *d)
                 text_copy(why, sizeof(why), "the server exited without an error message");
         data_job_clear(d);
         if (!complete) {
-                data_text(d, "the recovery failed: %s", why);
+                data_text(
+                        d,
+                        "the recovery failed: %s; correct the backup or the recovery settings, and run 'haven database adopt' again",
+                        why);
                 return DATA_FAILED;
         }
         if (!disable_recovery_settings(d))

@@ -7,6 +7,7 @@
 #include "data/postgresql/pg.h"
 
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -144,7 +145,7 @@ static int move_one(const char *from, const char *to)
 static void report_failure(struct data *d, int r)
 {
         data_text(d, "cannot preserve the WAL files that %s/%s lists as not archived yet: %s",
-                  d->settings.data, STATUS, strerror(-r));
+                  d->settings.data, STATUS, data_error_text(-r));
 }
 
 bool pg_archive_spool(struct data *d, uint32_t state, bool *ret_any)

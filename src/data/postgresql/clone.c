@@ -5,6 +5,7 @@
 #include "data/postgresql/layout.h"
 
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -66,7 +67,7 @@ static enum data_step begin_job(struct data *d, const char *name, char *const ar
 
         if (r == 0 || r == -EBUSY)
                 return DATA_AGAIN;
-        data_text(d, "cannot run %s: %s", argv[0], strerror(-r));
+        data_text(d, "cannot run %s: %s", argv[0], data_error_text(-r));
         return DATA_FAILED;
 }
 
@@ -229,7 +230,7 @@ static enum data_step put_into_place(struct data *d)
                 return DATA_FAILED;
         int r = data_copy_void(d);
         if (r != 0) {
-                data_text(d, "cannot write %s: %s", d->settings.memory, strerror(-r));
+                data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
                 return DATA_FAILED;
         }
         pg_destination_add_links(d);
@@ -242,7 +243,7 @@ static enum data_step put_into_place(struct data *d)
                 r = exchange(pg_layout_data(d, NULL, data), made, old);
         if (r != 0) {
                 data_text(d, "cannot replace %s with the new copy %s: %s", d->settings.data, made,
-                          strerror(-r));
+                          data_error_text(-r));
                 pg->swapping = false;
                 return DATA_FAILED;
         }
@@ -353,7 +354,7 @@ static enum data_step begin_rewind(struct data *d)
         pg_note_write(d);
         int r = data_copy_void(d);
         if (r != 0) {
-                data_text(d, "cannot write %s: %s", d->settings.memory, strerror(-r));
+                data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
                 return DATA_FAILED;
         }
         data_text(d, "running pg_rewind to resynchronize with the primary %s", owner_name(d));

@@ -2,6 +2,7 @@
 #include "data/postgresql/layout.h"
 
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -90,7 +91,7 @@ static bool prepare_data(struct data *d, struct pg_destination *to)
         int error = make_writable(to->disk, 0755);
         if (error != 0)
                 data_text(d, "cannot create a copy of the data in %s as user %s: %s", to->disk,
-                          d->settings.user, strerror(error));
+                          d->settings.user, data_error_text(error));
         return error == 0 && has_no_mounts(d);
 }
 
@@ -100,7 +101,7 @@ static bool stage(struct data *d, const char *name, const char *home, char to[st
 
         if (r != 0)
                 data_text(d, "cannot create a file in the directory of the state file %s: %s",
-                          d->settings.memory, strerror(-r));
+                          d->settings.memory, data_error_text(-r));
         return r == 0;
 }
 
@@ -112,7 +113,7 @@ static bool prepare_wal(struct data *d, struct pg_destination *to)
 
         if (r != 0) {
                 data_text(d, "cannot determine the WAL directory from the link %s/pg_wal or the file %s: %s",
-                          d->settings.data, pg_layout_wal_record(d, path), strerror(-r));
+                          d->settings.data, pg_layout_wal_record(d, path), data_error_text(-r));
                 return false;
         }
         if (to->disk[0] == '\0')
@@ -210,9 +211,9 @@ static bool has_space(struct data *d, const char *disk, const struct pg_destinat
         bool has_old = is_same_disk(disk, pg_layout_data(d, PG_OLD, old));
         data_text(
                 d,
-                "not enough disk space to copy the data from %s: %llu MB are needed in %s, and %llu MB are free%s%s%s",
+                "not enough disk space to copy the data from %s: %llu MB are needed in %s, and %llu MB are free; free space on that file system%s%s%s",
                 owner_name(d), (unsigned long long)needed / 10 * 11 / 1000000, disk,
-                (unsigned long long)left / 1000000, has_old ? "; remove " : "", has_old ? old : "",
+                (unsigned long long)left / 1000000, has_old ? ", or remove " : "", has_old ? old : "",
                 has_old ? " if you no longer need it" : "");
         return false;
 }

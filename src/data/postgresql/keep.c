@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -166,7 +167,7 @@ bool pg_keep_save(struct data *d, uint64_t fork)
                 data_text(
                         d,
                         "cannot resynchronize %s with the primary, because the files that only this node has cannot be saved in %s: %s",
-                        d->settings.data, pg->saved, strerror(-r));
+                        d->settings.data, pg->saved, data_error_text(-r));
                 return false;
         }
         pg->saving = false;

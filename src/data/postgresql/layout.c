@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -355,7 +356,7 @@ static bool report(struct data *d, const struct part *p, const char *to, int r)
 {
         if (r != 0)
                 data_text(d, "cannot move the %s files in %s to %s: %s", title_of(p), p->target, to,
-                          strerror(-r));
+                          data_error_text(-r));
         return r == 0;
 }
 
@@ -419,7 +420,7 @@ static bool apply(struct data *d, const char *name, part_action *action)
                 return pg_layout_is_inside(d, p.target) || action(d, &p);
         if (r == -EINVAL || r == -ENOENT)
                 return true;
-        data_text(d, "cannot read the symbolic link %s: %s", p.link, strerror(-r));
+        data_text(d, "cannot read the symbolic link %s: %s", p.link, data_error_text(-r));
         return false;
 }
 
@@ -438,7 +439,7 @@ static bool each_part(struct data *d, part_action *action)
                 return true;
         int n = scandir(pg_path(d, "pg_tblspc", path), &entries, is_oid, alphasort);
         if (n == -1 && errno != ENOENT) {
-                data_text(d, "cannot read %s: %s", path, strerror(errno));
+                data_text(d, "cannot read %s: %s", path, data_error_text(errno));
                 return false;
         }
         bool done = apply(d, PG_WAL_LINK, action);

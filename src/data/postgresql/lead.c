@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -54,7 +55,7 @@ static enum data_step make_database(struct data *d)
         if (r == 0)
                 data_text(d, "creating an empty database");
         else
-                data_text(d, "cannot run %s: %s", program, strerror(-r));
+                data_text(d, "cannot run %s: %s", program, data_error_text(-r));
         return r == 0 ? DATA_AGAIN : DATA_FAILED;
 }
 
@@ -93,7 +94,7 @@ static bool enter_epoch(struct data *d)
 
         if (r != 0)
                 data_text(d, "cannot write %s or %s/%s: %s", d->settings.memory, d->settings.data,
-                          DATA_MARK_FILE, strerror(-r));
+                          DATA_MARK_FILE, data_error_text(-r));
         return r == 0;
 }
 
@@ -105,7 +106,7 @@ static bool prepare_promotion(struct data *d)
         if (r == 0)
                 r = pg_mark(d, PG_MARK_PROMOTING);
         if (r != 0) {
-                data_text(d, "cannot create a file in %s: %s", d->settings.data, strerror(-r));
+                data_text(d, "cannot create a file in %s: %s", d->settings.data, data_error_text(-r));
                 return false;
         }
         if (!pg->commit_checked)
@@ -246,8 +247,11 @@ static void tell(struct data *d, uint64_t nodes)
                 n = text_format(text, sizeof(text), "primary; synchronous replica%s: %s",
                                 __builtin_popcountll(safe) == 1 ? "" : "s", names);
         else
-                n = text_format(text, sizeof(text), "primary; no synchronous replica%s",
-                                d->want.strict && nodes == 0 ? ", so commits are waiting" : "");
+                n = text_format(
+                        text, sizeof(text), "primary; no synchronous replica%s",
+                        d->want.strict && nodes == 0
+                                ? ", so commits are waiting until a replica is synchronous again (setting 'synchronous-strict')"
+                                : "");
         if (comes != 0) {
                 name_nodes(d, comes, names, sizeof(names));
                 text_format(text + n, sizeof(text) - n, "; catching up: %s", names);
@@ -305,7 +309,7 @@ enum data_step pg_lead(struct data *d)
         if (pg->replacing) {
                 data_text(
                         d,
-                        "cannot become the primary: the data is incomplete, because a rewind was interrupted (pg_rewind did not finish)");
+                        "cannot become the primary: the data is incomplete, because a rewind was interrupted (pg_rewind did not finish); make another node the primary, so that this node can copy the data from it");
                 return DATA_FAILED;
         }
         if (pg->restart) {

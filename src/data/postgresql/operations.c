@@ -47,7 +47,7 @@ static enum data_step pause_replay(struct data *d)
         if (waits == 't') {
                 data_text(
                         d,
-                        "cannot pause replay: commits on the primary would wait until the end of the pause, because synchronous_commit is set to remote_apply");
+                        "cannot pause replay: commits on the primary would wait until the end of the pause, because synchronous_commit is set to remote_apply; set synchronous_commit = on first");
                 return DATA_FAILED;
         }
         if (waits == 'f')
@@ -78,7 +78,7 @@ static bool check(struct data *d, bool *ret_lowers_limits)
 
         *ret_lowers_limits = false;
         if (!pg_has_data(d)) {
-                data_text(d, "this node has no data yet");
+                data_text(d, "this node has no data yet; wait until it has copied the data from the primary");
                 return false;
         }
         /* A restart would discard the unfinished copy. */
@@ -90,7 +90,7 @@ static bool check(struct data *d, bool *ret_lowers_limits)
         if (!pg_programs_fit(d))
                 return false;
         if (!pg_would_start(d, why)) {
-                data_text(d, "the server would not start again: %s", why);
+                data_text(d, "the server would not start again: %s; correct the configuration first", why);
                 return false;
         }
         *ret_lowers_limits = d->is.role == DATA_ROLE_LEADER && lowers_limits(d);

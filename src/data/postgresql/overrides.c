@@ -274,11 +274,13 @@ bool pg_prevents_tls(const struct data *d, char to[static DATA_TEXT])
         if (d->settings.tls != DATA_TLS_PREFER && !pg_conf_is_on(pg_conf_value(conf_of(d), "ssl", "off")))
                 text_format(
                         to, DATA_TEXT,
-                        "the setting 'replication-tls' requires TLS, but ssl is off in %s, so no replica could connect to this server",
+                        "the setting 'replication-tls' requires TLS, but ssl is off in %s, so no replica could connect to this server; set ssl = on and configure a certificate",
                         pg_of(d)->place.config);
         else if (d->settings.tls == DATA_TLS_VERIFY && access(d->settings.ca, R_OK) == -1)
-                text_format(to, DATA_TEXT, "user %s cannot read the replication-ca file %s", d->settings.user,
-                            d->settings.ca);
+                text_format(
+                        to, DATA_TEXT,
+                        "user %s cannot read the replication-ca file %s; make sure that the file exists and is readable by that user",
+                        d->settings.user, d->settings.ca);
         else
                 return false;
         return true;

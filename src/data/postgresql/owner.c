@@ -415,10 +415,15 @@ static enum pg_verdict judge(struct data *d)
         uint64_t system, segment_size;
 
         if (r == NULL || PQntuples(r) != 1) {
-                data_text(d, "cannot connect to the primary %s: %s", name,
-                          conn == NULL ? why : "no reply to IDENTIFY_SYSTEM");
+                data_text(
+                        d, "cannot connect to the primary %s: %s", name,
+                        conn == NULL
+                                ? why
+                                : "no reply to IDENTIFY_SYSTEM, the first command of a replication connection");
         } else if (!read_own(d, &system, &segment_size)) {
-                data_text(d, "the server on this node is not responding");
+                data_text(
+                        d,
+                        "cannot compare this node's data with the primary's, because the server on this node is not responding; retrying");
         } else if (system != pg_number(r, 0, 0)) {
                 verdict = PG_IS_ANOTHER;
         } else {

@@ -222,8 +222,10 @@ bool pg_programs_fit(struct data *d)
                         "the data directory requires PostgreSQL %d, but %s contains PostgreSQL %d; correct the setting 'programs' in haven.conf",
                         data, p->programs, p->version);
         else if (p->version < PG_VERSION_LEAST)
-                data_text(d, "PostgreSQL %d is not supported; version %d or later is required", p->version,
-                          PG_VERSION_LEAST);
+                data_text(
+                        d,
+                        "PostgreSQL %d is not supported; version %d or later is required; upgrade PostgreSQL",
+                        p->version, PG_VERSION_LEAST);
         else
                 return true;
         return false;

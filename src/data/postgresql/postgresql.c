@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "data/error_text.h"
 #include "data/postgresql/delay.h"
 #include "data/postgresql/history.h"
 #include "data/postgresql/sessions.h"
@@ -30,7 +31,7 @@ void pg_note_write(struct data *d)
                     pg->position, pg->replacing, pg->defined_for);
         int r = data_memory_save(&d->settings, &d->memory);
         if (r != 0)
-                log_error("cannot write %s: %s", d->settings.memory, strerror(-r));
+                log_error("cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
 }
 
 static void read_note(struct data *d)

@@ -2,6 +2,7 @@
 #include "data/postgresql/settings.h"
 
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -22,7 +23,7 @@ static bool find_hba_error(struct data *d, char to[static DATA_TEXT])
         pg_hba_path(d, user);
         if (pg->files.hba_error < 0) {
                 text_format(to, DATA_TEXT, "cannot generate the access rules from %s: %s", user,
-                            strerror(-pg->files.hba_error));
+                            data_error_text(-pg->files.hba_error));
                 return true;
         }
         PGresult *r = pg_ask(pg->conn, DATA_PATIENCE_MS, sql, 0, NULL, NULL);

@@ -4,6 +4,7 @@
 #include "data/postgresql/pg.h"
 
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <ftw.h>
 #include <glob.h>
@@ -128,7 +129,7 @@ static enum data_step start_deletion(struct data *d)
         if (r == 0)
                 data_text(d, "deleting the old data to make room for the new copy");
         else
-                data_text(d, "cannot run %s: %s", command[0], strerror(-r));
+                data_text(d, "cannot run %s: %s", command[0], data_error_text(-r));
         return r == 0 ? DATA_AGAIN : DATA_FAILED;
 }
 
@@ -150,7 +151,7 @@ static enum data_step give_up_data(struct data *d)
         pg_note_write(d);
         int r = data_copy_void(d);
         if (r != 0) {
-                data_text(d, "cannot write %s: %s", d->settings.memory, strerror(-r));
+                data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
                 return DATA_FAILED;
         }
         (void)pg_signal_write(d); /* so that the remains are not kept as unique data */

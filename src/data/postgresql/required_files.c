@@ -3,6 +3,7 @@
 #include "data/postgresql/settings.h"
 
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <errno.h>
 #include <string.h>
@@ -28,7 +29,7 @@ static bool lacks_tls_file(const struct data *d, char to[static DATA_TEXT])
 
                 if (value[0] != '\0' && access(path, R_OK) == -1) {
                         text_format(to, DATA_TEXT, "user %s cannot read the %s %s: %s", d->settings.user,
-                                    files[i].name, path, strerror(errno));
+                                    files[i].name, path, data_error_text(errno));
                         return true;
                 }
         }
@@ -81,7 +82,7 @@ bool pg_lacks_file(const struct data *d, char to[static DATA_TEXT])
                 if (library_is_absent(d, name)) {
                         text_format(
                                 to, DATA_TEXT,
-                                "shared_preload_libraries in %s line %u names %s, which is not installed on this node",
+                                "shared_preload_libraries in %s line %u names %s, which is not installed on this node; install that extension, or remove it from the list",
                                 e->file, e->line, name);
                         return true;
                 }

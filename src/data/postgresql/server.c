@@ -4,6 +4,7 @@
 #include "agent/run.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "data/error_text.h"
 #include "data/postgresql/history.h"
 #include "data/postgresql/layout.h"
 #include "data/postgresql/sessions.h"
@@ -156,7 +157,7 @@ static bool prepare_files(struct data *d, bool *ret_spooled)
         int r = pg_state_read(d, &state, &checkpoint);
 
         if (r != 0) {
-                data_text(d, "cannot read %s/global/pg_control: %s", d->settings.data, strerror(-r));
+                data_text(d, "cannot read %s/global/pg_control: %s", d->settings.data, data_error_text(-r));
                 return false;
         }
         /* A base backup has the marks of its source, and may need the primary's WAL to start. */
@@ -164,7 +165,7 @@ static bool prepare_files(struct data *d, bool *ret_spooled)
                 pg_unmark(d, PG_MARK_PROMOTED);
         r = pg_is_foreign(d) ? pg_mark(d, PG_MARK_FOREIGN) : 0;
         if (r != 0) {
-                data_text(d, "cannot create a file in %s: %s", d->settings.data, strerror(-r));
+                data_text(d, "cannot create a file in %s: %s", d->settings.data, data_error_text(-r));
                 return false;
         }
         pg_history_before_start(d);
@@ -274,7 +275,7 @@ static enum data_step launch(struct data *d, const struct pg_control *control, b
         pg->log_before = size_of(pg->place.log);
         int r = run_postmaster(d, argv);
         if (r != 0) {
-                data_text(d, "cannot start %s: %s", program, strerror(-r));
+                data_text(d, "cannot start %s: %s", program, data_error_text(-r));
                 return DATA_FAILED;
         }
         pg->start_began = data_now_ms();
@@ -320,7 +321,7 @@ enum data_step pg_start_as_primary(struct data *d)
         if (pg_state_read(d, &state, &checkpoint) != 0 || state != PG_SHUT_DOWN) {
                 data_text(
                         d,
-                        "cannot apply a lowered value of max_connections or a similar limit, because the server did not shut down cleanly");
+                        "cannot apply a lowered value of max_connections or a similar limit, because the server did not shut down cleanly; run 'haven database restart' later to apply the value");
                 return DATA_FAILED;
         }
         int r = pg_mark(d, PG_MARK_PROMOTING);
@@ -333,7 +334,7 @@ enum data_step pg_start_as_primary(struct data *d)
                 r = -errno;
         if (r == 0)
                 return launch(d, NULL, false);
-        data_text(d, "cannot write to %s: %s", d->settings.data, strerror(-r));
+        data_text(d, "cannot write to %s: %s", d->settings.data, data_error_text(-r));
         return DATA_FAILED;
 }
 

@@ -4,6 +4,7 @@
 #include "agent/run.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "data/error_text.h"
 #include "data/postgresql/delay.h"
 #include "data/postgresql/history.h"
 
@@ -38,7 +39,7 @@ static int text_store(struct data *d, struct text *t, const char *path)
 
         free(t->bytes);
         if (r < 0)
-                data_text(d, "cannot write %s: %s", path, strerror(-r));
+                data_text(d, "cannot write %s: %s", path, data_error_text(-r));
         return r;
 }
 
@@ -90,8 +91,10 @@ static void validate(struct data *d)
         f->error[0] = '\0';
         f->blocks_reload = false;
         if (!f->validated)
-                text_format(f->error, sizeof(f->error), "%s did not finish checking the configuration files",
-                            program);
+                text_format(
+                        f->error, sizeof(f->error),
+                        "%s did not finish checking the configuration files; check the node's load and its disks",
+                        program);
         else if (run.status != 0)
                 describe_error(f, output);
 }
@@ -213,7 +216,7 @@ static int replace_line(struct data *d, const char *file, const char *name, cons
         struct text t;
 
         if (old == NULL) {
-                data_text(d, "cannot read %s: %s", path, strerror(errno));
+                data_text(d, "cannot read %s: %s", path, data_error_text(errno));
                 return -EIO;
         }
         FILE *to = text_begin(&t);
@@ -372,7 +375,7 @@ static bool remove_obsolete(struct data *d)
         if (old == NULL && errno == ENOENT)
                 return true;
         if (old == NULL) {
-                data_text(d, "cannot read %s: %s", path, strerror(errno));
+                data_text(d, "cannot read %s: %s", path, data_error_text(errno));
                 return false;
         }
         FILE *to = text_begin(&t);
@@ -449,7 +452,7 @@ bool pg_passfile_write(struct data *d)
                 return true;
         int r = file_replace(path, text, n, 0600);
         if (r != 0)
-                data_text(d, "cannot write %s: %s", path, strerror(-r));
+                data_text(d, "cannot write %s: %s", path, data_error_text(-r));
         return r == 0;
 }
 
@@ -463,7 +466,7 @@ bool pg_settings_write(struct data *d)
                            : pg_conf_is_on(mode)           ? PG_ARCHIVE_ON
                                                            : PG_ARCHIVE_OFF;
         if (!pg_signal_write(d)) {
-                data_text(d, "cannot write %s/standby.signal: %s", d->settings.data, strerror(errno));
+                data_text(d, "cannot write %s/standby.signal: %s", d->settings.data, data_error_text(errno));
                 return false;
         }
         if (!pg_role_file_write(d) || write_main_file(d) < 0 || !remove_obsolete(d) || !pg_passfile_write(d))
@@ -472,6 +475,6 @@ bool pg_settings_write(struct data *d)
         int r = pg_hba_write(d);
         if (r < 0)
                 data_text(d, "cannot generate %s/" PG_HBA_FILE " from %s: %s", d->settings.data,
-                          pg_hba_path(d, path), strerror(-r));
+                          pg_hba_path(d, path), data_error_text(-r));
         return r >= 0;
 }

@@ -14,6 +14,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "data/error_text.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -291,7 +292,8 @@ static int discard(const struct data *d)
 static bool succeeded(struct data *d, int r)
 {
         if (r != 0)
-                data_text(d, "cannot preserve the UNLOGGED tables in %s: %s", d->settings.data, strerror(-r));
+                data_text(d, "cannot preserve the UNLOGGED tables in %s: %s", d->settings.data,
+                          data_error_text(-r));
         return r == 0;
 }
 
