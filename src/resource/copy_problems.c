@@ -19,7 +19,7 @@ static const struct problem_type server_failing = {
         .code = "data-server-failing",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .remedy =
-                "on that node, fix the error that is shown as the cause (havend's log has the details); haven keeps retrying, except in maintenance mode",
+                "follow the advice in the cause; if there is none, look for the reason in the logs of havend, the database server and the kernel on that node. haven keeps retrying, except in maintenance mode",
 };
 
 static const struct problem_type disk_full = {
@@ -99,7 +99,7 @@ static const struct problem_type restart_pending = {
         .severity = SEVERITY_WARNING,
         .delay_s = 15,
         .remedy =
-                "apply the change with 'haven database restart GROUP' (or with 'haven move GROUP' if it needs a switchover), or revert the change",
+                "run 'haven database restart GROUP', which restarts the replicas, switches over to one of them, and then restarts the former primary",
 };
 
 static const struct problem_type replay_paused = {
