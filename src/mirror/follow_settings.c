@@ -1,6 +1,8 @@
 /* The settings exclude, owners and security-attributes on a replica. */
 #include "mirror/follow.h"
 
+#include "mirror/gcm.h"
+
 #include <errno.h>
 
 uint32_t follow_features(const struct mirror *m)
@@ -9,7 +11,7 @@ uint32_t follow_features(const struct mirror *m)
         bool security = m->node_count == 0 || m->options.security_attributes == MIRROR_SECURITY_REPLICATE;
 
         return SAY_KNOWS_OWNERS | (m->options.owners == MIRROR_OWNERS_NAME ? SAY_MAPS_OWNERS : 0) |
-               (security ? SAY_TAKES_SECURITY : 0);
+               (security ? SAY_TAKES_SECURITY : 0) | (gcm_is_fast() ? SAY_TAKES_LARGE : 0);
 }
 
 int follow_exclude(struct follow *f, const char *primary)

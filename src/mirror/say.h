@@ -41,6 +41,7 @@ enum say {
 #define SAY_KNOWS_OWNERS   1U
 #define SAY_MAPS_OWNERS    2U /* the names must precede the entries that use them */
 #define SAY_TAKES_SECURITY 4U /* entries may have security attributes */
+#define SAY_TAKES_LARGE    8U /* SAY_BYTES may be a large message (wire.h) */
 
 struct say_hello {
         char node[64];

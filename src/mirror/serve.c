@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "mirror/attributes.h"
 #include "mirror/exclude.h"
+#include "mirror/gcm.h"
 #include "mirror/owners.h"
 #include "mirror/pattern.h"
 #include "mirror/renames.h"
@@ -620,6 +621,7 @@ static int talk(struct connection *c)
                                       .tree = c->tree,
                                       .snapshots = &c->snapshots,
                                       .seed = c->seed,
+                                      .large = c->features & SAY_TAKES_LARGE && gcm_is_fast(),
                                       .active_ms = &c->receiver->active_ms};
 
         while (!error) {

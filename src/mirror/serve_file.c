@@ -9,6 +9,10 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+/* Bytes of a file in one message. The replica writes whole pages faster than partial ones. */
+#define ORDINARY (40 << 10)
+#define LARGE    (WIRE_LARGE - 8)
+
 static int open_in_tree(const struct tree *t, const struct say_get *g)
 {
         int dir = tree_directory(t, g->dir);
@@ -34,11 +38,31 @@ int serve_open_file(const struct tree *t, struct snapshot_reader *snapshots, con
         return fd;
 }
 
+/* Sends some of the bytes from `at` to `end`, and returns how many. 0: the file cannot be read, or the connection has ended. */
+static size_t send_bytes(const struct serve_sender *c, int fd, uint64_t at, uint64_t end)
+{
+        static _Thread_local uint8_t ordinary[ORDINARY];
+        bool is_large = c->large && end - at > ORDINARY && wire_is_fast(c->wire);
+        uint8_t *large = is_large ? wire_large_buffer(c->wire) : NULL;
+        size_t most = large ? LARGE - (size_t)(at % LARGE) : ORDINARY;
+        ssize_t n = pread(fd, large ? large + 8 : ordinary, end - at < most ? (size_t)(end - at) : most,
+                          (off_t)at);
+        struct writer to;
+
+        if (n <= 0)
+                return 0;
+        if (!large) {
+                say_bytes(c->wire, at, ordinary, (size_t)n);
+                return (size_t)n;
+        }
+        writer_init(&to, large, 8);
+        put_u64(&to, at);
+        return wire_send_large(c->wire, SAY_BYTES, 8 + (size_t)n) == 0 ? (size_t)n : 0;
+}
+
 /* Holes travel as what is left out. */
 static bool send_file(const struct serve_sender *c, int fd, uint64_t from, uint64_t size)
 {
-        static _Thread_local uint8_t bytes[40000];
-
         for (uint64_t at = from, end = from; at < size;) {
                 if (at == end) {
                         at = hole_end(fd, at, size);
@@ -46,12 +70,11 @@ static bool send_file(const struct serve_sender *c, int fd, uint64_t from, uint6
                 }
                 if (at == size)
                         break;
-                ssize_t n = pread(fd, bytes, end - at < sizeof(bytes) ? end - at : sizeof(bytes), (off_t)at);
-                if (n <= 0)
+                size_t n = send_bytes(c, fd, at, end);
+                if (n == 0)
                         return false;
-                say_bytes(c->wire, at, bytes, (size_t)n);
                 *c->active_ms = mirror_now_ms();
-                at += (uint64_t)n;
+                at += n;
         }
         return true;
 }

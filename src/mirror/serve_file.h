@@ -10,6 +10,7 @@ struct serve_sender {
         const struct tree *tree;
         struct snapshot_reader *snapshots;
         const uint8_t *seed;        /* of the hashes */
+        bool large;                 /* large messages may be sent (wire.h) */
         _Atomic int64_t *active_ms; /* set whenever data is sent */
 };
 

@@ -1,5 +1,7 @@
 #include "mirror/wire.h"
 
+#include "mirror/gcm.h"
+
 #include <arpa/inet.h>
 #include <assert.h>
 #include <errno.h>
@@ -25,8 +27,19 @@
 #define DULL   15     /* frames that are not tried after a large one that could not be packed */
 #define UNUSED 100000 /* us of silence that count for what is sent after them */
 
+#define LENGTH      4 /* bytes before each frame */
+#define LARGE_BIT   0x80000000U
+#define LARGE_HEAD  2
+#define LARGE_FRAME (LENGTH + LARGE_HEAD + WIRE_LARGE + GCM_TAG)
+#define SAMPLE      (1 << 20) /* bytes over which the speed is measured, */
+#define SAMPLE_FAST 500000    /* and the us that they take at most on a fast connection */
+
 _Static_assert(WIRE_HELLO == 16 + 4 + KEY + PROOF + 16, "what it is made of");
 _Static_assert(crypto_kx_PUBLICKEYBYTES == KEY && crypto_kx_SESSIONKEYBYTES == KEY, "X25519's keys");
+
+struct large {
+        uint8_t plain[LARGE_FRAME], packed[LARGE_FRAME];
+};
 
 struct wire {
         int fd, error;
@@ -34,10 +47,16 @@ struct wire {
         int64_t free_at;              /* us: when the next frame may leave */
         unsigned dull;                /* so many more are taken for films and the like */
         crypto_secretstream_xchacha20poly1305_state out, in;
+        uint64_t frames_out, frames_in; /* ordinary ones */
+        struct gcm large_out, large_in;
+        struct large *sending, *receiving; /* NULL until they are needed */
+        size_t sample_bytes;
+        int64_t sample_began; /* us */
+        bool fast;
         struct writer writer; /* of the frame that waits */
         uint8_t *part;        /* of the message that is begun */
         struct reader reader; /* of the frame received last */
-        uint8_t frame[FRAME], heard[FRAME], packed[PACKED], sealed[SEALED];
+        uint8_t frame[FRAME], heard[FRAME], packed[PACKED], sealed[LENGTH + SEALED];
 };
 
 /* --- bytes --- */
@@ -167,6 +186,8 @@ static int begin_streams(struct wire *w, uint8_t send_key[static KEY], uint8_t r
         error = error ? error : receive_all(w->fd, header, sizeof(header));
         if (!error && crypto_secretstream_xchacha20poly1305_init_pull(&w->in, header, receive_key) != 0)
                 error = -EACCES;
+        gcm_init(&w->large_out, send_key);
+        gcm_init(&w->large_in, receive_key);
         be_patient(w->fd);
         sodium_memzero(send_key, KEY);
         sodium_memzero(receive_key, KEY);
@@ -250,11 +271,22 @@ struct wire *wire_answer(int fd, const struct wire_secret *known, size_t count, 
         return begin(w, secret, in, out, error);
 }
 
+static void free_large(struct large *l)
+{
+        if (l)
+                sodium_memzero(l, sizeof(*l));
+        free(l);
+}
+
 void wire_close(struct wire *w)
 {
         if (!w)
                 return;
         close(w->fd);
+        gcm_done(&w->large_out);
+        gcm_done(&w->large_in);
+        free_large(w->sending);
+        free_large(w->receiving);
         sodium_memzero(w, sizeof(*w));
         free(w);
 }
@@ -266,22 +298,29 @@ void wire_interrupt(struct wire *w)
 
 /* --- frames --- */
 
-/* The first byte says whether it is packed. */
-static size_t pack(struct wire *w, size_t n)
+/* The size of the compressed bytes. 0: compression does not help. */
+static size_t compress(struct wire *w, uint8_t *to, size_t room, const uint8_t *bytes, size_t n)
 {
         if (w->dull > 0) {
                 w->dull--;
         } else if (n > SMALL) {
-                size_t packed = ZSTD_compress(w->packed + 1, PACKED - 1, w->frame, n, 1);
-                if (!ZSTD_isError(packed) && packed < n - n / 8) {
-                        w->packed[0] = 1;
-                        return packed + 1;
-                }
+                size_t packed = ZSTD_compress(to, room, bytes, n, 1);
+                if (!ZSTD_isError(packed) && packed < n - n / 8)
+                        return packed;
                 w->dull = n > FRAME / 4 ? DULL : 0;
         }
-        w->packed[0] = 0;
-        memcpy(w->packed + 1, w->frame, n);
-        return n + 1;
+        return 0;
+}
+
+/* The first byte says whether it is packed. */
+static size_t pack(struct wire *w, size_t n)
+{
+        size_t packed = compress(w, w->packed + 1, PACKED - 1, w->frame, n);
+
+        w->packed[0] = packed > 0;
+        if (packed == 0)
+                memcpy(w->packed + 1, w->frame, n);
+        return 1 + (packed > 0 ? packed : n);
 }
 
 void wire_pace(struct wire *w, const _Atomic uint64_t *rate)
@@ -313,50 +352,140 @@ static void await_turn(struct wire *w, size_t n)
         w->free_at += (int64_t)(1000000ULL * n / rate);
 }
 
+bool wire_is_fast(const struct wire *w)
+{
+        return w->fast;
+}
+
+static void measure_speed(struct wire *w, size_t n)
+{
+        w->sample_bytes += n;
+        if (w->sample_bytes < SAMPLE)
+                return;
+        int64_t now = now_us();
+        w->fast = now - w->sample_began < SAMPLE_FAST;
+        w->sample_began = now;
+        w->sample_bytes = 0;
+}
+
+/* `frame` has room for the length, which is followed by `n` bytes. */
+static int send_frame(struct wire *w, uint8_t *frame, size_t n, uint32_t flags)
+{
+        uint32_t length = htonl((uint32_t)n | flags);
+
+        memcpy(frame, &length, LENGTH);
+        await_turn(w, n);
+        int error = send_all(w->fd, frame, LENGTH + n);
+        measure_speed(w, n);
+        return error ? fail(w, error) : 0;
+}
+
+/* The associated data of an ordinary frame, and its size. Without large frames there is none, as in earlier releases. */
+static size_t count_large(const struct gcm *g, uint8_t ret_bytes[static 8])
+{
+        struct writer to;
+
+        writer_init(&to, ret_bytes, 8);
+        put_u64(&to, g->frames);
+        return g->frames > 0 ? 8 : 0;
+}
+
 int wire_flush(struct wire *w)
 {
         size_t n = (size_t)(w->writer.at - w->frame);
         unsigned long long sealed;
-        uint32_t length;
+        uint8_t count[8];
 
         assert(!w->part && !w->writer.failed);
         if (w->error || n == 0)
                 return w->error;
         n = pack(w, n);
-        crypto_secretstream_xchacha20poly1305_push(&w->out, w->sealed, &sealed, w->packed, n, NULL, 0, 0);
+        size_t counted = count_large(&w->large_out, count);
+        crypto_secretstream_xchacha20poly1305_push(&w->out, w->sealed + LENGTH, &sealed, w->packed, n, count,
+                                                   counted, 0);
+        w->frames_out++;
         writer_init(&w->writer, w->frame, FRAME);
-        length = htonl((uint32_t)sealed);
-        await_turn(w, (size_t)sealed);
-        int error = send(w->fd, &length, 4, MSG_NOSIGNAL | MSG_MORE) == 4 ? 0 : -errno;
-        error = error ? error : send_all(w->fd, w->sealed, (size_t)sealed);
-        return error ? fail(w, error) : 0;
+        return send_frame(w, w->sealed, (size_t)sealed, 0);
 }
 
-static int receive_frame(struct wire *w)
+static int receive_ordinary(struct wire *w, uint32_t length)
 {
+        uint8_t tag, count[8];
+        size_t counted = count_large(&w->large_in, count);
         unsigned long long n = 0;
-        uint32_t length;
-        uint8_t tag;
-        int error = receive_all(w->fd, &length, 4);
 
-        length = ntohl(length);
-        if (!error && (length > SEALED || length <= crypto_secretstream_xchacha20poly1305_ABYTES))
-                error = -EBADMSG;
-        error = error ? error : receive_all(w->fd, w->sealed, length);
+        if (length > SEALED || length <= crypto_secretstream_xchacha20poly1305_ABYTES)
+                return -EBADMSG;
+        int error = receive_all(w->fd, w->sealed, length);
         if (error)
-                return fail(w, error);
-        if (crypto_secretstream_xchacha20poly1305_pull(&w->in, w->packed, &n, &tag, w->sealed, length, NULL,
-                                                       0) != 0 ||
-            n < 1 || (w->packed[0] == 0 && n - 1 > FRAME))
-                return fail(w, -EBADMSG);
+                return error;
+        if (crypto_secretstream_xchacha20poly1305_pull(&w->in, w->packed, &n, &tag, w->sealed, length, count,
+                                                       counted) != 0 ||
+            n < 1 || (w->packed[0] != 1 && n - 1 > FRAME))
+                return -EBADMSG;
+        w->frames_in++;
         size_t size = (size_t)n - 1;
         if (w->packed[0] == 1)
                 size = ZSTD_decompress(w->heard, FRAME, w->packed + 1, (size_t)n - 1);
         else
                 memcpy(w->heard, w->packed + 1, size);
         if (w->packed[0] == 1 && ZSTD_isError(size))
-                return fail(w, -EBADMSG);
+                return -EBADMSG;
         reader_init(&w->reader, w->heard, size);
+        return 0;
+}
+
+/* --- large frames: whether the content is compressed, the tag of the message, and the content --- */
+
+static bool allocate(struct large **buffers)
+{
+        if (!*buffers)
+                *buffers = malloc(sizeof(**buffers));
+        return *buffers != NULL;
+}
+
+uint8_t *wire_large_buffer(struct wire *w)
+{
+        return allocate(&w->sending) ? w->sending->plain + LENGTH + LARGE_HEAD : NULL;
+}
+
+int wire_send_large(struct wire *w, uint8_t tag, size_t n)
+{
+        struct large *l = w->sending;
+        size_t content = LENGTH + LARGE_HEAD;
+
+        assert(l && n <= WIRE_LARGE);
+        if (wire_flush(w))
+                return w->error;
+        size_t packed = compress(w, l->packed + content, WIRE_LARGE, l->plain + content, n);
+        uint8_t *frame = packed > 0 ? l->packed : l->plain;
+        frame[LENGTH] = packed > 0;
+        frame[LENGTH + 1] = tag;
+        n = LARGE_HEAD + (packed > 0 ? packed : n);
+        int error = gcm_encrypt(&w->large_out, frame + LENGTH, n, w->frames_out);
+        return error ? fail(w, error) : send_frame(w, frame, n + GCM_TAG, LARGE_BIT);
+}
+
+static int receive_large(struct wire *w, uint32_t length, uint8_t *ret_tag, struct reader *ret_message)
+{
+        if (length < LARGE_HEAD + GCM_TAG || length > LARGE_HEAD + WIRE_LARGE + GCM_TAG)
+                return -EBADMSG;
+        if (!allocate(&w->receiving))
+                return -ENOMEM;
+        uint8_t *frame = w->receiving->packed, *content = frame + LARGE_HEAD;
+        size_t n = length - LARGE_HEAD - GCM_TAG;
+        int error = receive_all(w->fd, frame, length);
+        error = error ? error : gcm_decrypt(&w->large_in, frame, length - GCM_TAG, w->frames_in);
+        if (error)
+                return error;
+        if (frame[0] == 1) {
+                n = ZSTD_decompress(w->receiving->plain, WIRE_LARGE, content, n);
+                content = w->receiving->plain;
+        }
+        if (frame[0] > 1 || ZSTD_isError(n))
+                return -EBADMSG;
+        *ret_tag = frame[1];
+        reader_init(ret_message, content, n);
         return 0;
 }
 
@@ -381,8 +510,20 @@ void wire_end(struct wire *w)
 
 int wire_next(struct wire *w, uint8_t *ret_tag, struct reader *ret_message)
 {
-        while (!w->error && reader_left(&w->reader) == 0)
-                receive_frame(w);
+        while (!w->error && reader_left(&w->reader) == 0) {
+                uint32_t length = 0;
+                int error = receive_all(w->fd, &length, LENGTH);
+
+                length = ntohl(length);
+                if (!error)
+                        error = length & LARGE_BIT
+                                        ? receive_large(w, length & ~LARGE_BIT, ret_tag, ret_message)
+                                        : receive_ordinary(w, length);
+                if (error)
+                        return fail(w, error);
+                if (length & LARGE_BIT)
+                        return 0;
+        }
         if (w->error)
                 return w->error;
         *ret_tag = get_u8(&w->reader);

@@ -5,6 +5,9 @@
  * fields (base/bytes.h) that travel together in frames, compressed where that helps. Calls wait as long as the
  * other machine is there: what is asked may take its time. The first failure ends a connection.
  *
+ * A large message has a frame of its own, which is encrypted with a faster cipher (gcm.h) and is not copied on its way. The highest
+ * bit of its length marks such a frame. Each frame authenticates the number of preceding frames of the other type.
+ *
  * Who has asked is to read: a machine that takes nothing for WIRE_PATIENCE is gone, too, for the kernel of the one that
  * sends (TCP_USER_TIMEOUT in tcp(7)). */
 #pragma once
@@ -17,6 +20,7 @@
 #define WIRE_SECRET   32
 #define WIRE_PATIENCE 10    /* seconds for a greeting, and until a machine that is silent is gone */
 #define WIRE_CONTENT  49152 /* bytes of one message at most */
+#define WIRE_LARGE    ((256 << 10) + 8) /* and of a large one */
 
 struct wire;
 struct wire_secret {
@@ -43,6 +47,13 @@ void wire_pace(struct wire *w, const _Atomic uint64_t *rate);
  * wire_flush() or until there are many. */
 struct writer *wire_begin(struct wire *w, uint8_t tag, size_t size);
 void wire_end(struct wire *w);
+/* The buffer for the content of a large message, of WIRE_LARGE bytes. NULL: no memory. */
+uint8_t *wire_large_buffer(struct wire *w);
+/* Sends the waiting messages, and then the first `n` bytes of that buffer, which is overwritten. Only for a peer that has announced
+ * that it accepts large messages. Returns as wire_flush(). */
+int wire_send_large(struct wire *w, uint8_t tag, size_t n);
+/* Whether the last megabyte left so quickly that a large message would not make this node appear silent. */
+bool wire_is_fast(const struct wire *w);
 /* 0 or the negative errno of the first failure. */
 int wire_flush(struct wire *w);
 /* The next message; `*ret_message` is valid until the call after it. */

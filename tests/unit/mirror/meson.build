@@ -2,6 +2,7 @@ test('mirror-talk', executable('test-mirror-talk', 'talk_test.c', dependencies: 
 if sqlite.found() and zstd.found() and xxhash.found()
   test('mirror-deleted', executable('test-mirror-deleted', 'deleted_test.c', dependencies: [mirror, cmocka]))
   test('mirror-holes', executable('test-mirror-holes', 'holes_test.c', dependencies: [mirror, cmocka]))
+  test('mirror-wire', executable('test-mirror-wire', 'wire_test.c', dependencies: [mirror, cmocka]))
   test('mirror-judge', executable('test-mirror-judge', 'judge_test.c', dependencies: [mirror, cmocka]))
   foreach name : ['cost', 'scenarios', 'copies', 'left', 'anew', 'names', 'rebuild', 'screen', 'snapshot', 'lag']
     test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),

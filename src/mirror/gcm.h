@@ -1,0 +1,29 @@
+/* gcm.h - AES-256-GCM for one direction of a connection. With AES instructions, it takes a third of the time of libsodium's stream.
+ *
+ * The nonce is the number of the frame, so the receiver accepts each frame only once and only in order. The key is replaced by its
+ * hash after every GCM_FRAMES_PER_KEY frames, which keeps the amount of data per key far below the limit of GCM. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define GCM_KEY            32
+#define GCM_TAG            16
+#define GCM_FRAMES_PER_KEY 16384
+
+struct gcm {
+        uint8_t key[GCM_KEY];
+        uint64_t frames;                   /* so far */
+        struct evp_cipher_ctx_st *context; /* NULL until the first frame */
+};
+
+/* Whether this processor has the instructions. */
+bool gcm_is_fast(void);
+/* Derives the key from `session_key`, which must be new for each connection and direction. */
+void gcm_init(struct gcm *g, const uint8_t session_key[static GCM_KEY]);
+void gcm_done(struct gcm *g);
+/* Both work in place; the tag follows the `n` bytes. `position` is authenticated, and must be the same on both sides.
+ * 0 or a negative errno, after which `g` must not be used again; -EBADMSG: the frame is not authentic. */
+int gcm_encrypt(struct gcm *g, uint8_t *bytes, size_t n, uint64_t position);
+int gcm_decrypt(struct gcm *g, uint8_t *bytes, size_t n, uint64_t position);
