@@ -43,10 +43,14 @@ static json_t *describe(const char *agent, char *why)
         if (error)
                 snprintf(why, WHY, "cannot run %s: %s", path, strerror(-error));
         else if (r.status == -1)
-                snprintf(why, WHY, "the agent's meta-data action timed out after 30 seconds");
+                snprintf(
+                        why, WHY,
+                        "the agent's meta-data action timed out after 30 seconds; run the agent with the argument meta-data to see where it hangs");
         else if (r.status != 0)
-                snprintf(why, WHY, "the agent's meta-data action exited with status %d",
-                         WIFEXITED(r.status) ? WEXITSTATUS(r.status) : 128 + WTERMSIG(r.status));
+                snprintf(
+                        why, WHY,
+                        "the agent's meta-data action exited with status %d; run the agent with the argument meta-data to see the error",
+                        WIFEXITED(r.status) ? WEXITSTATUS(r.status) : 128 + WTERMSIG(r.status));
         json_t *meta = !error && r.status == 0 ? meta_parse(r.output, r.used, why, WHY) : NULL;
         free(r.output);
         return meta; /* the environment goes with the process */

@@ -190,8 +190,9 @@ json_t *meta_parse(const char *xml, size_t size, char *why, size_t why_size)
                          (unsigned long)EXPAT_LINE_NUMBER(r.parser),
                          XML_ErrorString(XML_GetErrorCode(r.parser)));
         else if (!r.is_agent)
-                snprintf(why, why_size,
-                         "the output of the agent's meta-data action is not resource agent metadata");
+                snprintf(
+                        why, why_size,
+                        "the output of the agent's meta-data action is not resource agent metadata; check that the program is an OCF resource agent");
         XML_ParserFree(r.parser);
         free(r.text);
         if (good && r.is_agent)

@@ -388,7 +388,7 @@ static void on_child_exit(void *user, int status)
         const char *left = read_said(d, said), *why = said;
 
         if (d->cut)
-                why = "the delivery process timed out and was killed";
+                why = "the delivery process timed out and was killed, because the destination or the alert program did not finish in time";
         else if (child_status_error(status))
                 why = name_program(d, strerror(child_status_error(status)), said);
         else if (end != DELIVERY_TOLD && said[0] == '\0')

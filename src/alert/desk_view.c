@@ -31,7 +31,8 @@ static const struct problem_type alert_rate_limited = {
 static const struct problem_type alert_dropped = {
         .code = "alert-dropped",
         .severity = SEVERITY_WARNING,
-        .remedy = "read the dropped notifications in that node's log and in 'haven events --all'",
+        .remedy =
+                "read the dropped notifications in that node's log and in 'haven events --all'; this warning clears after the next successful delivery, or after 15 minutes",
 };
 
 /* The pending notifications. */

@@ -67,7 +67,8 @@ static int parse_pair(const char *word, const char *value, struct route *r, char
         }
         if (strcmp(word, "metric") == 0 && value) {
                 if (parse_metric(value, &r->metric) < 0)
-                        return wrong(why, size, "has a metric that is not a number");
+                        return wrong(why, size,
+                                     "has a metric that is not a number; write, for example, metric 100");
                 return 0;
         }
         return wrong(why, size, reason_not(word));

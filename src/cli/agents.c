@@ -94,7 +94,9 @@ json_t *agents_describe(const char *agent, char why[static AGENTS_WHY])
                 abort();
         error = error ? error : agent_run(&run);
         if (error)
-                snprintf(why, AGENTS_WHY, "cannot run haven-agent: %s", strerror(-error));
+                snprintf(why, AGENTS_WHY,
+                         "cannot run haven-agent: %s; check that haven is installed completely",
+                         strerror(-error));
         else if (run.status != 0)
                 snprintf(why, AGENTS_WHY, "%.*s", (int)strcspn(run.output, "\n"), run.output);
         else if (!(meta = json_loads(run.output, 0, NULL)))

@@ -158,8 +158,9 @@ static void check_required(struct subject *s)
                     value_of(r, name))
                         continue;
                 s->good = false;
-                say(s, r->place, "ocf %s: %s requires the parameter %s: %.*s", r->name, r->agent, name, TITLE,
-                    cli_text(p, "title"));
+                say(s, r->place,
+                    "ocf %s: %s requires the parameter %s: %.*s; add the parameter to this ocf section",
+                    r->name, r->agent, name, TITLE, cli_text(p, "title"));
         }
 }
 
@@ -172,7 +173,7 @@ static void note_time(const struct subject *s, const char *word, span own, const
         if (own.us > 0 && own.us < least.us)
                 say(s, s->resource->place,
                     "ocf %s: %s = %s is shorter than the %s that the agent recommends, so a slow "
-                    "operation might be treated as a failure",
+                    "operation might be treated as a failure; increase or remove the setting",
                     s->resource->name, word, span_format(own, text), span_format(least, needed));
 }
 
@@ -190,8 +191,7 @@ static void note_same(const struct subject *s, const struct config_resource *oth
                            *its = value_of(other, name);
                 if (own && its && json_is_true(json_object_get(p, "unique")) && strcmp(own, its) == 0)
                         say(s, r->place,
-                            "ocf %s: parameter %s has the same value as in ocf %s, but %s requires a "
-                            "unique value",
+                            "ocf %s: parameter %s has the same value as in ocf %s, but %s requires a unique value; change the value in one of the two sections",
                             r->name, name, other->name, r->agent);
         }
 }

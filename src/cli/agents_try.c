@@ -112,8 +112,7 @@ static enum cli_status run_steps(struct trial *t)
                                 "stop it first");
                 if (i > 0 && call(t, "stop", text) != AGENT_SUCCESS)
                         return cli_fail(
-                                "cannot stop the resource after the failed test, so the resource might still be "
-                                "running on this machine: %s",
+                                "cannot stop the resource after the failed test, so the resource might still be running on this machine: %s; stop it manually",
                                 text);
                 return cli_fail("agent %s failed the test and is not safe to use in a cluster; the "
                                 "resource is not running now",
@@ -241,8 +240,9 @@ enum cli_status agents_try(const struct arguments *a, const char *what, const ch
         if (found && check_agent(c, found))
                 status = try_resource(a, found);
         else if (!found)
-                cli_fail("ocf %s not found in %s", is_section ? "section" : what,
-                         is_section ? "--try" : c->path);
+                cli_fail(
+                        "ocf %s not found in %s; give the name of an ocf section of the configuration, or a whole section such as 'ocf NAME { agent = PROVIDER:TYPE }'",
+                        is_section ? "section" : what, is_section ? "--try" : c->path);
         config_free(c);
         return status;
 }

@@ -40,8 +40,9 @@ static void look_at_drbd(const struct config_resource *r)
                 fprintf(stderr, "on this machine: drbd %s: drbdadm is not installed; install drbd-utils\n",
                         r->name);
         if (access(r->disk, F_OK) == -1)
-                fprintf(stderr, "on this machine: drbd %s: the backing device %s is missing\n", r->name,
-                        r->disk);
+                fprintf(stderr,
+                        "on this machine: drbd %s: the backing device %s is missing; create or attach the device, or correct the 'disk' setting\n",
+                        r->name, r->disk);
 }
 
 static void check_mariadb_tables(const struct config_resource *r)
@@ -57,7 +58,7 @@ static void check_mariadb_tables(const struct config_resource *r)
                         r->name, names);
         if (error != 0 && error != -ENOENT)
                 fprintf(stderr,
-                        "on this machine: mariadb %s: cannot search %s for non-transactional tables: %s\n",
+                        "on this machine: mariadb %s: cannot search %s for non-transactional tables: %s; such tables (MyISAM, Aria) can lose rows in a failover, so repeat 'haven check' as root or look for them manually\n",
                         r->name, r->data, strerror(-error));
 }
 
@@ -71,8 +72,9 @@ static void look_at(const struct config_resource *r)
                         "server package\n",
                         kind, r->name, r->user);
         if (r->settings[0] && access(r->settings, F_OK) == -1)
-                fprintf(stderr, "on this machine: %s %s: the configuration file %s is missing\n", kind,
-                        r->name, r->settings);
+                fprintf(stderr,
+                        "on this machine: %s %s: the configuration file %s is missing; create the file, or correct the 'config' setting\n",
+                        kind, r->name, r->settings);
         look_at_units(r);
         if (r->kind == RESOURCE_MARIADB)
                 check_mariadb_tables(r);

@@ -67,7 +67,9 @@ static bool secret_is_good(const char *what, const char *name, const char *path,
         if (path[0] == '\0' || is_hidden(path))
                 return true;
         if (is_absent(path)) {
-                fprintf(stderr, "on this machine: %s %s: %s is missing\n", what, name, path);
+                fprintf(stderr,
+                        "on this machine: %s %s: %s is missing; create the file with the password or token on its first line, and make it readable only by root\n",
+                        what, name, path);
                 return true;
         }
         const char *wrong = read_secret(path, &st);
@@ -108,7 +110,7 @@ static void look_at_interfaces(const struct config *c, int self)
                         if (r->device[0] && memchr(c->group[g].node, self, c->group[g].node_count) &&
                             if_nametoindex(r->device) == 0)
                                 fprintf(stderr,
-                                        "on this machine: group %s: %s %s: interface %s does not exist\n",
+                                        "on this machine: group %s: %s %s: interface %s does not exist; create the interface before the group starts here, or correct the 'device' setting\n",
                                         c->group[g].name, resource_kind_name(r->kind), r->name, r->device);
                 }
 }
@@ -124,12 +126,14 @@ static void look_at_disks(const struct config_group *g, int self)
                 if (r->kind != RESOURCE_FILESYSTEM)
                         continue;
                 if (here && is_absent(r->disk) && config_volume_group(r->disk) == 0 && !config_copy(g))
-                        fprintf(stderr, "on this machine: filesystem %s: device %s does not exist\n", r->name,
-                                r->disk);
+                        fprintf(stderr,
+                                "on this machine: filesystem %s: device %s does not exist; attach the shared disk to this machine, or correct the 'device' setting\n",
+                                r->name, r->disk);
                 if (!r->key[0])
                         continue;
                 if (is_absent(r->key))
-                        fprintf(stderr, "on this machine: filesystem %s: the key file %s is missing\n",
+                        fprintf(stderr,
+                                "on this machine: filesystem %s: the key file %s is missing; copy the file that unlocks the encrypted disk to this machine, or correct the 'key' setting\n",
                                 r->name, r->key);
                 else if (stat(r->key, &st) == 0 && st.st_mode & 077)
                         fprintf(stderr, "filesystem %s: other users can read %s; run: chmod 600 %s\n",
@@ -152,7 +156,9 @@ static void look_at_trees(const struct config_group *g, int self)
                                 "on this machine: mirror %s: the directory does not exist; run: mkdir -p %s\n",
                                 path, path);
                 else if (stat(path, &st) == 0 && !S_ISDIR(st.st_mode))
-                        fprintf(stderr, "on this machine: mirror %s: this path is not a directory\n", path);
+                        fprintf(stderr,
+                                "on this machine: mirror %s: this path is not a directory; name a directory in the mirror section\n",
+                                path);
                 else
                         check_tree(&g->resource[i]);
         }
@@ -163,8 +169,9 @@ static void look_at_people(const char *what, const struct config_person *list, s
 {
         for (size_t i = 0; i < count; i++)
                 if (list[i].id == -1 && strcmp(list[i].name, PEOPLE_ALL) != 0)
-                        fprintf(stderr, "on this machine: %s: %s is not listed in /etc/%s\n", what,
-                                list[i].name, list[i].name[0] == '@' ? "group" : "passwd");
+                        fprintf(stderr,
+                                "on this machine: %s: %s is not listed in /etc/%s, so the entry has no effect here; create the account, or give its numeric ID if it comes from a directory service such as LDAP\n",
+                                what, list[i].name, list[i].name[0] == '@' ? "group" : "passwd");
 }
 
 static void look_at_web(const struct config_web *w)
@@ -175,9 +182,13 @@ static void look_at_web(const struct config_web *w)
         for (size_t i = 0; i < sizeof(path) / sizeof(path[0]); i++)
                 if (path[i][0] && is_absent(path[i]))
                         fprintf(stderr, "on this machine: web section: %s is missing%s\n", path[i],
-                                path[i] == w->users ? "; create its entries with 'haven password NAME'" : "");
+                                path[i] == w->users
+                                        ? "; create its entries with 'haven password NAME'"
+                                        : "; install the file, or correct its path in the web section");
                 else if (path[i][0] && stat(path[i], &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0)
-                        fprintf(stderr, "on this machine: web section: %s is empty\n", path[i]);
+                        fprintf(stderr,
+                                "on this machine: web section: %s is empty; HTTPS requires a certificate and its key, and logins require entries from 'haven password NAME'\n",
+                                path[i]);
 }
 
 bool check_files(const struct config *c, bool installed)

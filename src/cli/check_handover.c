@@ -84,5 +84,7 @@ void check_handover(const struct config *c, const struct config_group *g, int se
         if (error != 0 || run.status != 0)
                 fprintf(stderr, "on this machine: %s %s: cannot check the server's configuration: %s\n",
                         engine, r->name,
-                        error != 0 ? strerror(-error) : "the helper program haven-data failed");
+                        error != 0
+                                ? strerror(-error)
+                                : "the helper program haven-data failed or timed out; run 'haven check' again");
 }

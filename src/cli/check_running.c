@@ -114,7 +114,8 @@ static void compare_director(struct comparison *c, const struct config_group *g,
                 ipvs_close(&kernel);
         }
         if (error)
-                differs(c, g, "cannot read the kernel's IPVS table (%s), so the table is assumed to differ",
+                differs(c, g,
+                        "cannot read the kernel's IPVS table (%s), so the table is assumed to differ; run this command as root, with the module ip_vs loaded",
                         strerror(-error));
         if (!error && plan_from_config(d, &plan, why) == 0) {
                 struct farm *farm = farm_new(&plan);
@@ -137,11 +138,11 @@ static void compare_group(struct comparison *c, const struct config_group *g)
         bool here = compare_addresses(c, g, &count);
 
         if (count == 0)
-                printf("group %s has no virtual IP, so haven cannot determine which node currently runs the group\n",
+                printf("group %s has no virtual IP, so haven cannot determine which node currently runs the group; check that manually before you start havend\n",
                        g->name);
         else if (here && !listed)
                 differs(c, g,
-                        "the group is active on this machine, but its 'nodes' setting does not include %s",
+                        "the group is active on this machine, but its 'nodes' setting does not include %s; add this node to that setting",
                         self);
         else if (here && g->node[0] != c->self)
                 differs(c, g, "the group is active on %s, but haven would run it on its preferred node %s",
@@ -185,7 +186,7 @@ static void find_others(struct comparison *c)
                                 ip_same_network(&a->ip, &b->ip, b->bits);
                 if (more && !is_in_file(c->config, &a->ip))
                         differs(c, NULL,
-                                "this machine has %s/%u on %s, an address that is not in any group of the configuration",
+                                "this machine has %s/%u on %s, an address that is not in any group of the configuration; if it is a virtual IP, add an address section for it",
                                 ip_format(&a->ip, text), a->bits, a->device);
         }
 }

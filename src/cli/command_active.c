@@ -11,7 +11,9 @@ bool here_directory(const char *socket, char *directory, size_t size)
         const char *slash = strrchr(socket, '/');
 
         if (!text_copy(directory, size, slash ? socket : ".")) {
-                cli_fail("the path of the control socket is too long: %s", socket);
+                cli_fail(
+                        "the path of the control socket is too long: %s; correct the -s option or $HAVEN_SOCKET",
+                        socket);
                 return false;
         }
         if (slash)

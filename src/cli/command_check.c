@@ -205,7 +205,7 @@ static void print_promise(const struct config *c)
                 printf("arbiter none (weak): a network partition can run a group on both sides (split "
                        "brain); to prevent this, add a node or a witness, disk, etcd or fence arbiter\n");
         else
-                printf("arbiter %s (weak): a network partition can run a group on both sides (split brain)\n",
+                printf("arbiter %s (weak): a network partition can run a group on both sides (split brain), because both sides might reach the ping targets; to prevent this, add a node or use a witness, disk, etcd or fence arbiter\n",
                        kind);
 }
 
@@ -321,7 +321,7 @@ static void print_watches(const struct config *c)
         for (size_t i = 0; i < c->watch_count; i++)
                 print_watch(&c->watch[i]);
         if (c->watch_count > 0 && c->alert_count == 0)
-                printf("no alert is configured: only 'haven status' and 'haven events' show failures\n");
+                printf("no alert is configured: only 'haven status' and 'haven events' show failures; to be notified of failures, add an alert section (see haven-alerts(7))\n");
 }
 
 #define HOLDS_LITTLE span_ms(50)

@@ -63,7 +63,9 @@ static void show_status(struct database_run *run, const char *node)
                 json_decref(line);
         }
         if (!any && run->status == CLI_DONE)
-                database_fail(run, "", "%s is not a node of this group", node);
+                database_fail(run, "",
+                              "%s is not a node of this group; 'haven database status GROUP' lists its nodes",
+                              node);
 }
 
 static void pause_replica(struct database_run *run, const char *node)
@@ -149,8 +151,10 @@ static enum cli_status check_arguments(const struct command *command, const stru
                 return command_usage_error(command, "'%s' requires a NODE", o->name);
         for (int i = 1; i < a->count && i < 3; i++)
                 if (!text_is_name(a->word[i]))
-                        return command_usage_error(command, "the %s argument is not a valid name",
-                                                   i == 1 ? "GROUP" : "NODE");
+                        return command_usage_error(
+                                command,
+                                "the %s argument is not a valid name; names consist of letters, digits, '.', '_' and '-'",
+                                i == 1 ? "GROUP" : "NODE");
         if (a->given[OPTION_ACCEPT_LOSS] && !o->may_lose)
                 return command_usage_error(command, "--accept-loss applies only to 'rebuild' and 'adopt'");
         if (o->run == adopt_data && !a->given[OPTION_ACCEPT_LOSS])

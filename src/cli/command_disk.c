@@ -138,12 +138,14 @@ static enum cli_status refuse_init(const struct area *a, const char *path, uint8
         uint8_t node;
 
         if (a->block_device && is_in_use(path))
-                return cli_fail("%s is mounted or otherwise in use; nothing was written", path);
+                return cli_fail(
+                        "%s is mounted or otherwise in use; nothing was written; the arbiter disk must be a device or partition that nothing else uses",
+                        path);
         if (a->bytes < DISK_BYTES(nodes))
-                return cli_fail("%s is too small: it has %llu KiB, but %u nodes require %llu KiB; nothing "
-                                "was written",
-                                path, (unsigned long long)a->bytes / 1024, nodes,
-                                (unsigned long long)DISK_BYTES(nodes) / 1024);
+                return cli_fail(
+                        "%s is too small: it has %llu KiB, but %u nodes require %llu KiB; nothing was written; use a larger device",
+                        path, (unsigned long long)a->bytes / 1024, nodes,
+                        (unsigned long long)DISK_BYTES(nodes) / 1024);
         if (read_header(a, &h, &is)) {
                 if (!force)
                         return cli_fail(
@@ -347,7 +349,8 @@ static enum cli_status show(const struct arguments *a, const char *path)
         bool known = error == -EINVAL && area_recognise(&area, what);
         area_close(&area);
         if (is != DISK_OK)
-                return known ? cli_fail("%s is not an arbiter disk: it contains %s", path, what)
+                return known ? cli_fail("%s is not an arbiter disk: it contains %s; check the device name",
+                                        path, what)
                              : cli_fail(
                                        "%s is not an arbiter disk (%s); initialize it with 'haven disk init'",
                                        path, disk_refusal_text(is));

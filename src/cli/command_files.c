@@ -152,8 +152,9 @@ enum cli_status command_files(const struct command *command, const struct argume
         if (c && count == 0)
                 status =
                         a->count
-                                ? cli_fail("%s has no mirror%s section named %s", c->path,
-                                           orders ? "" : " or drbd", a->word[0])
+                                ? cli_fail(
+                                          "%s has no mirror%s section named %s; 'haven files' without an argument lists the names",
+                                          c->path, orders ? "" : " or drbd", a->word[0])
                                 : cli_fail(
                                           "%s has no mirror (replicated directory); to add one, write 'mirror /srv/www { }' in a group",
                                           c->path);

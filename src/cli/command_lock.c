@@ -36,14 +36,14 @@ static int say_why(const struct run *r, const char *directory, int error)
                 cli_fail("%s", haven_lock_refusal(r->haven, name));
         else if (error == -ENOTCONN)
                 cli_fail(
-                        "cannot request the lock: havend is not running, or is too old to support locks (run directory %s)",
+                        "cannot request the lock: havend is not running, or is too old to support locks (run directory %s); check with 'haven version'",
                         directory);
         else if (!r->role.node[0])
                 cli_fail(
                         "timed out waiting for lock %s; check with 'haven status' that the cluster has a quorum",
                         name);
         else if (isatty(STDERR_FILENO))
-                cli_fail("lock %s is held on node %s", name, r->role.node);
+                cli_fail("lock %s is held on node %s; the command was not run", name, r->role.node);
         return CLI_NOT_RUN;
 }
 

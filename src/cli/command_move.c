@@ -103,7 +103,10 @@ static bool is_hopeless(const struct view *v, const struct wish *w, const struct
         bool still = span_to_ms(span_between(p->moving, instant_now())) > STILL_MS;
 
         if (!g)
-                snprintf(text, size, "group %s is no longer in the configuration", w->group);
+                snprintf(
+                        text, size,
+                        "group %s is no longer in the configuration, so it cannot be moved; a reload has removed it",
+                        w->group);
         else if (v->maintenance)
                 snprintf(text, size, "%s will move when maintenance ends ('haven maintenance off')", g->name);
         else if (w->node && cli_has_word(g->failed_on, w->node))

@@ -173,7 +173,8 @@ enum cli_status command_try(const char *text, bool as_json)
         error = find_checker(program);
         pid = error ? -1 : start_checker(program, &fd);
         if (error || pid == -1) {
-                cli_fail("cannot run haven-checker: %s", strerror(error ? -error : errno));
+                cli_fail("cannot run haven-checker: %s; check that haven is installed completely",
+                         strerror(error ? -error : errno));
                 config_free(c);
                 return status;
         }
@@ -184,7 +185,9 @@ enum cli_status command_try(const char *text, bool as_json)
         if (error == -EPIPE || error == -ECONNRESET)
                 cli_fail("haven-checker exited before the check had a result; run the command again");
         else if (error)
-                cli_fail("no response from haven-checker: %s", strerror(-error));
+                cli_fail(
+                        "no response from haven-checker: %s; the check has no result, so run the command again",
+                        strerror(-error));
         else
                 show(check, &report, as_json);
         if (error)

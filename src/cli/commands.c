@@ -152,7 +152,8 @@ const struct command commands[] = {
          "  haven undrain 10.0.0.11       put the server back into service\n",
          command_drain},
         {"undrain", "SERVER", 1, 1, 0, "put a drained server back into service",
-         "Cancels 'haven drain'.\n\n  haven undrain 10.0.0.11\n", command_drain},
+         "Cancels 'haven drain'. The server receives new connections again if its health checks succeed.\n\n  haven undrain 10.0.0.11\n",
+         command_drain},
         {"move", "GROUP [NODE]", 1, 3, BIT(OPTION_NO_WAIT) | BIT(OPTION_ACCEPT_LOSS),
          "move a group to another node (switchover)",
          "Moves the group, and the groups that must run on the same node, to NODE. Waits until the group\n"
@@ -174,7 +175,7 @@ const struct command commands[] = {
          "You can run the command on any node. See haven-database(8).\n\n"
          "  status    Shows the state of each server.\n"
          "  pause     Stops applying changes on a replica, for a backup. The replica stays synchronous.\n"
-         "  resume    Ends a pause. Fails if the pause has ended early.\n"
+         "  resume    Ends a pause. Fails if the pause ended early, so that a backup script can notice.\n"
          "  restart   Restarts one server, or all in turn with a switchover.\n"
          "  rebuild   Replaces a replica's data with a new copy of the primary's.\n"
          "  adopt     Starts a stopped group with the data that you have restored on NODE.\n\n"
@@ -229,7 +230,8 @@ const struct command commands[] = {
          "  haven online beta        end standby\n",
          command_node_order},
         {"online", "NODE", 1, 1, 0, "allow a standby node to run groups again",
-         "Cancels 'haven standby'.\n\n  haven online beta\n", command_node_order},
+         "Cancels 'haven standby', so that groups can start on the node again.\n\n  haven online beta\n",
+         command_node_order},
         {"fence", "NODE", 1, 1, BIT(OPTION_YES), "power off a node through its fence device",
          "The cluster leader powers off NODE through the fence devices of NODE, and waits until the devices\n"
          "confirm that the power is off.\n"

@@ -193,7 +193,9 @@ enum cli_status say_lost(int error, int patience_s)
                         "command took effect\n");
                 return CLI_NO_DAEMON;
         }
-        return cli_fail("communication with havend failed: %s", strerror(-error));
+        return cli_fail(
+                "communication with havend failed: %s; run 'haven status' to see whether havend is running and whether the command took effect",
+                strerror(-error));
 }
 
 json_t *ask_quietly(const char *socket, const char *command)

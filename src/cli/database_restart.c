@@ -22,15 +22,20 @@ static bool select_nodes(struct database_run *run, const char *node, struct plan
         bool any = false;
 
         if (strcmp(g->state, "started") != 0)
-                return database_fail(run, "", "the group is %s; a restart requires a running primary",
-                                     g->state);
+                return database_fail(
+                        run, "",
+                        "the group is %s; a restart requires a running primary; see 'haven explain %s'",
+                        g->state, run->group);
         for (size_t i = 0; i < g->node_count; i++) {
                 p->selected[i] = !node || strcmp(node, g->node[i]) == 0;
                 any |= p->selected[i];
                 if (strcmp(g->node[i], g->primary) == 0)
                         p->primary = i;
         }
-        return any || database_fail(run, "", "%s is not a node of this group", node);
+        return any ||
+               database_fail(run, "",
+                             "%s is not a node of this group; 'haven database status GROUP' lists its nodes",
+                             node);
 }
 
 static bool check_nodes(struct database_run *run, struct plan *p)
@@ -124,7 +129,7 @@ static bool lower_replicas(struct database_run *run, const struct plan *p)
                 return false;
         database_progress(
                 run, "",
-                "a limit such as max_connections was lowered; restarting the replicas again, because they can apply it only after the primary has");
+                "a limit such as max_connections was lowered; restarting the replicas again, because a replica can use the lower limit only after the primary has restarted with it");
         for (size_t i = 0; i < p->group.node_count; i++)
                 if (p->selected[i] && strcmp(p->group.node[i], now.primary) != 0 &&
                     wait_until_ready(run, p->group.node[i]) == -1)

@@ -133,7 +133,9 @@ json_t *database_call(struct database_run *run, const char *node, const char *op
         json_t *answer = demand(run, node, request),
                *server = json_incref(json_object_get(answer, "database"));
         if (answer && !server)
-                database_fail(run, node, "the response from havend does not describe the database");
+                database_fail(
+                        run, node,
+                        "the response from havend does not describe the database; run 'haven version' to check whether haven and havend are of different versions");
         json_decref(answer);
         return server;
 }
@@ -193,7 +195,9 @@ bool database_read_group(struct database_run *run, struct database_group *ret_gr
                         read_group(group, ret_group);
         }
         if (answer && ret_group->node_count == 0)
-                database_fail(run, "", "there is no group of this name with a postgresql or mariadb section");
+                database_fail(
+                        run, "",
+                        "there is no group of this name with a postgresql or mariadb section; 'haven status' lists the groups");
         json_decref(answer);
         return ret_group->node_count > 0;
 }

@@ -59,8 +59,9 @@ static enum cli_status clear(const struct config *c, const char *path, int node)
         if (area_identify(&area, c->cluster, (uint8_t)c->node_count, &h, why) != 0 || node > h.node_count) {
                 area_close(&area);
                 return why[0] ? cli_fail("%s %s", path, why)
-                              : cli_fail("%s is initialized for %u nodes, so node %d does not exist", path,
-                                         h.node_count, node);
+                              : cli_fail(
+                                        "%s is initialized for %u nodes, so node %d does not exist; 'haven disk show' lists the node numbers",
+                                        path, h.node_count, node);
         }
         for (uint8_t i = 0; i < h.node_count && n >= 0; i++) {
                 n = clear_of(&area, &h, &keys, i, (uint8_t)(node - 1));

@@ -144,7 +144,9 @@ static enum cli_status measure(const struct arguments *a, const struct config *c
         int error = take(&area, &h, &s);
         area_close(&area);
         if (error || s.count == 0)
-                return cli_fail("cannot write and read %s: %s", path, strerror(-error));
+                return cli_fail(
+                        "cannot write and read %s: %s; check that the disk is attached and writable, and look for I/O errors with 'dmesg'",
+                        path, strerror(-error));
         qsort(s.took, s.count, sizeof(s.took[0]), by_length);
         qsort(s.wrote, s.count, sizeof(s.wrote[0]), by_length);
         if (a->given[OPTION_JSON]) {

@@ -34,8 +34,11 @@ static enum cli_status write_new(const char *path, const char *text, size_t size
         FILE *f = fd == -1 ? NULL : fdopen(fd, "w");
 
         if (!f)
-                return errno == EEXIST ? cli_fail("%s already exists; -o never overwrites a file", path)
-                                       : cli_fail("cannot create %s: %s", path, strerror(errno));
+                return errno == EEXIST
+                               ? cli_fail(
+                                         "%s already exists; -o never overwrites a file; remove the file or choose another name",
+                                         path)
+                               : cli_fail("cannot create %s: %s", path, strerror(errno));
         bool good = fwrite(text, 1, size, f) == size;
         int error = errno;
         if (fclose(f) == 0 && good)

@@ -153,8 +153,9 @@ static enum cli_status wait_for_guest(const struct invitation *v, int fd)
                                 "configuration; run 'haven check' on that server; nothing was changed on this node",
                                 text);
                 else if (m.kind == JOIN_LATE)
-                        cli_fail("the invitation has expired: no server joined within %s",
-                                 duration_readable(v->lasts, lasts));
+                        cli_fail(
+                                "the invitation has expired: no server joined within %s; run 'haven invite' again for a new token",
+                                duration_readable(v->lasts, lasts));
                 else
                         cli_fail(
                                 "too many attempts to join with a wrong token; the invitation is canceled; run 'haven invite' again for a new token");
@@ -187,8 +188,9 @@ static bool open_door(struct invitation *v)
         if (!error && listen(v->listening, 8) == -1)
                 error = errno;
         if (error) {
-                cli_fail("cannot listen on %s, the address of node %s: %s", self->address_text[0], self->name,
-                         strerror(error));
+                cli_fail(
+                        "cannot listen on %s, the address of node %s: %s; run 'haven invite' on that node, and check that the address is configured there",
+                        self->address_text[0], self->name, strerror(error));
                 return false;
         }
         struct ip ip;
@@ -232,7 +234,8 @@ static enum cli_status invite(struct invitation *v)
         int fd = join_start(argv, v->listening, &pid);
         close(v->listening);
         if (fd < 0)
-                return cli_fail("cannot run haven-join: %s", strerror(-fd));
+                return cli_fail("cannot run haven-join: %s; check that haven is installed completely",
+                                strerror(-fd));
         join_word_make(word);
         join_talk_say_text(fd, JOIN_WORD_IS, word);
         print_line(v, word);

@@ -61,8 +61,9 @@ static void undo(const struct place *p)
         if (p->fresh)
                 unlink(p->path);
         if (p->aside[0] && rename(p->aside, p->path) == -1)
-                fprintf(stderr, "haven: cannot restore %s from its backup %s: %s\n", p->path, p->aside,
-                        strerror(errno));
+                fprintf(stderr,
+                        "haven: cannot restore %s from its backup %s: %s; rename the backup manually\n",
+                        p->path, p->aside, strerror(errno));
 }
 
 static int make_directory_of(const char *path)

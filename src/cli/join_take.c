@@ -157,7 +157,8 @@ static bool check(struct taking *t)
 {
         fflush(stdout);
         return command_check(command_find("check"), &(struct arguments){0}) == CLI_DONE ||
-               fail(t, "'haven check' failed with the received configuration");
+               fail(t,
+                    "'haven check' failed with the received configuration; fix the problems listed above, then run 'haven invite' and 'haven join' again");
 }
 
 static void print_needs(const struct taking *t)
@@ -214,7 +215,8 @@ static enum cli_status fetch(const char *word, const char *hello)
 
         int fd = join_start(argv, -1, &pid);
         if (fd < 0)
-                return cli_fail("cannot run haven-join: %s", strerror(-fd));
+                return cli_fail("cannot run haven-join: %s; check that haven is installed completely",
+                                strerror(-fd));
         join_talk_say_text(fd, JOIN_WORD_IS, word);
         join_talk_say_text(fd, JOIN_CALL, hello);
         int error = join_talk_hear(fd, &m);
@@ -243,9 +245,12 @@ enum cli_status command_join_cluster(const struct command *command, const struct
         if (geteuid() != 0)
                 return cli_fail("only root can join a cluster; try again with sudo");
         if (!say_where(a->word[0], hello, sizeof(hello)))
-                return command_usage_error(command, "'%s' is not a valid address", a->word[0]);
+                return command_usage_error(
+                        command, "'%s' is not a valid address; use the address that 'haven invite' printed",
+                        a->word[0]);
         if (sodium_init() == -1)
-                return cli_fail("cannot initialize the random number generator");
+                return cli_fail(
+                        "cannot initialize the random number generator (libsodium), which is needed to encrypt the connection; check that /dev/urandom is readable");
         if (!take_word(a, word))
                 return cli_fail(
                         "the token is mistyped; compare it with the command that 'haven invite' printed");

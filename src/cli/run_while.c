@@ -85,9 +85,11 @@ int run_command(struct run *r, const char *directory)
         }
         if (!r->left)
                 return status;
-        cli_fail(r->name[0] == '@' ? "this node no longer holds lock %s, so %s was terminated"
-                                   : "group %s is stopping on this node, so %s was terminated",
-                 r->name + (r->name[0] == '@'), r->child.argv[0]);
+        cli_fail(
+                r->name[0] == '@'
+                        ? "this node no longer holds lock %s, so %s was terminated; look for the cause in 'haven events'"
+                        : "group %s is stopping on this node, so %s was terminated",
+                r->name + (r->name[0] == '@'), r->child.argv[0]);
         return CLI_GROUP_LEFT;
 }
 

@@ -97,7 +97,9 @@ void director_start_checks(struct director *d)
                 }
         }
         if (error)
-                log_error("director %s: cannot start the health checks: %s", d->name, strerror(-error));
+                log_error(
+                        "director %s: cannot start the health checks: %s; failed real servers might keep receiving connections; check that haven-checker is installed and that memory is available, then restart the daemon ('haven restart' for havend)",
+                        d->name, strerror(-error));
 }
 
 /* A check keeps its number across plans and restarts by what it is called; of two, one gives way. */

@@ -257,7 +257,9 @@ static void on_command_end(void *user, int status)
 
         d->command = NULL;
         if (status != 0)
-                log_warning("director: the fallback command failed: %s", child_status_format(status, text));
+                log_warning(
+                        "director: the fallback command failed: %s; load balancing continues; the command is not retried, so check the program named by 'fallbackcommand'",
+                        child_status_format(status, text));
         director_look_soon(d);
 }
 
@@ -281,8 +283,9 @@ static void run_command(struct director *d, const struct plan_service *p, enum t
                                           .user = d};
         int error = child_start(&setup, &d->command);
         if (error)
-                log_warning("director: cannot run the fallback command '%s': %s", p->fallback_command,
-                            strerror(-error));
+                log_warning(
+                        "director: cannot run the fallback command '%s': %s; load balancing continues without the command",
+                        p->fallback_command, strerror(-error));
         free(line);
 }
 

@@ -186,8 +186,10 @@ static int note(struct kept *k, const struct loopback *l, char *why)
                 if (!error && k->found_count == FOUND_MAX)
                         error = -ENOSPC;
                 if (error) {
-                        snprintf(why, LOOPBACK_WHY, "cannot read net.ipv4.conf.%s.%s: %s", scope,
-                                 quiet[i].name, strerror(-error));
+                        snprintf(
+                                why, LOOPBACK_WHY,
+                                "cannot read net.ipv4.conf.%s.%s: %s; haven needs this sysctl to hide the virtual IP from ARP; check that the interface exists",
+                                scope, quiet[i].name, strerror(-error));
                         return error;
                 }
                 text_copy(f.scope, sizeof(f.scope), scope);
@@ -212,8 +214,10 @@ static int silence(const struct loopback *l, char *why)
                         changed = 1;
                 }
                 if (error) {
-                        snprintf(why, LOOPBACK_WHY, "cannot set net.ipv4.conf.%s.%s to %ld: %s", scope,
-                                 quiet[i].name, quiet[i].least, strerror(-error));
+                        snprintf(
+                                why, LOOPBACK_WHY,
+                                "cannot set net.ipv4.conf.%s.%s to %ld: %s; this sysctl hides the virtual IP from ARP; set it manually, or make /proc/sys writable",
+                                scope, quiet[i].name, quiet[i].least, strerror(-error));
                         return error;
                 }
         }
@@ -236,8 +240,10 @@ static int restore(struct kept *k, char *why)
                 if (failed == -EBUSY)
                         continue;
                 error = failed;
-                snprintf(why, LOOPBACK_WHY, "cannot reset net.ipv4.conf.%s.%s to %ld: %s", f->scope, f->name,
-                         f->value, strerror(-failed));
+                snprintf(
+                        why, LOOPBACK_WHY,
+                        "cannot reset net.ipv4.conf.%s.%s to %ld: %s; restore this previous value manually with sysctl",
+                        f->scope, f->name, f->value, strerror(-failed));
         }
         k->found_count = left;
         return error;
@@ -346,8 +352,10 @@ int loopback_clear(const struct loopback *l, char why[static LOOPBACK_WHY])
         if (!error)
                 error = address_drop(&l->ip);
         if (error) {
-                snprintf(why, LOOPBACK_WHY, "cannot remove the virtual IP from the loopback interface lo: %s",
-                         strerror(-error));
+                snprintf(
+                        why, LOOPBACK_WHY,
+                        "cannot remove the virtual IP from the loopback interface lo: %s; remove it with 'ip address del'",
+                        strerror(-error));
                 return error;
         }
         *u = k.user[--k.user_count];

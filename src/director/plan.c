@@ -207,8 +207,10 @@ static int find_twins(struct plan *p, char why[static PLAN_WHY])
                 other = one;
                 one++;
         }
-        snprintf(why, PLAN_WHY, "%s: virtual service %s is already defined in %s", place_of(p, other, here),
-                 virtual_key_format(&one->service.key, key), place_of(p, one, there));
+        snprintf(why, PLAN_WHY,
+                 "%s: virtual service %s is already defined in %s; remove one of the two definitions",
+                 place_of(p, other, here), virtual_key_format(&one->service.key, key),
+                 place_of(p, one, there));
         return -EEXIST;
 }
 

@@ -28,7 +28,7 @@ static const struct problem_type director_not_forwarding = {
         .severity = SEVERITY_SERVICE_DOWN,
         .delay_s = 5,
         .remedy =
-                "correct the reported load balancer error on the active node, or move the group to another node with 'haven move'",
+                "on the active node, follow the advice in the cause, or else look for IPVS or nftables errors with 'dmesg'; haven retries automatically; to restore the service sooner, move the group to another node with 'haven move'",
 };
 
 static const struct problem_type director_not_ready = {
@@ -36,7 +36,7 @@ static const struct problem_type director_not_ready = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .disqualifies = true,
         .remedy =
-                "correct the reported fault on that node; the load balancer needs IP forwarding and a working backend (IPVS or nftables) that supports the settings of its virtual services",
+                "on that node, follow the advice in the cause, or else test the kernel's load balancing with 'ipvsadm -Ln' (IPVS) or 'nft list tables' (nftables); haven repeats the check automatically",
 };
 
 /* ---- the active director ---- */

@@ -158,7 +158,7 @@ int standin_read(struct standin *s, bool loud)
         }
         if (file.maintenancedir && access(file.maintenancedir, X_OK) == -1)
                 tell(&reader, "Warning", 0,
-                     "maintenance directory does not exist (directive 'maintenancedir')");
+                     "maintenance directory does not exist (directive 'maintenancedir'); create it to be able to put real servers into maintenance");
         ldirectord_free(&s->file);
         plan_free(&s->plan);
         s->file = file;
@@ -285,7 +285,9 @@ static bool has_ipvs(void)
                 ipvs_close(&kernel);
         else
                 fprintf(stderr, "haven-ldirectord: cannot access IPVS: %s\n",
-                        error == -ENOENT ? "the kernel module ip_vs is missing" : strerror(-error));
+                        error == -ENOENT
+                                ? "the kernel module ip_vs is missing; install it, and load it with 'modprobe ip_vs'"
+                                : strerror(-error));
         return !error;
 }
 
@@ -316,7 +318,8 @@ static int start(struct standin *s)
         }
         leave_terminal();
         if (chdir("/") == -1)
-                log_warning("haven-ldirectord: cannot change the working directory to /: %m");
+                log_warning(
+                        "haven-ldirectord: cannot change the working directory to /: %m; the daemon continues in the current directory");
         log_open("haven-ldirectord", false, LOG_LEVEL_WARNING);
         int status = standin_run(s, ready[1]);
         standin_leave(s);

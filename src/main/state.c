@@ -265,7 +265,10 @@ static int write_first(const char *dir, const char *node, char text[static STATE
         if (!error) /* last: only a complete state makes a voter */
                 error = state_boot_write(dir, old + 1 > now ? old + 1 : now);
         if (error)
-                snprintf(text, STATE_TEXT, "%s: cannot write the state: %s", dir, strerror(-error));
+                snprintf(
+                        text, STATE_TEXT,
+                        "%s: cannot write the state: %s; check that the directory is writable and has free space",
+                        dir, strerror(-error));
         return error;
 }
 
@@ -297,8 +300,10 @@ static int forget_copies(const char *dir, char text[static STATE_TEXT])
         if (all)
                 closedir(all);
         if (error)
-                snprintf(text, STATE_TEXT, "%s: cannot delete the saved database state: %s", path,
-                         strerror(-error));
+                snprintf(
+                        text, STATE_TEXT,
+                        "%s: cannot delete the saved database state: %s; the node was not initialized; make the directory writable, and run 'haven init' again",
+                        path, strerror(-error));
         return error;
 }
 
@@ -308,8 +313,10 @@ int state_init(const char *dir, const char *node, bool force, char text[static S
 
         if (mkdir(dir, 0700) == -1 && errno != EEXIST) {
                 error = -errno;
-                snprintf(text, STATE_TEXT, "%s: cannot create the state directory: %s", dir,
-                         strerror(-error));
+                snprintf(
+                        text, STATE_TEXT,
+                        "%s: cannot create the state directory: %s; run 'haven init' as root, and check that the parent directory exists and is writable",
+                        dir, strerror(-error));
                 return error;
         }
         if (state_exists(dir) && !force) {

@@ -100,7 +100,9 @@ int main(int argc, char **argv)
                 return 1;
         int error = prepare(&s);
         if (error) {
-                lifecycle_fail("cannot start the dashboard server: %s", strerror(-error));
+                lifecycle_fail(
+                        "cannot start the dashboard server: %s; check the free memory and the limit on open files",
+                        strerror(-error));
                 return 1;
         }
         serve(&s);

@@ -159,7 +159,9 @@ static void take_secret(struct server *s, const struct secret_news *news)
         s->met |= news->which == SECRET_USERS;
         if (news->which == SECRET_USERS && news->error == ENOENT) {
                 people_take(""); /* who deletes it wants nobody to have a login */
-                log_warning("web: the password file %s is missing; all logins are disabled", path);
+                log_warning(
+                        "web: the password file %s is missing; all logins are disabled; create its entries with 'haven password NAME'",
+                        path);
         } else if (news->error) {
                 log_warning("web: cannot read %s: %s; its previous contents stay in effect", path,
                             strerror(news->error));

@@ -111,9 +111,9 @@ static void settle(struct director *d)
         disclaim(d);
         bool stands = !d->active && d->actual.count > 0;
         if (stands && !d->standing)
-                log_info("director: ready to take over; %zu virtual services are preloaded into the IPVS "
-                         "table",
-                         d->actual.count);
+                log_info(
+                        "director: ready to take over; %zu virtual services are preloaded into the IPVS table",
+                        d->actual.count);
         d->standing = stands;
 }
 
@@ -375,8 +375,9 @@ static void tend(struct director *d)
         if (!error)
                 error = ipvs_make(&d->ipvs.kernel, s.changes.change, s.changes.count, on_refused, d);
         if (error != -ENOENT && (error || d->ipvs.refused))
-                log_warning("director: cannot update the IPVS table: %s",
-                            error ? strerror(-error) : d->ipvs.refusal);
+                log_warning(
+                        "director: cannot update the IPVS table: %s; haven reads the table again and retries",
+                        error ? strerror(-error) : d->ipvs.refusal);
         end_step(d, &s, !error && !d->ipvs.refused);
         d->ipvs.refused = 0;
         if (!d->more && instant_reached(d->now, d->look_again))
@@ -476,8 +477,9 @@ static void withdraw(struct director *d)
         if (!error)
                 error = ipvs_make(&d->ipvs.kernel, c.change, c.count, on_refused, d);
         if (error)
-                log_warning("director: cannot remove the virtual services from the IPVS table: %s",
-                            strerror(-error));
+                log_warning(
+                        "director: cannot remove the virtual services from the IPVS table: %s; list them with 'ipvsadm -Ln', and remove them with 'ipvsadm -D'",
+                        strerror(-error));
         else
                 disclaim_all(d);
         changes_free(&c);

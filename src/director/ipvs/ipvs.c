@@ -298,13 +298,15 @@ const char *ipvs_why(const struct change *c, int error, char text[static IPVS_WH
         else if (error == -EEXIST)
                 snprintf(
                         text, IPVS_WHY,
-                        "another program has already added this virtual service or real server to the kernel's IPVS table");
+                        "another program has already added this virtual service or real server to the kernel's IPVS table; stop that program (such as keepalived or ldirectord)");
         else if (error == -ESRCH || error == -ENOENT)
                 snprintf(
                         text, IPVS_WHY,
-                        "another program has removed this virtual service or real server from the kernel's IPVS table");
+                        "another program has removed this virtual service or real server from the kernel's IPVS table; stop that program (such as keepalived or ldirectord)");
         else if (error == -EAFNOSUPPORT)
-                snprintf(text, IPVS_WHY, "the kernel's IPVS does not support IPv6 (CONFIG_IP_VS_IPV6)");
+                snprintf(
+                        text, IPVS_WHY,
+                        "the kernel's IPVS does not support IPv6 (CONFIG_IP_VS_IPV6); use a kernel with that option, or set backend = nft");
         else if (error == -EPERM)
                 snprintf(text, IPVS_WHY, "permission denied; IPVS requires root (CAP_NET_ADMIN)");
         else

@@ -9,14 +9,16 @@
 #include <string.h>
 #include <sys/stat.h>
 
-void ipvs_set(const char *name, const char *value)
+void ipvs_set(const char *name, const char *value, const char *consequence)
 {
         char path[96];
 
         snprintf(path, sizeof(path), "/proc/sys/net/ipv4/vs/%s", name);
         FILE *file = fopen(path, "we");
         if (!file || fputs(value, file) == EOF || fclose(file) == EOF)
-                log_warning("director: cannot set %s to %s: %s", path, value, strerror(errno));
+                log_warning(
+                        "director: cannot set %s to %s: %s; load balancing continues, but %s until you set this sysctl manually",
+                        path, value, strerror(errno), consequence);
 }
 
 /* By a hash of the client, who takes over finds the server that the client has, told of it or not; if only
@@ -31,8 +33,8 @@ static void take_up(const struct director *d)
         }
         if (!hashed)
                 return;
-        ipvs_set("sloppy_tcp", "1");
-        ipvs_set("sloppy_sctp", "1");
+        ipvs_set("sloppy_tcp", "1", "a failover can break established TCP connections");
+        ipvs_set("sloppy_sctp", "1", "a failover can break established SCTP connections");
 }
 
 /* The settings last as long as the module and the namespace do: another one of these begins with the kernel's
@@ -43,7 +45,7 @@ static void name_settings(char text[static 64])
 
         if (stat("/sys/module/ip_vs", &module) == -1 || stat("/proc/self/ns/net", &space) == -1)
                 log_warning(
-                        "director: cannot check whether the IPVS sysctl settings are already applied, because /sys/module/ip_vs or /proc/self/ns/net is not accessible (%s)",
+                        "director: cannot check whether the IPVS sysctl settings are already applied, because /sys/module/ip_vs or /proc/self/ns/net is not accessible (%s); load balancing continues; check that net.ipv4.vs.expire_nodest_conn and net.ipv4.vs.expire_quiescent_template are 1",
                         strerror(errno));
         snprintf(text, 64, "%llu %llu\n", (unsigned long long)module.st_ino,
                  (unsigned long long)space.st_ino);
@@ -62,11 +64,14 @@ static void let_go_of_clients(const struct director *d)
         file_read(path, before, sizeof(before) - 1);
         if (strcmp(now, before) == 0)
                 return;
-        ipvs_set("expire_nodest_conn", "1");
-        ipvs_set("expire_quiescent_template", "1");
+        ipvs_set("expire_nodest_conn", "1", "connections to a removed real server can hang");
+        ipvs_set("expire_quiescent_template", "1",
+                 "persistent clients can stay on a real server whose weight is 0");
         FILE *file = fopen(path, "we");
         if (!file || fputs(now, file) == EOF || fclose(file) == EOF)
-                log_warning("director: cannot write %s: %s", path, strerror(errno));
+                log_warning(
+                        "director: cannot write %s: %s; load balancing is not affected; the file only records that the IPVS sysctl settings were applied",
+                        path, strerror(errno));
 }
 
 void director_set_ipvs(const struct director *d)

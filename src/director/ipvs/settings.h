@@ -4,7 +4,7 @@
 
 struct director;
 
-/* net.ipv4.vs.NAME becomes `value`; what cannot be set is said. */
-void ipvs_set(const char *name, const char *value);
+/* Sets net.ipv4.vs.NAME to `value`. A failure is logged together with its `consequence`. */
+void ipvs_set(const char *name, const char *value, const char *consequence);
 /* As the director's plan needs it, whose table has just been made. */
 void director_set_ipvs(const struct director *d);

@@ -13,9 +13,11 @@
  * multicast may be lost, and then every ten seconds while it is in use (ip_vs_sync_conn_needed()). */
 static void set_when_told(void)
 {
-        ipvs_set("sync_refresh_period", "10");
-        ipvs_set("sync_retries", "1");
-        ipvs_set("sync_threshold", "0\t0");
+        const char *consequence = "a failover can break recently opened connections";
+
+        ipvs_set("sync_refresh_period", "10", consequence);
+        ipvs_set("sync_retries", "1", consequence);
+        ipvs_set("sync_threshold", "0\t0", consequence);
 }
 
 void director_sync(struct director *d, enum sync_role role, bool run)
@@ -33,8 +35,9 @@ void director_sync(struct director *d, enum sync_role role, bool run)
                             : ipvs_sync_stop(&d->ipvs.kernel, role);
         }
         if (error && error != d->ipvs.sync_error[role])
-                log_warning("director: cannot configure connection synchronization %s on interface %s: %s",
-                            role == SYNC_MASTER ? "to the standby node" : "from the active node",
-                            d->setup.sync.interface, strerror(-error));
+                log_warning(
+                        "director: cannot configure connection synchronization %s on interface %s: %s; established connections can be lost in a failover; check the 'sync-interface' setting and the interface",
+                        role == SYNC_MASTER ? "to the standby node" : "from the active node",
+                        d->setup.sync.interface, strerror(-error));
         d->ipvs.sync_error[role] = error;
 }

@@ -422,9 +422,9 @@ static int finish(const struct making *m, size_t i, struct config_check *c)
                 return 0;
         int n = check_encode(c, bytes, &rhythm);
         if (n < 0 || check_decode(bytes, (size_t)n, &taken) < 0)
-                return wrong(m, m->s->request ? 0 : m->f->request_line,
-                             "cannot create the health check: a value is too large or too long, or contains "
-                             "an invalid character");
+                return wrong(
+                        m, m->s->request ? 0 : m->f->request_line,
+                        "cannot create the health check: a value is too large or too long, or contains an invalid character; check the values of 'request', 'receive', 'login' and 'passwd'");
         check_done(&taken);
         if (alike)
                 m->tried->url[i] = url;

@@ -170,7 +170,9 @@ static int file_line(struct reading *r, const char *line)
         }
         if (strcmp(line, "supervised") == 0) {
                 r->file->supervised = true;
-                ldirectord_warn(r, "please update your config not to use a bare supervised directive");
+                ldirectord_warn(
+                        r,
+                        "please update your config not to use a bare supervised directive; write supervised=yes");
                 return 0;
         }
         const struct word *w = find_word(line, FILE_WIDE, &value);
@@ -362,6 +364,6 @@ int ldirectord_is_text(const char *bytes, size_t n, struct ldirectord_mistake *r
         text_copy(ret_mistake->text, sizeof(ret_mistake->text),
                   wide   ? "the file is encoded in UTF-16; convert it to UTF-8"
                   : zero ? "the file contains a NUL byte; it is damaged or not a text file"
-                         : "the file is empty");
+                         : "the file is empty; define at least one virtual service");
         return -EINVAL;
 }

@@ -50,7 +50,7 @@ static int find_host(const struct ldirectord_place *at, const char *text, size_t
         char host[HOST_SIZE];
 
         if (n == 0 || n >= sizeof(host))
-                return wrong(at, "'%s' is not a valid address", text);
+                return wrong(at, "'%s' is not a valid address; use an IP address or a host name", text);
         bool brackets = text[0] == '[';
         memcpy(host, text + brackets, n - 2 * brackets);
         host[n - 2 * brackets] = '\0';
@@ -109,7 +109,10 @@ int ldirectord_virtual(const struct ldirectord_place *at, const char *text, stru
         ret_port[0] = '\0';
         if (host && port) {
                 if (port >= 32)
-                        return wrong(at, "the port in '%s' is too long", text);
+                        return wrong(
+                                at,
+                                "the port in '%s' is too long; use a number up to 65535 or a service name",
+                                text);
                 memcpy(ret_port, text + host + 1, port);
                 ret_port[port] = '\0';
                 return find_host(at, text, host, ret_ip);
@@ -122,7 +125,9 @@ int ldirectord_virtual(const struct ldirectord_place *at, const char *text, stru
         /* an address without a port is taken for the mark that it begins with: so does ldirectord */
         unsigned long mark = strtoul(text, NULL, 10);
         if (!isdigit((unsigned char)text[0]) || mark == 0 || mark > UINT32_MAX)
-                return wrong(at, "invalid address for virtual server: %s", text);
+                return wrong(at,
+                             "invalid address for virtual server: %s; write ADDRESS:PORT or a firewall mark",
+                             text);
         *ret_mark = (uint32_t)mark;
         return 0;
 }
@@ -274,7 +279,10 @@ int ldirectord_real(const struct ldirectord_place *at, const char *text, struct 
         take_threshold(&text, "l:", &s->lower);
         take_threshold(&text, "u:", &s->upper); /* before l: it is lost, as in ldirectord */
         text += blanks(text);
-        return *text ? wrong(at, "invalid real server line, around %s", text) : 0;
+        return *text ? wrong(at,
+                             "invalid real server line, around %s; write real=ADDRESS:PORT gate|masq|ipip [WEIGHT]",
+                             text)
+                     : 0;
 }
 
 int ldirectord_fallback(const struct ldirectord_place *at, const char *text, struct config_real *ret_real)
@@ -290,5 +298,8 @@ int ldirectord_fallback(const struct ldirectord_place *at, const char *text, str
         if (n && !parse_forward(text, n, &ret_real->forward))
                 return wrong(at, "forward method must be gate, masq or ipip, not '%s'", text);
         text += n + blanks(text + n);
-        return *text ? wrong(at, "invalid fallback server line, around %s", text) : 0;
+        return *text ? wrong(at,
+                             "invalid fallback server line, around %s; write fallback=ADDRESS[:PORT] [gate|masq|ipip]",
+                             text)
+                     : 0;
 }

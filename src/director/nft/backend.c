@@ -101,6 +101,15 @@ bool backend_nft_was_used(const struct director *d)
 
 static void on_end(void *user, int error, const char *text);
 
+static void fail_to_run(struct director *d, int error)
+{
+        char text[sizeof(d->trouble)];
+
+        text_format(text, sizeof(text), "cannot run " PROGRAM ", which updates nftables: %s",
+                    strerror(-error));
+        director_failed(d, text);
+}
+
 static void call(struct director *d, enum nft_what what, const char *text, size_t n)
 {
         int error = nft_job_start(d->setup.loop, d->nft.program, d->nft.table, what, text, n, on_end, d,
@@ -115,7 +124,7 @@ static void call(struct director *d, enum nft_what what, const char *text, size_
         else if (error == -ENOENT)
                 director_failed(d, PROGRAM " is missing; install it, or rebuild haven with libnftables");
         else if (error)
-                director_failed(d, strerror(-error));
+                fail_to_run(d, error);
 }
 
 /* What haven-nft reads: the table that is wanted, and with "changes" the one that is there. */

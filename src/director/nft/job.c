@@ -80,7 +80,7 @@ static void on_late(uv_timer_t *timer)
         child_forget(job->child, 0);
         done(job);
         on_end(to, -ETIMEDOUT,
-               "the helper process that updates nftables (haven-nft) did not finish within 60 s and was killed");
+               "the helper process that updates nftables (haven-nft) did not finish within 60 s and was killed; check whether the machine is overloaded");
 }
 
 /* Memory that reads like a file: no pipe that could be full. */

@@ -145,7 +145,7 @@ static int apply(struct nft_ctx *nft, const char *table)
                 text && take_forgotten(text, &f)
                         ? 0
                         : fail("cannot process the nftables table",
-                               "the helper process haven-nft received invalid commands on its standard input");
+                               "the helper process haven-nft received invalid commands on its standard input; after an upgrade of haven, run 'haven restart'");
 
         if (!error)
                 error = run(nft, text, "nftables");

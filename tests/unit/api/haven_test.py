@@ -559,7 +559,8 @@ def test_check_says_what_is_watched(good):
         "watch routers: 1 host, checked from the leader", "  bgp: tcp every 1 s, detects a failure within 4 s",
         "watch shop: 2 hosts, checked from the node that runs group web; no alerts while one of these dependencies is down: routers:bgp",
         "  web: http page every 5 s, detects a failure within 9 s; alerts during mon-fri",
-        "no alert is configured: only 'haven status' and 'haven events' show failures"]
+        "no alert is configured: only 'haven status' and 'haven events' show failures; to be notified of failures, add an alert section "
+        "(see haven-alerts(7))"]
     good.write_text(good.read_text() + "alert journal { }\n")
     assert "no alert is configured" not in haven("check", str(good)).stdout
 

@@ -97,12 +97,14 @@ static void a_secret_is_its_file_s_first_line(void **state)
                 {"secret\r\nand more\r\n", "secret", NULL, 0},
                 {"\xef\xbb\xbfsecret\r\n", "secret", NULL, 0},
                 {" blanks belong to it ", " blanks belong to it ", NULL, 0},
-                {"", NULL, "is empty or begins with an empty line", 0},
-                {"\xef\xbb\xbf\n", NULL, "is empty or begins with an empty line", 0},
+                {"", NULL, "is empty or begins with an empty line; write the secret on the first line", 0},
+                {"\xef\xbb\xbf\n", NULL,
+                 "is empty or begins with an empty line; write the secret on the first line", 0},
                 {"\xff\xfes\0e\0", NULL, "is encoded in UTF-16; save it as UTF-8", 6},
-                {"s\0e\0", NULL, "contains a NUL byte and is not a text file", 4},
-                {"0123456789012345678901234567890", NULL, "has a first line that is too long for a secret",
-                 0},
+                {"s\0e\0", NULL,
+                 "contains a NUL byte and is not a text file; write the secret as text on the first line", 4},
+                {"0123456789012345678901234567890", NULL,
+                 "has a first line that is too long for a secret; check that this is the right file", 0},
         };
 
         (void)state;

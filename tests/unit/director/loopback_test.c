@@ -157,7 +157,9 @@ static void test_an_interface_that_is_not_there(void **state)
 
         begin(0, 0);
         assert_int_equal(loopback_set(&l, why), -ENOENT);
-        assert_string_equal(why, "cannot read net.ipv4.conf.none0.arp_ignore: No such file or directory");
+        assert_string_equal(
+                why,
+                "cannot read net.ipv4.conf.none0.arp_ignore: No such file or directory; haven needs this sysctl to hide the virtual IP from ARP; check that the interface exists");
         assert_false(loopback_there(&l));
 }
 

@@ -131,7 +131,7 @@ static void test_what_is_wrong_is_said_with_its_file_and_line(void **state)
         assert_int_equal(plan_of(NATIVE, "virtual=10.0.0.1:80\n", &p, why), -EEXIST);
         snprintf(wanted, sizeof(wanted),
                  "%s:1: virtual service tcp 10.0.0.1:80 is already defined in line 8 of the haven "
-                 "configuration",
+                 "configuration; remove one of the two definitions",
                  path);
         assert_string_equal(why, wanted);
         plan_free(&p);
@@ -202,8 +202,10 @@ static void test_of_several_files_each_one_is_heard_of(void **state)
                  path, other);
         assert_string_equal(why, wanted);
         assert_int_equal(plan_of_both("virtual=10.0.0.1:80\n", "\nvirtual=10.0.0.1:80\n", why), -EEXIST);
-        snprintf(wanted, sizeof(wanted), "%s:2: virtual service tcp 10.0.0.1:80 is already defined in %s:1",
-                 other, path);
+        snprintf(
+                wanted, sizeof(wanted),
+                "%s:2: virtual service tcp 10.0.0.1:80 is already defined in %s:1; remove one of the two definitions",
+                other, path);
         assert_string_equal(why, wanted);
 }
 
