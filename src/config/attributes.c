@@ -102,9 +102,10 @@ static int conditions_set(const struct word *w, const struct target *to, const c
                 const char *value = value_of(to->config->node[i].attributes, &c);
                 double number;
                 if (value && c.numeric && !read_number(value, &number)) {
-                        text_format(why, size,
-                                    "compares numbers, but the attribute %.*s of node %s is not a number",
-                                    (int)c.length, c.name, to->config->node[i].name);
+                        text_format(
+                                why, size,
+                                "compares numbers, but the attribute %.*s of node %s is not a number; give the attribute a numeric value, or compare with = or !=",
+                                (int)c.length, c.name, to->config->node[i].name);
                         return -EINVAL;
                 }
                 known |= value != NULL;
@@ -197,7 +198,7 @@ void attributes_apply(struct tree *t, const struct entry *section, const struct 
         if (g->preference_count && (g->prefer || !listed))
                 tree_mistake(
                         t, entry_find(section, "preference")->place,
-                        "group %s: 'preference' gives a score to each node of the 'nodes' setting, so it needs that setting and cannot be combined with 'prefer'",
+                        "group %s: 'preference' gives a score to each node of the 'nodes' setting, so it needs that setting and cannot be combined with 'prefer'; add 'nodes' and remove 'prefer', or remove 'preference'",
                         g->name);
         size_t before = g->node_count;
         keep_required(c, g);

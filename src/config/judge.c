@@ -42,10 +42,11 @@ static void judge_durations(struct tree *t, const struct config *c)
                         dead, heartbeat, span_format(span_times(c->heartbeat, 3), least),
                         span_format(span_times(c->heartbeat, 5), better));
         else if (c->warn.us <= c->heartbeat.us || c->warn.us >= c->dead.us)
-                tree_mistake(t, place_of(t, "cluster", "warn"),
-                             "warn: the delay before a missed-heartbeat warning (%s) must be longer than the "
-                             "heartbeat interval (%s) and shorter than the failure timeout 'dead' (%s)",
-                             span_format(c->warn, warn), heartbeat, dead);
+                tree_mistake(
+                        t, place_of(t, "cluster", "warn"),
+                        "warn: the delay before a missed-heartbeat warning (%s) must be longer than the "
+                        "heartbeat interval (%s) and shorter than the failure timeout 'dead' (%s); change or remove 'warn'",
+                        span_format(c->warn, warn), heartbeat, dead);
 }
 
 static void judge_least(struct tree *t, const struct config *c)
@@ -88,11 +89,11 @@ static void judge_gate(struct tree *t, const struct config *c)
         if (c->gate == GATE_WISH_REQUIRE)
                 tree_mistake(
                         t, place,
-                        "ungated-wait has no effect with gate = require; remove 'ungated-wait'. That setting delays a failover for nodes without the packet filter that blocks the virtual IPs of a hung node, and gate = require makes this filter mandatory");
+                        "ungated-wait has no effect with gate = require; remove 'ungated-wait'. It delays a failover only if the failed node lacks the packet filter that blocks a hung node's virtual IPs; with gate = require, every node has that filter");
         else if (c->ungated_wait.us < UNGATED_WAIT_LEAST.us)
                 tree_mistake(
                         t, place,
-                        "ungated-wait: %s is too short, because a hung node might still be using its virtual IP after this extra failover delay; use at least %s, or 0s to accept the risk of a duplicate IP address",
+                        "ungated-wait: %s is too short; a hung node might still be using its virtual IP when this extra failover delay ends; use at least %s, or 0s to accept the risk of a duplicate IP address",
                         span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_LEAST, least));
 }
 

@@ -74,7 +74,7 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
                         t, copy->place,
                         "mariadb %s: a write is acknowledged once two of the %zu nodes have it: the primary "
                         "and one synchronous replica. The other replicas are asynchronous. If the primary or "
-                        "the synchronous replica fails, an asynchronous replica becomes synchronous",
+                        "the synchronous replica fails, an asynchronous replica becomes synchronous. No action is needed",
                         copy->name, g->node_count);
 }
 

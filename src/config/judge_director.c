@@ -39,10 +39,10 @@ static void judge_server(struct tree *t, const struct config_virtual *v, const s
                              "virtual %s, give the real server port %u or no port",
                              r->name, v->name, v->port);
         if (r->lower > r->upper)
-                tree_mistake(t, place,
-                             "real %s: the lower connection threshold 'connections-again' (%d) must not be "
-                             "greater than the upper threshold 'connections' (%d)",
-                             r->name, r->lower, r->upper);
+                tree_mistake(
+                        t, place,
+                        "real %s: the lower connection threshold 'connections-again' (%d) must not be greater than the upper threshold 'connections' (%d); decrease 'connections-again'",
+                        r->name, r->lower, r->upper);
         if (r->forward == FORWARD_TUNNEL && (r->tunnel == TUNNEL_GUE) != (r->tunnel_port != 0))
                 tree_mistake(
                         t, place,
@@ -75,9 +75,10 @@ static void judge_numbers(struct tree *t, const struct config_virtual *v)
                         "virtual %s has no port; add one, as in %s:80, or set 'persistence' if the service should forward all ports",
                         v->name, v->name);
         if (v->persistence.us % 1000000 != 0)
-                tree_mistake(t, v->place,
-                             "virtual %s: the 'persistence' setting must be a whole number of seconds",
-                             v->name);
+                tree_mistake(
+                        t, v->place,
+                        "virtual %s: the 'persistence' setting must be a whole number of seconds, such as 300s",
+                        v->name);
         if (v->mask_bits > (family_of(v) == AF_INET6 ? 128 : 32))
                 tree_mistake(t, v->place,
                              "virtual %s: persistence-mask %d is too large; the maximum for IPv4 is 32",
@@ -167,8 +168,10 @@ static void judge_virtual(struct tree *t, const struct config_director *d, const
         for (char **name = v->pool; name && *name; name++) {
                 const struct config_pool *p = find_pool(d, *name);
                 if (!p)
-                        tree_mistake(t, v->place, "virtual %s: pool '%s' is not defined in this director",
-                                     v->name, *name);
+                        tree_mistake(
+                                t, v->place,
+                                "virtual %s: pool '%s' is not defined in this director; correct the name, or add a pool section with the real servers",
+                                v->name, *name);
                 for (size_t i = 0; p && i < p->server_count; i++)
                         judge_server(t, v, &p->server[i], p->server[i].place);
         }

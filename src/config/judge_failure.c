@@ -53,7 +53,7 @@ static void judge_providers(struct tree *t, const struct config *c, const struct
                 if (!local)
                         tree_mistake(
                                 t, judge_place(t, g, "restart-with"),
-                                "group %s cannot restart with group %s, which has several instances but not one on every node of group %s; use 'after' instead of 'restart-with'",
+                                "group %s cannot restart with group %s, which runs on several nodes at once but not on every node of group %s; use 'after' instead of 'restart-with'",
                                 g->name, *name, g->name);
         }
 }
@@ -66,20 +66,20 @@ void judge_instances(struct tree *t, const struct config *c, const struct config
         if (g->instances && !g->everywhere)
                 tree_mistake(
                         t, place,
-                        "group %s: the 'instances' setting applies only to a group with everywhere = yes",
+                        "group %s: the 'instances' setting applies only to a group with everywhere = yes, where it limits the number of nodes that run the group at once; add everywhere = yes, or remove 'instances'",
                         g->name);
         for (size_t i = 0; g->instances && i < g->resource_count; i++)
                 if (g->resource[i].kind == RESOURCE_GLUSTER)
                         tree_mistake(
                                 t, place,
-                                "group %s: the volume %s keeps a replica on every node of the group; remove the 'instances' setting",
+                                "group %s: the GlusterFS volume %s keeps a replica on every node of the group, so the group must run on all of them; remove the 'instances' setting",
                                 g->name, g->resource[i].name);
         for (char *const *name = g->with; name && *name; name++) {
                 int other = config_find_group(c, *name);
                 if (other >= 0 && c->group[other].instances)
                         tree_mistake(
                                 t, judge_place(t, g, "with"),
-                                "group %s cannot run with group %s, which runs on only some of its nodes (setting 'instances'); use 'after' instead of 'with', or remove that setting",
+                                "group %s cannot run with group %s, which runs on only some of its nodes (setting 'instances'); use 'after' instead of 'with', or remove 'instances' from that group",
                                 g->name, *name);
         }
 }

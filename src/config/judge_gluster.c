@@ -32,10 +32,10 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
         for (size_t i = 0; i < g->node_count; i++) {
                 const struct ip *ip = config_node_ip(&c->node[g->node[i]]);
                 if (!ip || ip->family != AF_INET)
-                        tree_mistake(t, r->place,
-                                     "gluster %s: the first address of node %s must be IPv4, because the "
-                                     "other GlusterFS servers connect to it",
-                                     r->name, c->node[g->node[i]].name);
+                        tree_mistake(
+                                t, r->place,
+                                "gluster %s: the first address of node %s must be IPv4, because the other GlusterFS servers connect to it over IPv4; list an IPv4 address first in the node's 'address' setting",
+                                r->name, c->node[g->node[i]].name);
         }
 }
 

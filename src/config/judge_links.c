@@ -13,7 +13,7 @@ const char *address_unusable(const struct ip *ip)
         if (memcmp(b, zero, ip_size(ip)) == 0)
                 return "is the unspecified address; use the address of a host";
         if (ip_is_loopback(ip))
-                return "is a loopback address, which other hosts cannot reach";
+                return "is a loopback address, which other hosts cannot reach; use the address of a network interface";
         if (ip->family == AF_INET) {
                 if (b[0] == 0)
                         return "is in the reserved range 0.0.0.0/8; use the address of a host";
@@ -73,8 +73,10 @@ static void judge_own(struct tree *t, const struct config *c, size_t node, int w
                         struct list theirs = list_of(&c->node[m], which);
                         for (size_t k = 0; k < theirs.count; k++)
                                 if (ip_equal(&ours.ip[i], &theirs.ip[k]))
-                                        tree_mistake(t, n->place, "node %s: %s %s is already used by node %s",
-                                                     n->name, ours.word, text, c->node[m].name);
+                                        tree_mistake(
+                                                t, n->place,
+                                                "node %s: %s %s is already used by node %s; give each node its own address",
+                                                n->name, ours.word, text, c->node[m].name);
                 }
         }
 }
@@ -199,8 +201,10 @@ static void judge_line(struct tree *t, const struct config *c, size_t node, size
         const struct config_serial *s = &n->serial[line];
 
         if (s->peer_name[0] && s->peer < 0) {
-                tree_mistake(t, n->place, "node %s: serial %s: '%s' is not a node of this cluster", n->name,
-                             s->device, s->peer_name);
+                tree_mistake(
+                        t, n->place,
+                        "node %s: serial %s: '%s' is not a node of this cluster; name the node at the other end of the cable",
+                        n->name, s->device, s->peer_name);
         } else if (s->peer == (int)node) {
                 tree_mistake(t, n->place,
                              "node %s: serial %s connects the node to itself; specify the node at the other "

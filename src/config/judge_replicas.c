@@ -35,8 +35,7 @@ static void judge_reader(struct tree *t, const struct config *c, const struct co
                 if (delay.us != 0 && delay.us >= reader->lag.us)
                         tree_mistake(
                                 t, judge_place(t, reader, "reads"),
-                                "group %s: the replica of %s on %s has a delay that is not shorter than this group's "
-                                "'lag' setting, so the group could never use it; remove %s from the group's "
+                                "group %s: the replica of %s on %s is delayed by at least the maximum lag that this group accepts (setting 'lag'), so the group could never use that replica; remove %s from the group's "
                                 "'nodes' setting, or raise 'lag'",
                                 reader->name, reader->reads, node, node);
         }

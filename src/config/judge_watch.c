@@ -142,11 +142,10 @@ static void judge_same_command(struct tree *t, const struct config *c, size_t i)
                         continue;
                 char *command = command_join(a->argv), *same = command_join(other->argv);
                 if (strcmp(command, same) == 0)
-                        tree_mistake(t, a->place,
-                                     "alert %s: the alert defined on %s runs the same command; merge the two "
-                                     "alerts and list all events in one section",
-                                     alert_kind_name(a->kind),
-                                     tree_place(t, a->place.file, other->place, place));
+                        tree_mistake(
+                                t, a->place,
+                                "alert %s: the alert defined on %s runs the same command; merge the two alerts and list all events in one section",
+                                alert_kind_name(a->kind), tree_place(t, a->place.file, other->place, place));
                 free(command);
                 free(same);
         }

@@ -113,7 +113,9 @@ static bool url_is_good(const char *text, char *why, size_t size)
         else if (strict() && has_octal_part(host, port ? (size_t)(port - 1 - host) : n))
                 snprintf(why, size, "has an IP address with leading zeros; write 10.0.0.8, not 10.0.0.008");
         else if (strict() && is_spoilt_address(host, port ? (size_t)(port - 1 - host) : n))
-                snprintf(why, size, "has a host that is neither a valid IP address nor a valid host name");
+                snprintf(
+                        why, size,
+                        "has a host that is neither a valid IP address nor a valid host name; correct the host");
         else if (strpbrk(text, " \t"))
                 snprintf(why, size, "contains a space; write %%20 instead");
         else if (strict() && text_misleads(text, trap))
@@ -370,7 +372,9 @@ static int hostname_set(const struct word *w, const struct target *to, const cha
         for (const char *c = text; *c; c++)
                 bad |= isspace((unsigned char)*c) || iscntrl((unsigned char)*c);
         if (bad) {
-                snprintf(why, size, "is not a valid host name or IP address");
+                snprintf(
+                        why, size,
+                        "is not a valid host name or IP address; write, for example, www.example.org or 10.0.0.1");
                 return -EINVAL;
         }
         return list_add(FIELD(char **, w, to), text, (size_t)w->most, why, size);
