@@ -6,6 +6,7 @@
 #include "mirror/growth.h"
 #include "mirror/holes.h"
 #include "mirror/snapshot_look.h"
+#include "mirror/upload.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -295,12 +296,16 @@ static uint64_t size_of_new(struct look *l, int fd, const char *dir, const char 
         return told <= size && told >= size / 2 ? 0 : size;
 }
 
-/* Somebody is copying a large file here: its first half need not travel. */
+/* Somebody is copying a large file here: its first half is not published. */
 static bool is_half(struct look *l, int fd, const char *dir, const char *name, int64_t now)
 {
         uint64_t size = size_of_new(l, fd, dir, name);
 
-        return size >= WORTH && content_is_written(fd) && !busy_note(l->busy, dir, name, now, size);
+        if (size < WORTH || !content_is_written(fd) || busy_note(l->busy, dir, name, now, size))
+                return false;
+        if (l->line)
+                upload_note(dir, name, size);
+        return true;
 }
 
 enum content_read content_in_place(struct look *l, int file, const char *dir, const char *name, uint64_t seen,

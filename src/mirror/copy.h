@@ -31,6 +31,9 @@ struct copy_owner {
         int (*change)(void *user, const struct wanted *w, int from, uint64_t size, int fd, bool cloned);
         /* The content, if it came with the news; NULL: it did not, or there is no such function. */
         const void *(*along)(void *user, const struct wanted *w);
+        /* A file without a name that probably has the first `*ret_size` bytes of the content; the copy's hash continues after them.
+         * The descriptor is the caller's. -ENOENT: there is none. May be NULL. */
+        int (*prefetched)(void *user, const struct wanted *w, uint64_t *ret_size);
         void *user;
 };
 
@@ -161,6 +164,8 @@ int copy_make(struct copy *c, const struct wanted *w, uint64_t number);
 int copy_link(struct copy *c, const struct wanted *w, uint64_t number);
 /* The same from the owner's next answer. */
 int copy_receive(struct copy *c, const struct wanted *w, uint64_t number);
+/* The same from prefetched data and the primary's rest, while no request is open. -ENOENT: there is none, or it was not that content. */
+int copy_complete(struct copy *c, const struct wanted *w, uint64_t number);
 /* To be called for the data of each answer, which is hashed on its way to the disk. */
 void copy_stream(struct copy *c, const void *bytes, size_t n, uint64_t offset);
 /* The content that came with the news; NULL: none did, or it is not what was told. */

@@ -72,7 +72,9 @@ static void make_new(struct round *r, struct piece *p)
                 error = copy_make(c, &p->w, p->number);
         if (error == -ENOENT && file && p->w.is.size >= COPY_LARGE) {
                 take_answers(r);
-                error = r->error ? r->error : copy_change(c, &p->w, p->number);
+                error = r->error ? r->error : copy_complete(c, &p->w, p->number);
+                if (error == -ENOENT)
+                        error = copy_change(c, &p->w, p->number);
                 if (error == -ENOTCONN)
                         r->error = error;
         }

@@ -375,6 +375,26 @@ int copy_receive(struct copy *c, const struct wanted *w, uint64_t number)
         return finish_from(c, fd, w, number, c->streamed, error);
 }
 
+int copy_complete(struct copy *c, const struct wanted *w, uint64_t number)
+{
+        char name[COPY_FILE];
+        int fd = c->owner.prefetched ? c->owner.prefetched(c->owner.user, w, &c->streamed) : -ENOENT;
+
+        if (fd < 0)
+                return fd;
+        int error = copy_name_file(fd, c->tree->part[TREE_NEW], copy_file(number, name));
+        if (error) {
+                close(fd);
+                return -ENOENT;
+        }
+        c->streams = true;
+        error = c->owner.ask(c->owner.user, w, c->streamed);
+        error = error ? error : c->owner.receive(c->owner.user, w, fd);
+        c->streams = false;
+        error = finish_from(c, fd, w, number, c->streamed, error);
+        return error == -ESTALE ? -ENOENT : error;
+}
+
 /* How much of an older file helps: one that is much shorter is not worth the questions. */
 static int open_older(struct copy *c, const struct wanted *w, uint64_t *ret_size)
 {

@@ -28,16 +28,6 @@
 
 /* --- the owner, as copy.h wants it --- */
 
-int follow_ask(struct follow *f, enum say tag, const struct wanted *w, uint64_t offset, uint64_t size)
-{
-        struct say_get g = {.offset = offset, .size = size};
-
-        text_copy(g.dir, sizeof(g.dir), w->dir);
-        text_copy(g.name, sizeof(g.name), w->name);
-        say_get(f->wire, tag, &g); /* leaves with the others, when an answer is wanted */
-        return 0;
-}
-
 static int ask_for(void *user, const struct wanted *w, uint64_t offset)
 {
         struct follow *f = user;
@@ -50,46 +40,6 @@ static const void *along(void *user, const struct wanted *w)
         struct follow *f = user;
 
         return f->along ? along_get(f->along, w->is.hash, w->is.size) : NULL;
-}
-
-int follow_next(struct follow *f, uint8_t *ret_tag, struct reader *ret_message)
-{
-        struct mirror *m = f->m;
-        int error = wire_next(f->wire, ret_tag, ret_message);
-
-        if (error)
-                return error;
-        pthread_mutex_lock(&m->lock);
-        m->is.heard_ms = mirror_now_ms();
-        pthread_mutex_unlock(&m->lock);
-        return 0;
-}
-
-int follow_receive(struct follow *f, const struct wanted *w, int fd, int error)
-{
-        uint64_t out = 0;
-
-        (void)wire_flush(f->wire);
-        for (;;) {
-                struct reader r;
-                uint8_t tag;
-                if (follow_next(f, &tag, &r))
-                        return -ENOTCONN;
-                if (tag == SAY_GOT)
-                        return get_u8(&r) == 0 ? error : -ESTALE;
-                if (tag != SAY_BYTES)
-                        continue;
-                uint64_t offset = get_u64(&r);
-                size_t n = reader_left(&r);
-                if (r.failed || offset > w->is.size || n > w->is.size - offset)
-                        return -ENOTCONN;
-                const uint8_t *bytes = get_bytes(&r, n);
-                error = error ? error : copy_write(fd, bytes, n, offset);
-                if (error)
-                        continue;
-                copy_stream(&f->copy, bytes, n, offset);
-                copy_write_out(fd, offset + n, &out);
-        }
 }
 
 static int receive(void *user, const struct wanted *w, int fd)
@@ -349,6 +299,8 @@ static int hear_news(struct follow *f, struct say_told *ret_told)
                         small_add(&f->copy.small, &last);
                 } else if (tag == SAY_OWNER) {
                         owners_hear(&f->owners, &r);
+                } else if (tag == SAY_UPLOAD) {
+                        prefetch_hear(f, &r);
                 } else if (tag == SAY_FORMER) {
                         hear_name(f, &r);
                 } else if (tag == SAY_LEFT) {
@@ -492,6 +444,9 @@ int follow_turn(struct follow *f)
                 wanted_clear(f->m->manifest);
                 (void)manifest_commit(f->m->manifest);
         }
+        if (prefetch_is_due(&f->prefetch))
+                ask.patience = 0;
+        f->prefetch.announced = false;
         say_ask(f->wire, &ask);
         int error = wire_flush(f->wire);
         /* an owner that is dead has no news ever */
@@ -535,6 +490,7 @@ int follow_turn(struct follow *f)
                 f->oldest = f->newest;
         note_level(f);
         show(f);
+        error = prefetch_continue(f);
         if (f->copy.full) { /* deletions may make room; contents are not to travel in vain all the time */
                 if (!manifest_has_room(f->m->manifest) || !trash_shrink(f->m->trash))
                         mirror_wait(f->m, FULL);
@@ -543,7 +499,7 @@ int follow_turn(struct follow *f)
         manifest_spare(f->m->manifest_path, true);
         f->m->looked &= !f->copy.ahead;
         f->copy.ahead = false;
-        return 0;
+        return error;
 }
 
 int follow_connect(struct follow *f, int fd)
@@ -568,6 +524,7 @@ void follow_disconnect(struct follow *f)
         if (atomic_exchange(&f->m->connected, false))
                 mirror_ring(f->m);
         mirror_hang_on(f->m, -1);
+        prefetch_drop(&f->prefetch);
         wire_close(f->wire);
         f->wire = NULL;
 }
@@ -590,6 +547,7 @@ void follow_prepare(struct follow *f, struct mirror *m)
                                                 .receive = receive,
                                                 .change = follow_change,
                                                 .along = along,
+                                                .prefetched = prefetch_take,
                                                 .user = f}},
                              .look = {.tree = &m->tree,
                                       .manifest = m->manifest,

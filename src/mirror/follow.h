@@ -6,6 +6,7 @@
 #include "mirror/look.h"
 #include "mirror/mirror.h"
 #include "mirror/owners.h"
+#include "mirror/prefetch.h"
 #include "mirror/say.h"
 #include "mirror/wire.h"
 
@@ -37,6 +38,7 @@ struct follow {
         char unpublished[SAY_WHY]; /* why the primary has not published its latest changes; may be "" */
         struct due oldest, newest; /* of those that it has not reached */
         struct along *along;
+        struct prefetch prefetch;
         struct owners owners;
         struct item root; /* what the tree's own directory is to be like; kind GONE: not told */
         bool root_is_new;
@@ -72,7 +74,7 @@ void follow_adapt(const struct follow *f, struct wanted *w);
 /* After the entries of a reply. -EAGAIN: they must not be applied. */
 int follow_check_owners(const struct follow *f);
 
-/* Asks for a file, or a part of it. 0 or -ENOTCONN. */
+/* follow_fetch.c: asks for a file, or a part of it. 0 or -ENOTCONN. */
 int follow_ask(struct follow *f, enum say tag, const struct wanted *w, uint64_t offset, uint64_t size);
 /* The owner's next message, as wire_next(): it is alive, however long a file takes. */
 int follow_next(struct follow *f, uint8_t *ret_tag, struct reader *ret_message);

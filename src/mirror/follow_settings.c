@@ -10,7 +10,8 @@ uint32_t follow_features(const struct mirror *m)
         /* A node must not lose attributes that it would publish as the next primary. */
         bool security = m->node_count == 0 || m->options.security_attributes == MIRROR_SECURITY_REPLICATE;
 
-        return SAY_KNOWS_OWNERS | (m->options.owners == MIRROR_OWNERS_NAME ? SAY_MAPS_OWNERS : 0) |
+        return SAY_KNOWS_OWNERS | SAY_PREFETCHES |
+               (m->options.owners == MIRROR_OWNERS_NAME ? SAY_MAPS_OWNERS : 0) |
                (security ? SAY_TAKES_SECURITY : 0) | (gcm_is_fast() ? SAY_TAKES_LARGE : 0);
 }
 

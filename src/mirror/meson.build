@@ -5,7 +5,7 @@ mirror_talk = declare_dependency(link_with: mirror_talk_lib, dependencies: [base
 # Keeps a mirrored tree. All but main() is a library, so that tests play it without a core.
 if sqlite.found() and zstd.found() and xxhash.found()
   mirror_lib = static_library('mirror', 'account.c', 'along.c', 'busy.c', 'busy_problem.c', 'chunk.c', 'content.c', 'copy.c', 'copy_files.c', 'copy_make.c', 'copy_place.c', 'copy_small.c', 'copy_sync.c', 'crossing.c', 'door.c', 'follow.c', 'follow_change.c', 'follow_look.c',
-                              'gcm.c', 'hash.c', 'holes.c', 'item.c', 'judge.c', 'lead.c', 'lead_finish.c', 'lead_sync.c', 'lines.c', 'listing.c', 'look.c', 'manifest.c', 'manifest_lists.c',
+                              'follow_fetch.c', 'gcm.c', 'prefetch.c', 'upload.c', 'hash.c', 'holes.c', 'item.c', 'judge.c', 'lead.c', 'lead_finish.c', 'lead_sync.c', 'lines.c', 'listing.c', 'look.c', 'manifest.c', 'manifest_lists.c',
                               'manifest_rows.c', 'manifest_wanted.c', 'marks.c', 'mirror.c', 'names.c', 'order.c', 'own_state.c', 'pending.c', 'say.c', 'serve.c', 'serve_file.c', 'shield.c', 'snapshot.c', 'snapshot_copy.c', 'snapshot_look.c', 'sqlitedb.c', 'stranded.c', 'tell.c', 'tree.c', 'watch.c', 'wire.c', 'young.c',
                               'backlog.c', 'list.c', 'problems.c', 'request.c', 'request_operations.c',
                               'appenders.c', 'growth.c', 'copy_move.c', 'copy_update.c', 'links.c', 'manifest_links.c', 'renames.c',

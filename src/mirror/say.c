@@ -251,7 +251,7 @@ void hear_told(struct reader *r, struct say_told *ret)
         r->failed |= ret->version > INT64_MAX || ret->sight > INT64_MAX;
 }
 
-void say_get(struct wire *w, enum say tag, const struct say_get *g)
+static struct writer *begin_get(struct wire *w, enum say tag, const struct say_get *g)
 {
         struct writer *to = wire_begin(w, (uint8_t)tag, ITEM_PATH + ITEM_NAME + 64);
 
@@ -259,6 +259,18 @@ void say_get(struct wire *w, enum say tag, const struct say_get *g)
         put_name(to, g->name);
         put_u64(to, g->size);
         put_u64(to, g->offset);
+        return to;
+}
+
+void say_get(struct wire *w, enum say tag, const struct say_get *g)
+{
+        (void)begin_get(w, tag, g);
+        wire_end(w);
+}
+
+void say_upload(struct wire *w, const struct say_upload *u)
+{
+        put_u64(begin_get(w, SAY_UPLOAD, &u->file), u->inode);
         wire_end(w);
 }
 
@@ -281,6 +293,12 @@ void hear_get(struct reader *r, struct say_get *ret)
         ret->size = get_u64(r);
         ret->offset = get_u64(r);
         r->failed |= !is_place(ret->dir, ret->name) || ret->size > INT64_MAX || ret->offset > ret->size;
+}
+
+void hear_upload(struct reader *r, struct say_upload *ret)
+{
+        hear_get(r, &ret->file);
+        ret->inode = get_u64(r);
 }
 
 void say_bytes(struct wire *w, uint64_t offset, const void *bytes, size_t n)

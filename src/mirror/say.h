@@ -29,7 +29,8 @@ enum say {
         SAY_CHUNKS, /* as GET, for a large file of which the receiver has an older one: what pieces it is made of (chunk.h) */
         SAY_CHUNK, /* hash and size of some of them, in order; GOT ends them */
         SAY_FORMER, /* the hash of a name, and of one that its file had before: for who may be the owner next */
-        SAY_OWNER, /* a user or group ID and its name on the primary; only with SAY_KNOWS_OWNERS */
+        SAY_OWNER,  /* a user or group ID and its name on the primary; only with SAY_KNOWS_OWNERS */
+        SAY_UPLOAD, /* a large file that is not published yet (upload.h); only with SAY_PREFETCHES */
 };
 
 #define SAY_PIECE   (1 << 16) /* bytes */
@@ -42,6 +43,7 @@ enum say {
 #define SAY_MAPS_OWNERS    2U /* the names must precede the entries that use them */
 #define SAY_TAKES_SECURITY 4U /* entries may have security attributes */
 #define SAY_TAKES_LARGE    8U /* SAY_BYTES may be a large message (wire.h) */
+#define SAY_PREFETCHES     16U
 
 struct say_hello {
         char node[64];
@@ -78,6 +80,10 @@ struct say_get {
         uint64_t size;   /* how far it is wanted, */
         uint64_t offset; /* and from where on; PART */
 };
+struct say_upload {
+        struct say_get file; /* with its present size */
+        uint64_t inode;
+};
 
 void say_hello(struct wire *w, const struct say_hello *h);
 /* `seed`: of the hashes with which it will answer soon, or NULL. */
@@ -93,6 +99,7 @@ void say_entry(struct wire *w, const char *dir, const struct row *r, bool replac
 void say_told(struct wire *w, const struct say_told *t);
 /* GET, SUMS or PART. */
 void say_get(struct wire *w, enum say tag, const struct say_get *g);
+void say_upload(struct wire *w, const struct say_upload *u);
 void say_sum(struct wire *w, const uint8_t *hashes, size_t count);
 #define SAY_CHUNK_SIZE (MIRROR_HASH + 4)
 /* So many times that size. */
@@ -116,3 +123,4 @@ void hear_entry(struct reader *r, struct wanted *ret);
 void hear_told(struct reader *r, struct say_told *ret);
 void hear_root(struct reader *r, struct item *ret); /* the caller's unless it fails */
 void hear_get(struct reader *r, struct say_get *ret);
+void hear_upload(struct reader *r, struct say_upload *ret);

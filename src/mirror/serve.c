@@ -9,6 +9,7 @@
 #include "mirror/renames.h"
 #include "mirror/serve_file.h"
 #include "mirror/talk.h"
+#include "mirror/upload.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -593,6 +594,8 @@ static int answer(struct connection *c, const struct say_ask *a)
                 struct stamp after = {.line = told.all ? 0 : c->line, .version = told.all ? 0 : a->after};
                 manifest_former(c->manifest, after, say_moved, c->wire);
         }
+        if (c->features & SAY_PREFETCHES && s->rate == 0 && !c->informed)
+                upload_announce(c->wire, c->tree, c->manifest);
         int error = manifest_commit(c->manifest);
         if (told.all)
                 manifest_relax(c->manifest);

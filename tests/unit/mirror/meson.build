@@ -8,7 +8,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
     test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
          timeout: 120)
   endforeach
-  foreach name : ['exclude', 'attributes']
+  foreach name : ['exclude', 'attributes', 'prefetch']
     test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
          timeout: 120)
   endforeach
