@@ -96,8 +96,10 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 	the old contents of overwritten files are not kept. Range: 1s to 365d, or *off*. Default: 1d.
 
 *keep-deleted-size* = _NUMBER_
-	The space, in bytes, that deleted files can use on each replica. The files that were deleted first are removed first, and a file that is
-	larger than the limit is not kept. Kept files are also removed while less than 5% of the file system's space (at most 8 GiB) or inodes
+	The space, in bytes, that deleted files can use on each replica. The files of one user below one top-level directory form a share, and
+	the largest share loses its oldest files first. haven distinguishes 1024 shares by a hash, so two shares occasionally count as one. A
+	file is not kept if it is larger than the limit, or if it would fit only by reducing another share to less than the file's size.
+	Kept files are also removed while less than 5% of the file system's space (at most 8 GiB) or inodes
 	is free, and when replication needs the space. Default: 1G.
 
 *on-change* = _COMMAND_
@@ -116,7 +118,8 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 	replica uses its own ID for the name, also in ACLs. An ID that has no name on the primary is replicated unchanged. The same applies
 	to a name that does not exist on the replica, and *haven health* reports that name. After you create or renumber a user, the replica
 	corrects its files. With *name*, replication pauses if a user or group is seen for the first time and the name service does not answer.
-	With *number*, at most 65536 IDs are compared. Default: number.
+	With *number*, at most 65536 IDs are compared. With *name*, if files use more IDs than that, a name that is later given to one of the
+	further IDs might take effect only when the replica reconnects. Default: number.
 
 *security-attributes* = _KEYWORD_
 	Whether to *report* or to *replicate* extended attributes in the _security_ namespace, such as SELinux labels and Samba's
@@ -269,6 +272,14 @@ UTF-8, *path* has a printable form, and *path_hex* has the exact bytes.
 	modification time and extended attributes. If a path was deleted several times, the latest version is restored. A file that exists is
 	never overwritten. The command fails if nothing was restored, if a file could not be restored, or if a node did not answer. The JSON
 	members are *path*, *node*, *state* (*restored*, *exists* or *failed*) and *reason*.
+
+	A missing parent directory gets the attributes that it had when the file was deleted. If no node knows them, only root can enter the
+	new directory, and the command says so.
+
+	With *owners = name*, a file returns to the users and groups whose names it had when it was deleted. The file is not restored if such a
+	name does not exist on the primary, if an ID that had no name has one now, or if the ID on the replica stood for two different owners.
+	In that case, create the user or group, or copy the file manually from the node that *haven mirror deleted* shows. That node keeps the
+	files of _/srv/www_ in _/srv/.haven/www/deleted_, or in _/srv/www/.haven/deleted_ if the directory is a mount point or a subvolume.
 
 *haven mirror verify* [_PATH_...] [*--repair*] [*--json*]
 	Compares the files of all nodes by checksum. *--repair* replaces damaged files. See *VERIFICATION*.

@@ -77,6 +77,7 @@ struct copy {
         const atomic_bool *stop;       /* may be NULL */
         struct copy_owner owner;
         struct deletions *deletions; /* may be NULL */
+        struct owners *owners;       /* of the connection to the primary; may be NULL */
 
         uint64_t line;     /* that is followed */
         uint64_t floor;    /* its first look ended there */

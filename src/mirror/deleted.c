@@ -2,7 +2,7 @@
 
 #include "base/text.h"
 #include "mirror/holes.h"
-#include "mirror/owners.h"
+#include "mirror/kept_owners.h"
 #include "mirror/trash.h"
 
 #include <dirent.h>
@@ -55,15 +55,16 @@ static int open_trash(struct mirror_request *r, bool settle)
 struct selection {
         struct mirror_request *request;
         int64_t earliest_ns;
-        bool for_restore;
+        bool for_restore, with_parents;
 };
 
 static bool send_row(void *user, const struct trash_entry *e)
 {
         const struct selection *s = user;
         bool below = request_path_is_below(e->path, s->request->path), file = S_ISREG(e->st.st_mode);
+        bool selected = e->deleted && (below ? e->deleted_ns >= s->earliest_ns : s->for_restore);
 
-        if (!e->deleted || (below ? e->deleted_ns < s->earliest_ns : !s->for_restore))
+        if (!selected && !(s->with_parents && e->described))
                 return true;
         json_t *row = json_pack("{s:s, s:I, s:I}", "type",
                                 file                     ? "file"
@@ -77,6 +78,8 @@ static bool send_row(void *user, const struct trash_entry *e)
                         json_pack("{s:I, s:I, s:I}", "deleted_ns", (json_int_t)e->deleted_ns, "mtime",
                                   (json_int_t)e->mtime, "inode",
                                   (json_int_t)(file && e->st.st_nlink > 1 ? e->st.st_ino : 0)));
+        if (!selected)
+                json_object_set_new(row, "parent", json_true());
         return request_reply(s->request, request_set_name(row, "path", e->path));
 }
 
@@ -87,7 +90,8 @@ void deleted_serve_list(struct mirror_request *r)
         struct selection s = {.request = r,
                               .earliest_ns =
                                       since_ms > 0 && since_ms < now_ms ? (now_ms - since_ms) * 1000000 : 0,
-                              .for_restore = json_is_true(json_object_get(r->arguments, "restore"))};
+                              .for_restore = json_is_true(json_object_get(r->arguments, "restore")),
+                              .with_parents = json_is_true(json_object_get(r->arguments, "parents"))};
         int trash = open_trash(r, true);
 
         if (trash == -1)
@@ -98,12 +102,12 @@ void deleted_serve_list(struct mirror_request *r)
         close(trash);
 }
 
-static int send_item(struct mirror_request *r, struct owners *owners, const struct item *is)
+static int send_item(struct mirror_request *r, int fd, const struct item *is)
 {
-        if (owners->by_name)
-                owners_send(owners, r->wire, is);
-        if (owners->unresolved)
-                return -EAGAIN;
+        int error = r->settings->options.owners == MIRROR_OWNERS_NAME ? kept_owners_send(r->wire, fd, is) : 0;
+
+        if (error)
+                return error;
         item_put(wire_begin(r->wire, DELETED_ITEM, ITEM_ENCODED), is);
         wire_end(r->wire);
         return 0;
@@ -129,7 +133,7 @@ static int send_content(struct mirror_request *r, int fd, uint64_t size)
         return 0;
 }
 
-static int send_entry(struct mirror_request *r, struct owners *owners, int trash, const json_t *entry)
+static int send_entry(struct mirror_request *r, int trash, const json_t *entry)
 {
         char id[ITEM_PATH];
         struct item is;
@@ -137,7 +141,7 @@ static int send_entry(struct mirror_request *r, struct owners *owners, int trash
 
         if (fd < 0)
                 return fd;
-        int error = send_item(r, owners, &is);
+        int error = send_item(r, fd, &is);
         error = error ? error : send_content(r, fd, is.size);
         item_done(&is);
         close(fd);
@@ -147,7 +151,6 @@ static int send_entry(struct mirror_request *r, struct owners *owners, int trash
 void deleted_serve_fetch(struct mirror_request *r)
 {
         const json_t *entries = json_object_get(r->arguments, "entries");
-        struct owners owners = {.by_name = r->settings->options.owners == MIRROR_OWNERS_NAME};
         int trash = r->wire ? open_trash(r, false) : -1;
 
         if (trash == -1) {
@@ -155,11 +158,10 @@ void deleted_serve_fetch(struct mirror_request *r)
                 return;
         }
         for (size_t i = 0; i < json_array_size(entries) && !r->closed; i++) {
-                int error = send_entry(r, &owners, trash, json_array_get(entries, i));
+                int error = send_entry(r, trash, json_array_get(entries, i));
 
                 put_u32(wire_begin(r->wire, DELETED_DONE, sizeof(uint32_t)), (uint32_t)-error);
                 wire_end(r->wire);
         }
-        owners_clear(&owners);
         close(trash);
 }

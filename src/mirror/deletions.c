@@ -133,7 +133,7 @@ static void keep(struct copy *c, int at, const char *file, const char *path, con
         if (was_renamed(c, path, is) || (in_use && arrivals_find(&d->arrivals, key_of_inode(st->st_ino))))
                 return;
         d->deleted += is->kind == ITEM_FILE;
-        if (d->keep_ms && !trash_keep(d->trash, c->tree, at, file, path, in_use) && !in_use)
+        if (d->keep_ms && !trash_keep(d->trash, c->tree, c->owners, at, file, path, in_use) && !in_use)
                 d->dropped++;
 }
 
@@ -180,7 +180,7 @@ void deletions_note_directory(struct copy *c, const char *path, const struct ite
         struct deletions *d = c->deletions;
 
         if (d && d->keep_ms && !was_renamed(c, path, is))
-                trash_keep_directory(d->trash, c->tree, path, is);
+                trash_keep_directory(d->trash, c->tree, c->owners, path, is);
 }
 
 static void forget_old_arrivals(struct copy *c, int64_t now)

@@ -541,6 +541,7 @@ void follow_prepare(struct follow *f, struct mirror *m)
                                       .exclude = &m->exclude,
                                       .stop = &m->stop,
                                       .deletions = m->deletions,
+                                      .owners = &f->owners,
                                       .number = (uint64_t)mirror_now_ms() << 20,
                                       .kept_aside = m->is.kept_aside,
                                       .owner = {.ask = ask_for,

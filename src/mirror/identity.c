@@ -32,6 +32,8 @@ static struct {
         void *index;
         struct question *first, *last, *unasked;
         size_t count;
+        struct question spare; /* for one ID at a time when the cache is full */
+        bool spare_asked;
         uint64_t generation;
 } cache = {.lock = PTHREAD_MUTEX_INITIALIZER, .news = PTHREAD_COND_INITIALIZER};
 
@@ -98,32 +100,6 @@ static struct timespec after(int64_t seconds)
         return t;
 }
 
-static void *run(void *user)
-{
-        struct timespec due = after(REFRESH_S);
-        struct question *again = NULL;
-        instant began = instant_now();
-
-        pthread_mutex_lock(&cache.lock);
-        for (;;) {
-                struct question *q = cache.unasked;
-                if (q) {
-                        cache.unasked = q->next;
-                        resolve(q);
-                } else if (again) {
-                        resolve(again);
-                        again = again->next;
-                        due = after(REFRESH_S + SHARE * span_between(began, instant_now()).us / 1000000);
-                } else if (pthread_cond_clockwait(&cache.news, &cache.lock, CLOCK_MONOTONIC, &due) ==
-                           ETIMEDOUT) {
-                        again = cache.first;
-                        began = instant_now();
-                        due = after(REFRESH_S);
-                }
-        }
-        return NULL;
-}
-
 static struct question *add(const struct question *key)
 {
         struct question *q = malloc(sizeof(*q));
@@ -143,6 +119,63 @@ static struct question *add(const struct question *key)
         return q;
 }
 
+static void resolve_spare(void)
+{
+        resolve(&cache.spare);
+        if (cache.spare.result == IDENTITY_FOUND && !add(&cache.spare))
+                cache.spare.result = IDENTITY_PENDING;
+        cache.spare_asked = false;
+        pthread_cond_broadcast(&cache.news);
+}
+
+static void *run(void *user)
+{
+        struct timespec due = after(REFRESH_S);
+        struct question *again = NULL;
+        instant began = instant_now();
+
+        pthread_mutex_lock(&cache.lock);
+        for (;;) {
+                struct question *q = cache.unasked;
+                if (cache.spare_asked) {
+                        resolve_spare();
+                } else if (q) {
+                        cache.unasked = q->next;
+                        resolve(q);
+                } else if (again) {
+                        resolve(again);
+                        again = again->next;
+                        due = after(REFRESH_S + SHARE * span_between(began, instant_now()).us / 1000000);
+                } else if (pthread_cond_clockwait(&cache.news, &cache.lock, CLOCK_MONOTONIC, &due) ==
+                           ETIMEDOUT) {
+                        again = cache.first;
+                        began = instant_now();
+                        due = after(REFRESH_S);
+                }
+        }
+        return NULL;
+}
+
+/* With the lock. The result is valid until the lock is released. NULL: there is none yet. */
+static const struct question *ask_spare(const struct question *key, const struct timespec *until)
+{
+        bool asked = false;
+
+        do {
+                struct question **known = tfind(key, &cache.index, compare);
+                if (known)
+                        return *known;
+                if (cache.spare_asked)
+                        continue;
+                if (asked && compare(&cache.spare, key) == 0)
+                        return cache.spare.result == IDENTITY_NONE ? &cache.spare : NULL;
+                cache.spare = *key;
+                cache.spare_asked = asked = true;
+                pthread_cond_broadcast(&cache.news);
+        } while (pthread_cond_clockwait(&cache.news, &cache.lock, CLOCK_MONOTONIC, until) == 0);
+        return NULL;
+}
+
 static enum identity_result find(bool by_name, struct identity *i, bool wait)
 {
         struct question key = {.by_name = by_name, .identity = *i};
@@ -155,9 +188,10 @@ static enum identity_result find(bool by_name, struct identity *i, bool wait)
                 cache.started = true;
         }
         struct question **known = tfind(&key, &cache.index, compare);
-        const struct question *q = known                                           ? *known
-                                   : wait || by_name || cache.count < IDENTITY_MAX ? add(&key)
-                                                                                   : NULL;
+        const struct question *q = known                                   ? *known
+                                   : by_name || cache.count < IDENTITY_MAX ? add(&key)
+                                   : wait                                  ? ask_spare(&key, &until)
+                                                                           : NULL;
         while (q && wait && q->result == IDENTITY_PENDING)
                 wait = pthread_cond_clockwait(&cache.news, &cache.lock, CLOCK_MONOTONIC, &until) == 0;
         enum identity_result result = q ? q->result : IDENTITY_PENDING;

@@ -7,7 +7,8 @@
 #include <stdint.h>
 
 #define IDENTITY_NAME 256
-#define IDENTITY_MAX  65536 /* IDs that are looked up only for a report; any user can put any ID into an ACL */
+#define IDENTITY_MAX                                                                                         \
+        65536 /* IDs that are remembered even if they have no name; any user can put any ID into an ACL */
 
 struct identity {
         bool is_group;
@@ -17,8 +18,8 @@ struct identity {
 
 enum identity_result { IDENTITY_PENDING, IDENTITY_NONE, IDENTITY_FOUND };
 
-/* Each completes `i` if it is found. With `wait`, a first lookup gets up to two seconds. Without it, lookups beyond IDENTITY_MAX
- * remain pending. */
+/* Each completes `i` if it is found. With `wait`, a first lookup gets up to two seconds. Beyond IDENTITY_MAX, a lookup of a
+ * name remains pending without `wait`, and its result is remembered only if the ID has a name. */
 enum identity_result identity_find_name(struct identity *i, bool wait);
 enum identity_result identity_find_id(struct identity *i, bool wait);
 /* Increases whenever a result changes. */

@@ -9,7 +9,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
                               'manifest_rows.c', 'manifest_wanted.c', 'marks.c', 'mirror.c', 'names.c', 'order.c', 'own_state.c', 'pending.c', 'say.c', 'serve.c', 'serve_file.c', 'shield.c', 'snapshot.c', 'snapshot_copy.c', 'snapshot_look.c', 'sqlitedb.c', 'stranded.c', 'tell.c', 'tree.c', 'watch.c', 'wire.c', 'young.c',
                               'backlog.c', 'list.c', 'problems.c', 'request.c', 'request_operations.c',
                               'appenders.c', 'growth.c', 'copy_move.c', 'copy_update.c', 'links.c', 'manifest_links.c', 'renames.c',
-                              'arrivals.c', 'deleted.c', 'deletions.c', 'mass_deletion.c', 'restore.c', 'restore_entry.c', 'trash.c', 'trash_read.c',
+                              'arrivals.c', 'deleted.c', 'deletions.c', 'kept_owners.c', 'mass_deletion.c', 'restore.c', 'restore_entry.c', 'trash.c', 'trash_read.c', 'trash_usage.c',
                               'lead_requests.c', 'on_change.c', 'replicas.c', 'wait.c',
                               '../monitor/kinds/lag.c',
                               'checker.c', 'damage.c', 'manifest_damage.c', 'repair.c', 'repair_fetch.c', 'repair_place.c', 'screen.c', 'scrub.c', 'verify.c', 'writes.c',

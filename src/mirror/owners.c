@@ -1,12 +1,12 @@
 #include "mirror/owners.h"
 
 #include "base/text.h"
-#include "mirror/identity.h"
 #include "mirror/problems.h"
 #include "mirror/say.h"
 #include "mirror/tree.h"
 
 #include <endian.h>
+#include <errno.h>
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
 #include <search.h>
@@ -66,9 +66,7 @@ void owners_clear(struct owners *o)
         *o = (struct owners){0};
 }
 
-typedef uint32_t id_fn(void *user, bool is_group, uint32_t id);
-
-static void map_acl(uint8_t *acl, size_t size, id_fn *fn, void *user)
+static void map_acl(uint8_t *acl, size_t size, owners_id_fn *fn, void *user)
 {
         struct posix_acl_xattr_entry e;
 
@@ -82,7 +80,7 @@ static void map_acl(uint8_t *acl, size_t size, id_fn *fn, void *user)
 }
 
 /* Replaces each ID of the item, including those in its ACLs, by the result of `fn`. */
-static void map_ids(struct item *is, id_fn *fn, void *user)
+static void map_ids(struct item *is, owners_id_fn *fn, void *user)
 {
         struct tree_attribute a;
 
@@ -93,6 +91,13 @@ static void map_ids(struct item *is, id_fn *fn, void *user)
                         map_acl(is->extra + at - a.size, a.size, fn, user);
 }
 
+void owners_visit_ids(const struct item *is, owners_id_fn *fn, void *user)
+{
+        struct item same = *is;
+
+        map_ids(&same, fn, user);
+}
+
 /* --- the primary --- */
 
 struct sender {
@@ -100,7 +105,8 @@ struct sender {
         struct wire *wire;
 };
 
-static void send_name(struct owners *o, struct wire *w, struct owner *owner)
+/* A replica that translates IDs also learns of a new ID without a name, so that it can tell that ID from a translated one. */
+static void send_name(struct owners *o, struct wire *w, struct owner *owner, bool is_new)
 {
         struct identity now = {.is_group = owner->primary.is_group, .id = owner->primary.id};
 
@@ -108,29 +114,40 @@ static void send_name(struct owners *o, struct wire *w, struct owner *owner)
                 o->unresolved |= o->by_name;
                 return;
         }
-        if (strcmp(now.name, owner->primary.name) == 0)
+        if (strcmp(now.name, owner->primary.name) == 0 && !(is_new && o->by_name))
                 return;
         owner->primary = now;
         say_owner(w, &now);
 }
 
+/* Beyond IDENTITY_MAX, only the IDs that need a translation are remembered. */
+static bool is_worth_adding(struct owners *o, struct identity *i)
+{
+        if (!o->first || o->first->number < IDENTITY_MAX)
+                return true;
+        if (!o->by_name)
+                return false;
+        enum identity_result result = identity_find_name(i, !o->unresolved);
+        o->unresolved |= result == IDENTITY_PENDING;
+        return result == IDENTITY_FOUND;
+}
+
 static uint32_t send_id(void *user, bool is_group, uint32_t id)
 {
         const struct sender *s = user;
-        bool full = !s->owners->by_name && s->owners->first && s->owners->first->number >= IDENTITY_MAX;
-        struct owner *owner =
-                id == 0 || full || find(s->owners, is_group, id) ? NULL : add(s->owners, is_group, id);
 
+        if (id == 0 || find(s->owners, is_group, id) ||
+            !is_worth_adding(s->owners, &(struct identity){.is_group = is_group, .id = id}))
+                return id;
+        struct owner *owner = add(s->owners, is_group, id);
         if (owner)
-                send_name(s->owners, s->wire, owner);
+                send_name(s->owners, s->wire, owner, true);
         return id;
 }
 
 void owners_send(struct owners *o, struct wire *w, const struct item *is)
 {
-        struct item same = *is; /* send_id() changes nothing */
-
-        map_ids(&same, send_id, &(struct sender){o, w});
+        owners_visit_ids(is, send_id, &(struct sender){o, w});
 }
 
 static bool send_item(void *user, const struct item *is)
@@ -146,7 +163,7 @@ void owners_send_changes(struct owners *o, struct wire *w, struct manifest *m)
         uint64_t generation = identity_generation();
 
         for (struct owner *owner = o->first; owner && generation != o->generation; owner = owner->next)
-                send_name(o, w, owner);
+                send_name(o, w, owner, false);
         o->generation = generation;
         if (!o->loaded)
                 manifest_owners(m, send_item, &(struct sender){o, w});
@@ -214,6 +231,70 @@ void owners_translate(const struct owners *o, struct item *is)
 {
         if (o->by_name)
                 map_ids(is, translate, (void *)o);
+}
+
+int owners_find_origin(struct owners *o, struct identity *i)
+{
+        const struct owner *origin = NULL;
+
+        for (const struct owner *w = o->first; w; w = w->next) {
+                if (w->primary.is_group != i->is_group || w->local != i->id)
+                        continue;
+                if (origin && strcmp(origin->primary.name, w->primary.name) != 0)
+                        return -ENOTUNIQ;
+                origin = w;
+        }
+        if (origin && o->applied == o->mapping) {
+                text_copy(i->name, sizeof(i->name), origin->primary.name);
+                return 0;
+        }
+        /* The files might still have an earlier translation, or the primary has no other file with that ID. */
+        o->slow = identity_find_name(i, !o->slow) == IDENTITY_PENDING;
+        return o->slow ? -EAGAIN : origin && strcmp(origin->primary.name, i->name) != 0 ? -ENOTUNIQ : 0;
+}
+
+struct restore_check {
+        const struct owners *owners;
+        char *why;
+        size_t size;
+        int error;
+};
+
+static uint32_t check_id(void *user, bool is_group, uint32_t id)
+{
+        struct restore_check *c = user;
+        const struct owner *owner = find(c->owners, is_group, id);
+        const char *kind = is_group ? "group" : "user";
+        struct identity here = {.is_group = is_group, .id = id};
+        bool named = owner && owner->primary.name[0];
+
+        if (id == 0 || c->error)
+                return id;
+        enum identity_result result = named ? owner->result : identity_find_name(&here, true);
+        if (result == (named ? IDENTITY_FOUND : IDENTITY_NONE))
+                return id;
+        c->error = result == IDENTITY_PENDING ? -EAGAIN : -ESRCH;
+        if (result == IDENTITY_NONE)
+                text_format(
+                        c->why, c->size,
+                        "its %s %s does not exist on the primary; create that %s and run the command again",
+                        kind, owner->primary.name, kind);
+        else if (result == IDENTITY_FOUND)
+                text_format(
+                        c->why, c->size,
+                        "its %s ID %u had no name, but now belongs to %s on the primary; copy the file manually (see haven-mirror(5), COMMANDS)",
+                        kind, id, here.name);
+        return id;
+}
+
+int owners_check_restore(const struct owners *o, const struct item *is, char *why, size_t size)
+{
+        struct restore_check c = {
+                .owners = o, .why = why, .size = size, .error = o->unresolved ? -EAGAIN : 0};
+
+        if (o->by_name)
+                owners_visit_ids(is, check_id, &c);
+        return c.error;
 }
 
 static void report(const struct owners *o)

@@ -1,6 +1,7 @@
 /* The primary asks every node which deleted files it keeps, chooses one version of each path, and fetches those that do not exist.
  *
- * The reply has a row for each such path, with "path", "node", "state" (restored, exists or failed) and, after a failure, "reason". */
+ * The reply has a row for each such path, with "path", "node", "state" (restored, exists or failed) and, if the administrator has to
+ * act, "reason". */
 #include "mirror/deleted.h"
 
 #include "base/log.h"
@@ -19,9 +20,10 @@ struct candidate {
         const char *path; /* the end of `id` */
         size_t node;      /* index into the argument "nodes" */
         bool directory;
+        bool optional; /* a directory that was not deleted; it is needed only for entries below it */
         int64_t deleted_ns, mtime, inode;
         const struct candidate *link; /* an earlier one that is the same file, or NULL */
-        bool restored;
+        bool restored, failed;
         struct restored_file file;
 };
 
@@ -66,6 +68,7 @@ static bool add_candidate(struct restore *s, size_t node, const json_t *row)
                         .path = copy + offset,
                         .node = node,
                         .directory = strcmp(type, "directory") == 0,
+                        .optional = json_is_true(json_object_get(row, "parent")),
                         .deleted_ns = json_integer_value(json_object_get(row, "deleted_ns")),
                         .mtime = json_integer_value(json_object_get(row, "mtime")),
                         .inode = json_integer_value(json_object_get(row, "inode"))};
@@ -76,8 +79,8 @@ static bool add_candidate(struct restore *s, size_t node, const json_t *row)
 static void ask_node(struct restore *s, size_t node)
 {
         struct mirror_request *r = s->request;
-        json_t *arguments = json_pack("{s:s, s:b, s:O*}", "operation", "deleted", "restore", true, "since_ms",
-                                      json_object_get(r->arguments, "since_ms"));
+        json_t *arguments = json_pack("{s:s, s:b, s:b, s:O*}", "operation", "deleted", "restore", true,
+                                      "parents", true, "since_ms", json_object_get(r->arguments, "since_ms"));
         char why[REQUEST_ERROR];
         struct wire *call = request_call_open(r->m, node_member(s, node, "address"),
                                               request_set_name(arguments, "path", r->path), why);
@@ -113,8 +116,11 @@ static void choose(struct restore *s)
                 qsort(s->candidate, s->count, sizeof(*s->candidate), compare_candidates);
         for (size_t i = 0; i < s->count; i++) {
                 struct candidate c = s->candidate[i], *best = kept ? &s->candidate[kept - 1] : NULL;
+                bool is_first = !best || strcmp(best->path, c.path) != 0;
 
-                if (!best || strcmp(best->path, c.path) != 0) {
+                if (!is_first)
+                        c.optional = best->optional = c.optional && best->optional;
+                if (is_first) {
                         s->candidate[kept++] = c;
                 } else if (c.node != node && c.mtime > best->mtime) {
                         free(best->id);
@@ -124,6 +130,43 @@ static void choose(struct restore *s)
                 }
                 node = c.node;
         }
+        s->count = kept;
+}
+
+static int compare_path(const void *path, const void *candidate)
+{
+        return strcmp(path, ((const struct candidate *)candidate)->path);
+}
+
+static struct candidate *find_candidate(const struct restore *s, const char *path)
+{
+        return bsearch(path, s->candidate, s->count, sizeof(*s->candidate), compare_path);
+}
+
+/* Going backward visits the entries of a directory before the directory. */
+static void drop_unneeded_parents(struct restore *s)
+{
+        char path[ITEM_PATH];
+        size_t kept = 0;
+
+        for (size_t i = s->count; i-- > 0;) {
+                struct candidate *above = NULL;
+
+                if (s->candidate[i].optional)
+                        continue;
+                text_copy(path, sizeof(path), s->candidate[i].path);
+                for (char *slash; !above && (slash = strrchr(path, '/'));) {
+                        *slash = '\0';
+                        above = find_candidate(s, path);
+                }
+                if (above)
+                        above->optional = false;
+        }
+        for (size_t i = 0; i < s->count; i++)
+                if (s->candidate[i].optional)
+                        free(s->candidate[i].id);
+                else
+                        s->candidate[kept++] = s->candidate[i];
         s->count = kept;
 }
 
@@ -148,18 +191,61 @@ static void find_links(struct restore *s)
         json_decref(first);
 }
 
-static void report(struct restore *s, struct candidate *c, int error)
+static void reply(struct restore *s, size_t node, const char *path, const char *state, const char *reason)
+{
+        json_t *row = json_pack("{s:s, s:s}", "node", node_member(s, node, "name"), "state", state);
+
+        if (reason)
+                request_set_name(row, "reason", reason);
+        request_reply(s->request, request_set_name(row, "path", path));
+}
+
+static const char *explain(int error)
+{
+        switch (error) {
+        case -ENOTUNIQ:
+                return "its user or group ID stood for two different owners on the node that keeps it; copy the file manually (see haven-mirror(5), COMMANDS)";
+        case -EAGAIN:
+                return "the name service did not answer a lookup of its user or group; run the command again";
+        case -ENOTCONN: return "the connection to the node that keeps it has failed; run the command again";
+        case -ENOENT: return "its directory could not be restored, or the kept file has just been removed";
+        default: return strerror(-error);
+        }
+}
+
+static void report(struct restore *s, struct candidate *c, int error, const char *why)
 {
         if (error == -EEXIST && c->directory)
                 return;
         c->restored = !error;
+        c->failed = error && error != -EEXIST;
         s->restored += !error;
-        json_t *row = json_pack("{s:s, s:s, s:s*}", "node", node_member(s, c->node, "name"), "state",
-                                !error             ? "restored"
-                                : error == -EEXIST ? "exists"
-                                                   : "failed",
-                                "reason", error && error != -EEXIST ? strerror(-error) : NULL);
-        request_reply(s->request, request_set_name(row, "path", c->path));
+        reply(s, c->node, c->path,
+              c->restored ? "restored"
+              : c->failed ? "failed"
+                          : "exists",
+              !c->failed ? NULL
+              : why[0]   ? why
+                         : explain(error));
+}
+
+/* Nothing takes the place of a directory that has failed, so that a later restore can still create it with its own attributes. */
+static void make_unknown_parents(struct restore *s, const struct candidate *c)
+{
+        char path[ITEM_PATH];
+
+        (void)item_split(c->path, path);
+        if (!path[0] || restore_exists(&s->tree, path))
+                return;
+        for (const char *slash = c->path; (slash = strchr(slash + 1, '/'));) {
+                text_format(path, sizeof(path), "%.*s", (int)(slash - c->path), c->path);
+                const struct candidate *known = find_candidate(s, path);
+                if (known && known->failed)
+                        return;
+                if (restore_private_directory(s->request->m, &s->tree, path) == 0)
+                        reply(s, c->node, path, "restored",
+                              "only root can enter this directory, because its owner and mode are unknown; set them with chown and chmod");
+        }
 }
 
 static bool may_continue(struct restore *s)
@@ -191,10 +277,14 @@ static size_t fetch_batch(struct restore *s, size_t first)
                 request_call_open(s->request->m, node_member(s, c[first].node, "address"), arguments, why);
         int error = call ? 0 : -ENOTCONN;
         for (size_t i = first; i < end && may_continue(s); i++) {
-                if (error != -ENOTCONN)
-                        error = restore_receive(s->request->m, &s->tree, call, &owners, c[i].path,
-                                                &c[i].file);
-                report(s, &c[i], error);
+                char reason[RESTORE_WHY] = "";
+
+                if (error != -ENOTCONN) {
+                        make_unknown_parents(s, &c[i]);
+                        error = restore_receive(s->request->m, &s->tree, call, &owners, c[i].path, &c[i].file,
+                                                reason);
+                }
+                report(s, &c[i], error, reason);
         }
         wire_close(call);
         owners_clear(&owners);
@@ -206,12 +296,15 @@ static void restore_all(struct restore *s)
 {
         for (size_t i = 0; i < s->count && may_continue(s);) {
                 struct candidate *c = &s->candidate[i];
+                bool linked = c->link && c->link->restored;
 
+                if (linked)
+                        make_unknown_parents(s, c);
                 if (restore_exists(&s->tree, c->path))
-                        report(s, c, -EEXIST);
-                else if (c->link && c->link->restored &&
+                        report(s, c, -EEXIST, "");
+                else if (linked &&
                          restore_link(s->request->m, &s->tree, c->link->path, &c->link->file, c->path) == 0)
-                        report(s, c, 0);
+                        report(s, c, 0, "");
                 else
                         i = fetch_batch(s, i) - 1;
                 i++;
@@ -232,6 +325,7 @@ void deleted_serve_restore(struct mirror_request *r)
         for (size_t node = 0; node < json_array_size(s.nodes); node++)
                 ask_node(&s, node);
         choose(&s);
+        drop_unneeded_parents(&s);
         find_links(&s);
         for (size_t i = 0; i < s.count; i++)
                 any |= request_path_is_below(s.candidate[i].path, r->path);

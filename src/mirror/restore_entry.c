@@ -1,6 +1,5 @@
 #include "mirror/restore_entry.h"
 
-#include "base/text.h"
 #include "mirror/copy.h"
 #include "mirror/deleted.h"
 #include "mirror/lead_requests.h"
@@ -10,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #define NS 1000000000LL
@@ -49,32 +49,20 @@ static int make_directory(int at, const char *name, const struct item *is)
         return error;
 }
 
-/* A missing directory of which no node has a record gets the owner and mode of the directory above it. */
-static int open_directory(struct mirror *m, const struct tree *tree, const char *dir)
+int restore_private_directory(struct mirror *m, const struct tree *tree, const char *path)
 {
-        char above[ITEM_PATH], name[ITEM_NAME];
-        int fd = tree_directory(tree, dir);
-        struct stat st;
+        const struct item is = {.mode = 0700, .uid = geteuid(), .gid = getegid(), .mtime = time(NULL) * NS};
+        char dir[ITEM_PATH];
+        const char *name = item_split(path, dir);
+        int at = tree_directory(tree, dir);
 
-        if (fd != -ENOENT)
-                return fd;
-        fd = tree_directory(tree, "");
-        for (size_t used = 0, n; dir[used] && fd >= 0; used += n + (dir[used + n] == '/')) {
-                n = strcspn(dir + used, "/");
-                text_format(above, sizeof(above), "%.*s", (int)(used ? used - 1 : 0), dir);
-                text_format(name, sizeof(name), "%.*s", (int)n, dir + used);
-                if (fstat(fd, &st) == 0 &&
-                    make_directory(fd, name,
-                                   &(struct item){.mode = st.st_mode & 07777,
-                                                  .uid = st.st_uid,
-                                                  .gid = st.st_gid,
-                                                  .mtime = item_time(&st.st_mtim)}) == 0)
-                        lead_request_scan(m, above, name);
-                int below = tree_directory(&(struct tree){.root = fd}, name);
-                close(fd);
-                fd = below;
-        }
-        return fd;
+        if (at < 0)
+                return at;
+        int error = make_directory(at, name, &is);
+        close(at);
+        if (!error)
+                lead_request_scan(m, dir, name);
+        return error;
 }
 
 /* The owner of the directory could replace the link meanwhile, so it is changed through a descriptor. */
@@ -166,7 +154,7 @@ static int receive_entry(struct wire *call, int at, const char *name, const stru
 }
 
 int restore_receive(struct mirror *m, const struct tree *tree, struct wire *call, struct owners *owners,
-                    const char *path, struct restored_file *ret_file)
+                    const char *path, struct restored_file *ret_file, char why[static RESTORE_WHY])
 {
         char dir[ITEM_PATH];
         const char *name = item_split(path, dir);
@@ -179,11 +167,10 @@ int restore_receive(struct mirror *m, const struct tree *tree, struct wire *call
         if (tag == DELETED_DONE)
                 return -(int)get_u32(&message);
         item_get(&message, &is);
+        int error = message.failed ? -EBADMSG : owners_check_restore(owners, &is, why, RESTORE_WHY);
         owners_translate(owners, &is);
-        int at = message.failed       ? -EBADMSG
-                 : owners->unresolved ? -EAGAIN
-                                      : open_directory(m, tree, dir),
-            error = receive_entry(call, at, name, &is, ret_file);
+        int at = error ? error : tree_directory(tree, dir);
+        error = receive_entry(call, at, name, &is, ret_file);
         if (at >= 0) {
                 lead_request_scan(m, dir, name);
                 close(at);
@@ -213,7 +200,7 @@ int restore_link(struct mirror *m, const struct tree *tree, const char *existing
 {
         char from_dir[ITEM_PATH], dir[ITEM_PATH];
         const char *from_name = item_split(existing, from_dir), *name = item_split(path, dir);
-        int from = tree_directory(tree, from_dir), at = open_directory(m, tree, dir);
+        int from = tree_directory(tree, from_dir), at = tree_directory(tree, dir);
         int error = from < 0 ? from : at < 0 ? at : link_restored(from, from_name, file, at, name);
 
         if (!error) {

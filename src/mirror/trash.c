@@ -2,6 +2,8 @@
 
 #include "base/text.h"
 #include "mirror/copy.h"
+#include "mirror/kept_owners.h"
+#include "mirror/trash_usage.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,35 +19,31 @@
 
 #define NS             1000000000LL
 #define CHECK_EVERY_US 500000
-#define RECOUNT_NS     (3600 * NS) /* an administrator may remove kept files */
-#define DIGITS         10          /* deletions of one path that are kept from one minute */
-#define DIRECTORY_COST 4096
-#define LEAST_COST     1024
+#define RECOUNT_NS     (3600 * NS)  /* an administrator may remove kept files */
+#define DIGITS         10           /* deletions of one path that are kept from one minute */
 #define COPY_MAX       (4 << 20)    /* bytes of a file that is copied if it can be neither moved nor cloned */
 #define RESERVE_SHARE  20           /* 1/20 of the file system stays free, */
 #define RESERVE_MAX    (8ULL << 30) /* but no more bytes */
 #define RESERVE_INODES 200000       /* or inodes than these */
 
-struct victim {
-        char *id;
-        int64_t deleted_ns, cost;
-        bool directory;
-};
-
 struct trash {
         int64_t keep_ns, limit;
-        pthread_mutex_t lock; /* of the rest, and of all changes to the directory */
-        int dir;              /* -1: not attached */
-        int64_t used, added;  /* bytes; `added` counts from the start of the last recount */
+        pthread_mutex_t lock;           /* of the rest, and of all changes to the directory */
+        int dir;                        /* -1: not attached */
+        struct trash_usage used, added; /* `added` counts from the start of the last recount */
         int64_t recount_ns;
         int64_t oldest_ns; /* nothing was deleted before this time; INT64_MAX: nothing is kept */
 
-        /* The next entries to be removed. They are all from the oldest minute. */
-        struct victim *queue;
-        size_t count, capacity, next;
+        struct trash_queue queue; /* the next entries to expire, all from the oldest minute */
         char minute[TRASH_GENERATION];
         bool progress;               /* one of them could be removed */
         char skip[TRASH_GENERATION]; /* the generations up to this one cannot be emptied */
+};
+
+/* Where a deleted entry comes from. */
+struct origin {
+        const struct tree *tree;
+        struct owners *owners;
 };
 
 static int64_t wall_ns(void)
@@ -56,17 +54,16 @@ static int64_t wall_ns(void)
         return item_time(&now);
 }
 
-static int64_t cost_of(const struct stat *st)
+static void charge(struct trash *t, const char *id, const struct stat *st)
 {
-        int64_t bytes = st->st_blocks * 512;
-
-        return S_ISDIR(st->st_mode) ? DIRECTORY_COST : bytes > LEAST_COST ? bytes : LEAST_COST;
+        trash_usage_add(&t->used, id, st);
+        trash_usage_add(&t->added, id, st);
 }
 
-static void charge(struct trash *t, int64_t cost)
+static void refund(struct trash *t, const char *id, const struct stat *st)
 {
-        t->used += cost;
-        t->added += cost;
+        trash_usage_subtract(&t->used, id, st);
+        trash_usage_subtract(&t->added, id, st);
 }
 
 /* A file system may report no size or no number of inodes; then it has no such limit. */
@@ -85,108 +82,59 @@ static bool has_room(const struct trash *t, uint64_t bytes)
 
 /* --- removing the oldest entries --- */
 
-static void clear_queue(struct trash *t)
-{
-        for (size_t i = 0; i < t->count; i++)
-                free(t->queue[i].id);
-        free(t->queue);
-        t->queue = NULL;
-        t->count = t->capacity = t->next = 0;
-}
-
-static bool enqueue(void *user, const struct trash_entry *e)
-{
-        struct trash *t = user;
-
-        if (t->count == t->capacity) {
-                struct victim *larger = reallocarray(t->queue, 2 * t->capacity + 64, sizeof(*larger));
-
-                if (!larger)
-                        return false;
-                t->queue = larger;
-                t->capacity = 2 * t->capacity + 64;
-        }
-        t->queue[t->count] = (struct victim){.id = strdup(e->id),
-                                             .deleted_ns = e->deleted_ns,
-                                             .cost = cost_of(&e->st),
-                                             .directory = S_ISDIR(e->st.st_mode)};
-        return t->queue[t->count].id && ++t->count;
-}
-
-/* Files in the order of their deletion, then directories from the bottom up. */
-static int compare_victims(const void *a, const void *b)
-{
-        const struct victim *x = a, *y = b;
-
-        if (x->directory != y->directory)
-                return x->directory - y->directory;
-        return x->directory ? strcmp(y->id, x->id)
-                            : (x->deleted_ns > y->deleted_ns) - (x->deleted_ns < y->deleted_ns);
-}
-
-/* Directories are queued only when their minute has no files left, because files that are kept later may need their attributes. */
 static void fill_queue(struct trash *t)
 {
+        struct trash_queue *q = &t->queue;
+
         if (t->minute[0] && !t->progress)
                 text_format(t->skip, sizeof(t->skip), "%s~", t->minute);
-        clear_queue(t);
+        trash_queue_clear(&t->queue);
         t->progress = false;
         if (!trash_first_generation(t->dir, t->skip, t->minute)) {
                 t->minute[0] = '\0';
                 t->oldest_ns = INT64_MAX;
-                t->used = t->skip[0] ? t->used : 0;
+                if (!t->skip[0])
+                        trash_usage_clear(&t->used);
                 return;
         }
         t->oldest_ns = trash_generation_start(t->minute) * NS;
         t->minute[TRASH_GENERATION - 2] = '\0';
-        (void)trash_walk(t->dir, t->minute, "", enqueue, t);
-        if (t->count > 0)
-                qsort(t->queue, t->count, sizeof(*t->queue), compare_victims);
-        while (t->count > 0 && !t->queue[0].directory && t->queue[t->count - 1].directory)
-                free(t->queue[--t->count].id);
-}
-
-/* Follows no symbolic link, because kept directories belong to their users. False: the entry still exists. */
-static bool remove_victim(const struct trash *t, const struct victim *v)
-{
-        char dir[ITEM_PATH];
-        const char *name = item_split(v->id, dir);
-        int at = trash_directory(t->dir, dir);
-
-        if (at < 0)
-                return at == -ENOENT;
-        bool removed = unlinkat(at, name, v->directory ? AT_REMOVEDIR : 0) == 0 || errno == ENOENT;
-        close(at);
-        return removed;
+        (void)trash_walk(t->dir, t->minute, "", trash_queue_add, q);
+        trash_queue_sort(q);
 }
 
 /* Removes the oldest entry, if that was deleted at `until_ns` or earlier. False: there is no such entry. */
 static bool remove_oldest(struct trash *t, int64_t until_ns)
 {
         while (t->dir != -1 && t->oldest_ns != INT64_MAX && t->oldest_ns <= until_ns) {
-                if (t->next == t->count) {
+                if (t->queue.next == t->queue.count) {
                         fill_queue(t);
                         continue;
                 }
-                const struct victim *v = &t->queue[t->next];
+                const struct trash_victim *v = &t->queue.victim[t->queue.next];
                 if (v->deleted_ns > until_ns)
                         return false;
-                bool removed = remove_victim(t, v);
-                t->progress |= removed;
-                if (removed)
-                        t->used = t->used > v->cost ? t->used - v->cost : 0;
-                t->next++;
+                t->progress |= trash_usage_remove(&t->used, t->dir, v->id);
+                t->queue.next++;
                 return true;
         }
         return false;
 }
 
-/* Calls remove_oldest() once, and lets other threads work between the calls. */
+/* Removes an entry before its time, for a new one of that share and cost. False: there is none. */
+static bool evict(struct trash *t, size_t share, int64_t cost)
+{
+        return (t->dir != -1 && trash_usage_evict(&t->used, t->dir, share, cost)) ||
+               remove_oldest(t, INT64_MAX);
+}
+
+/* Removes at most one entry, so that other threads can work between the calls. */
 static bool remove_one(struct trash *t, int64_t until_ns, int64_t limit, uint64_t bytes)
 {
         pthread_mutex_lock(&t->lock);
-        bool urgent = t->dir != -1 && t->oldest_ns != INT64_MAX && (t->used > limit || !has_room(t, bytes));
-        bool removed = remove_oldest(t, urgent ? INT64_MAX : until_ns);
+        bool urgent =
+                t->dir != -1 && t->oldest_ns != INT64_MAX && (t->used.bytes > limit || !has_room(t, bytes));
+        bool removed = urgent ? evict(t, 0, 0) : remove_oldest(t, until_ns);
         pthread_mutex_unlock(&t->lock);
         return removed;
 }
@@ -199,7 +147,7 @@ void trash_make_room(struct trash *t, uint64_t bytes)
                 return;
         pthread_mutex_lock(&t->lock);
         bool can_fit = t->dir != -1 && fstatvfs(t->dir, &fs) == 0 &&
-                       (uint64_t)fs.f_bfree * fs.f_frsize + (uint64_t)t->used >= bytes;
+                       (uint64_t)fs.f_bfree * fs.f_frsize + (uint64_t)t->used.bytes >= bytes;
         pthread_mutex_unlock(&t->lock);
         while (can_fit && remove_one(t, -1, INT64_MAX, bytes))
                 ;
@@ -210,8 +158,8 @@ bool trash_shrink(struct trash *t)
         if (!t)
                 return false;
         pthread_mutex_lock(&t->lock);
-        int64_t half = t->used / 2;
-        bool removed = remove_oldest(t, INT64_MAX);
+        int64_t half = t->used.bytes / 2;
+        bool removed = evict(t, 0, 0);
         pthread_mutex_unlock(&t->lock);
         while (remove_one(t, -1, half, 0))
                 ;
@@ -220,31 +168,32 @@ bool trash_shrink(struct trash *t)
 
 static bool add_cost(void *user, const struct trash_entry *e)
 {
-        *(int64_t *)user += cost_of(&e->st);
+        trash_usage_add(user, e->id, &e->st);
         return true;
 }
 
 /* Runs without the lock. Files that are added meanwhile may be counted twice, which errs toward the limit. */
 static void recount_when_due(struct trash *t)
 {
-        int64_t total = 0;
-
         pthread_mutex_lock(&t->lock);
         int dir = t->dir != -1 && wall_ns() >= t->recount_ns ? fcntl(t->dir, F_DUPFD_CLOEXEC, 0) : -1;
         if (dir != -1) {
                 t->recount_ns = wall_ns() + RECOUNT_NS;
-                t->added = 0;
+                trash_usage_clear(&t->added);
         }
         pthread_mutex_unlock(&t->lock);
         if (dir == -1)
                 return;
+        struct trash_usage total = {0};
         (void)trash_walk(dir, "", "", add_cost, &total);
         close(dir);
         pthread_mutex_lock(&t->lock);
-        t->used = total + t->added;
+        trash_usage_clear(&t->used);
+        trash_usage_merge(&t->used, &total);
+        trash_usage_merge(&t->used, &t->added);
         t->skip[0] = t->minute[0] = '\0';
         t->oldest_ns = 0;
-        clear_queue(t);
+        trash_queue_clear(&t->queue);
         pthread_mutex_unlock(&t->lock);
 }
 
@@ -269,7 +218,9 @@ struct trash *trash_new(int64_t keep_ms, int64_t size_limit)
 
         if (!t)
                 return NULL;
-        *t = (struct trash){.keep_ns = keep_ms * 1000000, .limit = keep_ms ? size_limit : 0, .dir = -1};
+        t->keep_ns = keep_ms * 1000000;
+        t->limit = keep_ms ? size_limit : 0;
+        t->dir = -1;
         pthread_mutex_init(&t->lock, NULL);
         if (pthread_create(&thread, NULL, maintain, t) == 0 && pthread_detach(thread) == 0)
                 return t;
@@ -282,6 +233,8 @@ static void attach(struct trash *t, const struct tree *tree, bool create)
         int dir = tree->root == -1 ? -1 : trash_open(tree, create);
         struct stat old, new;
 
+        if (dir < 0 && t->dir == -1)
+                return;
         if (dir >= 0 && t->dir != -1 && fstat(dir, &new) == 0 && fstat(t->dir, &old) == 0 &&
             old.st_dev == new.st_dev && old.st_ino == new.st_ino) {
                 close(dir);
@@ -290,9 +243,10 @@ static void attach(struct trash *t, const struct tree *tree, bool create)
         if (t->dir != -1)
                 close(t->dir);
         t->dir = dir < 0 ? -1 : dir;
-        t->used = t->recount_ns = t->oldest_ns = 0;
+        trash_usage_clear(&t->used);
+        t->recount_ns = t->oldest_ns = 0;
         t->skip[0] = t->minute[0] = '\0';
-        clear_queue(t);
+        trash_queue_clear(&t->queue);
 }
 
 void trash_attach(struct trash *t, const struct tree *tree)
@@ -305,42 +259,94 @@ void trash_attach(struct trash *t, const struct tree *tree)
 
 /* --- keeping --- */
 
+static void record_owners(const struct trash *t, const struct origin *o, const char *id)
+{
+        struct item is;
+        int fd = o->owners && o->owners->by_name ? trash_open_entry(t->dir, id, &is) : -1;
+
+        if (fd < 0)
+                return;
+        kept_owners_record(o->owners, fd, &is);
+        item_done(&is);
+        close(fd);
+}
+
+/* Gives the kept directory `id` the attributes `is`, and marks it with TRASH_RECORD or TRASH_PARENT. */
+static void describe(struct trash *t, const struct origin *o, int fd, const char *id, const struct item *is,
+                     const char *attribute)
+{
+        char record[64];
+        size_t n =
+                text_format(record, sizeof(record), "%lld %lld", (long long)wall_ns(), (long long)is->mtime);
+        struct stat before, after;
+
+        if (fstat(fd, &before) == -1)
+                return;
+        if (copy_dress(fd, is) == 0) {
+                record_owners(t, o, id);
+                (void)fsetxattr(fd, attribute, record, n, 0);
+        }
+        if (fstat(fd, &after) == -1)
+                return;
+        refund(t, id, &before);
+        charge(t, id, &after);
+}
+
+/* The directory in the tree might be renamed before the restore, which then has to create it again. */
+static void note_new_directory(struct trash *t, const struct origin *o, int fd, const char *id)
+{
+        const char *slash = strchr(id, '/');
+        struct stat st;
+        struct item is;
+
+        if (fstat(fd, &st) == 0)
+                charge(t, id, &st);
+        int original = slash ? trash_open_entry(o->tree->root, slash + 1, &is) : -1;
+        if (original < 0)
+                return;
+        if (is.kind == ITEM_DIRECTORY)
+                describe(t, o, fd, id, &is, TRASH_PARENT);
+        item_done(&is);
+        close(original);
+}
+
 /* Returns a descriptor of the directory `id`, which is created with its parents if necessary, or a negative errno. */
-static int make_directories(struct trash *t, const char *id)
+static int make_directories(struct trash *t, const struct origin *o, const char *id)
 {
         int fd = trash_directory(t->dir, id);
-        char name[ITEM_NAME];
+        char part[ITEM_PATH];
 
         if (fd != -ENOENT)
                 return fd;
         fd = trash_directory(t->dir, "");
-        for (size_t n; *id && fd >= 0; id += n + (id[n] == '/')) {
-                n = strcspn(id, "/");
-                text_format(name, sizeof(name), "%.*s", (int)n, id);
-                if (mkdirat(fd, name, 0700) == 0)
-                        charge(t, DIRECTORY_COST);
-                int below = trash_directory(fd, name);
+        for (size_t used = 0, n; id[used] && fd >= 0; used += n + (id[used + n] == '/')) {
+                n = strcspn(id + used, "/");
+                text_format(part, sizeof(part), "%.*s", (int)(used + n), id);
+                bool is_new = mkdirat(fd, part + used, 0700) == 0;
+                int below = trash_directory(fd, part + used);
                 close(fd);
                 fd = below;
+                if (is_new && fd >= 0)
+                        note_new_directory(t, o, fd, part);
         }
         return fd;
 }
 
-/* The directory `dir` in one generation of this minute. */
-static int open_generation(struct trash *t, int digit, const char *dir)
+/* Opens the directory `dir` in one generation of this minute, and sets its `id`. */
+static int open_generation(struct trash *t, const struct origin *o, int digit, const char *dir,
+                           char id[static ITEM_PATH])
 {
-        char generation[TRASH_GENERATION], id[ITEM_PATH];
+        char generation[TRASH_GENERATION];
         int64_t now = wall_ns() / NS;
 
         trash_name_generation(now, digit, generation);
-        if (!item_path(generation, dir, id))
-                return -ENAMETOOLONG;
+        text_format(id, ITEM_PATH, "%s%s%s", generation, dir[0] ? "/" : "", dir);
         if (t->oldest_ns > now / 60 * 60 * NS)
                 t->oldest_ns = now / 60 * 60 * NS;
         if (strcmp(generation, t->skip) <= 0)
                 t->skip[0] = '\0';
         t->progress = true; /* a directory that is not empty any more is no reason to skip its generation */
-        return make_directories(t, id);
+        return make_directories(t, o, id);
 }
 
 static int copy_content(int from, int to, off_t size)
@@ -375,22 +381,28 @@ static int copy_file_to(int at, const char *file, int dir, const char *name)
 }
 
 /* The last generation of a minute gives up its entry for a later deletion of the same path. */
-static int store(struct trash *t, int digit, int at, const char *file, const char *path, bool copy)
+static int store(struct trash *t, const struct origin *o, int digit, int at, const char *file,
+                 const char *path, bool copy)
 {
-        char dir[ITEM_PATH];
+        char dir[ITEM_PATH], parent[ITEM_PATH], id[ITEM_PATH];
         const char *name = item_split(path, dir);
-        int fd = open_generation(t, digit, dir), error = -EXDEV;
+        int fd = open_generation(t, o, digit, dir, parent), error = -EXDEV;
         struct stat st;
 
         if (fd < 0)
                 return fd;
+        (void)item_path(parent, name, id); /* admit() has checked the length */
         if (digit == DIGITS - 1 && fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
             unlinkat(fd, name, 0) == 0)
-                charge(t, -cost_of(&st));
+                refund(t, id, &st);
         if (!copy)
                 error = renameat2(at, file, fd, name, RENAME_NOREPLACE) == -1 ? -errno : 0;
         if (error == -EXDEV)
                 error = copy_file_to(at, file, fd, name);
+        if (!error)
+                record_owners(t, o, id);
+        if (!error && fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
+                charge(t, id, &st);
         close(fd);
         return error;
 }
@@ -401,50 +413,53 @@ static bool is_taken(int error)
 }
 
 /* Makes room for an entry. The lock is held. */
-static bool admit(struct trash *t, const struct tree *tree, const char *path, int64_t cost)
+static bool admit(struct trash *t, const struct tree *tree, const char *path, const struct stat *st)
 {
-        if (cost > t->limit || strlen(path) + TRASH_GENERATION + 2 > ITEM_PATH)
+        size_t share = trash_share_of(path, st);
+        int64_t cost = trash_cost(st);
+
+        if (!trash_usage_admits(&t->used, share, cost, t->limit) ||
+            strlen(path) + TRASH_GENERATION + 2 > ITEM_PATH)
                 return false;
         if (t->dir == -1)
                 attach(t, tree, true);
-        while (t->dir != -1 && (t->used + cost > t->limit || !has_room(t, 0)))
-                if (!remove_oldest(t, INT64_MAX))
+        while (t->dir != -1 && (t->used.bytes + cost > t->limit || !has_room(t, 0)))
+                if (!evict(t, share, cost))
                         return false;
         return t->dir != -1;
 }
 
-bool trash_keep(struct trash *t, const struct tree *tree, int at, const char *file, const char *path,
-                bool copy)
+bool trash_keep(struct trash *t, const struct tree *tree, struct owners *owners, int at, const char *file,
+                const char *path, bool copy)
 {
+        const struct origin o = {.tree = tree, .owners = owners};
         int error = -EEXIST;
         struct stat st;
 
         if (fstatat(at, file, &st, AT_SYMLINK_NOFOLLOW) == -1)
                 return false;
         pthread_mutex_lock(&t->lock);
-        if (admit(t, tree, path, cost_of(&st)))
+        if (admit(t, tree, path, &st))
                 for (int digit = 0; digit < DIGITS && is_taken(error); digit++)
-                        error = store(t, digit, at, file, path, copy);
-        if (!error)
-                charge(t, cost_of(&st));
+                        error = store(t, &o, digit, at, file, path, copy);
         pthread_mutex_unlock(&t->lock);
         return !error;
 }
 
-void trash_keep_directory(struct trash *t, const struct tree *tree, const char *path, const struct item *is)
+void trash_keep_directory(struct trash *t, const struct tree *tree, struct owners *owners, const char *path,
+                          const struct item *is)
 {
-        char record[64];
-        size_t n =
-                text_format(record, sizeof(record), "%lld %lld", (long long)wall_ns(), (long long)is->mtime);
+        const struct origin o = {.tree = tree, .owners = owners};
+        char id[ITEM_PATH];
         int fd = -EEXIST;
 
         pthread_mutex_lock(&t->lock);
-        if (admit(t, tree, path, DIRECTORY_COST))
+        if (admit(t, tree, path, &(struct stat){.st_mode = S_IFDIR, .st_uid = is->uid}))
                 for (int digit = 0; digit < DIGITS && is_taken(fd); digit++)
-                        fd = open_generation(t, digit, path);
-        if (fd >= 0 && copy_dress(fd, is) == 0)
-                (void)fsetxattr(fd, TRASH_RECORD, record, n, 0);
-        if (fd >= 0)
+                        fd = open_generation(t, &o, digit, path, id);
+        if (fd >= 0) {
+                describe(t, &o, fd, id, is, TRASH_RECORD);
                 close(fd);
+        }
         pthread_mutex_unlock(&t->lock);
 }

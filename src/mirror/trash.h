@@ -3,15 +3,17 @@
  * The files are in the directory `deleted` of the work area as GENERATION/PATH, with their own owner, mode and attributes. There is no
  * index. A generation is named after the minute of the deletion in UTC, with a digit that distinguishes repeated deletions of one
  * path. A file's ctime is the time of its deletion. A directory that was itself deleted has an extended attribute with that time.
+ * A directory that only holds deleted entries has the attributes that it had in the tree, and another extended attribute that says so.
  *
- * A thread removes the oldest files when they expire, exceed the size limit, or occupy space that the file system needs. Any thread may
- * call these functions. */
+ * A thread removes files when they expire, exceed the size limit, or occupy space that the file system needs (trash_usage.h). Any thread
+ * may call these functions. */
 #pragma once
 
 #include "mirror/tree.h"
 
 #define TRASH_GENERATION 19 /* bytes of "2026-12-27_07.48.0" with its terminator */
 
+struct owners;
 struct trash;
 
 /* `keep_ms` 0: nothing is kept, and what was kept earlier is removed. NULL: no memory or no thread. */
@@ -20,10 +22,12 @@ struct trash *trash_new(int64_t keep_ms, int64_t size_limit);
 void trash_attach(struct trash *t, const struct tree *tree);
 
 /* Keeps `file` in the directory `at` as the deleted `path`. `copy`: the file has other names that are in use, so it must not be moved.
- * False: it is not kept. In either case, the caller removes `file` if it still exists. */
-bool trash_keep(struct trash *t, const struct tree *tree, int at, const char *file, const char *path,
-                bool copy);
-void trash_keep_directory(struct trash *t, const struct tree *tree, const char *path, const struct item *is);
+ * False: it is not kept. In either case, the caller removes `file` if it still exists. `owners` belongs to the connection to the
+ * primary, and may be NULL. */
+bool trash_keep(struct trash *t, const struct tree *tree, struct owners *owners, int at, const char *file,
+                const char *path, bool copy);
+void trash_keep_directory(struct trash *t, const struct tree *tree, struct owners *owners, const char *path,
+                          const struct item *is);
 
 /* Removes kept files until `bytes` more fit on the file system. Removes nothing if they cannot fit at all, as with a large
  * sparse file. `t` may be NULL. */
@@ -38,12 +42,14 @@ struct trash_entry {
         const char *path; /* the end of `id`; "" for the generation itself */
         struct stat st;
         bool deleted;              /* false: the directory only holds other entries */
+        bool described;            /* a directory whose owner and mode are known */
         int64_t deleted_ns, mtime; /* since 1970 */
 };
 typedef bool trash_entry_fn(void *user, const struct trash_entry *e); /* false: enough */
 
 #define TRASH_DIRECTORY "deleted"
 #define TRASH_RECORD    "trusted.haven.deleted"
+#define TRASH_PARENT    "trusted.haven.parent"
 
 /* A descriptor of the directory, or a negative errno. A directory that another user can write to is quarantined first. */
 int trash_open(const struct tree *tree, bool create);

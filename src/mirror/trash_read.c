@@ -120,10 +120,10 @@ bool trash_first_generation(int trash, const char *after, char name[static TRASH
 }
 
 /* Entries that are added to a deleted directory change its times, so its record has both. */
-static bool read_record(int fd, int64_t *ret_deleted_ns, int64_t *ret_mtime)
+static bool read_record(int fd, const char *attribute, int64_t *ret_deleted_ns, int64_t *ret_mtime)
 {
         char text[64], *end;
-        ssize_t n = fgetxattr(fd, TRASH_RECORD, text, sizeof(text) - 1);
+        ssize_t n = fgetxattr(fd, attribute, text, sizeof(text) - 1);
 
         if (n <= 0)
                 return false;
@@ -200,7 +200,8 @@ static void visit_directory(struct walk *w, const char *id)
         if (!d || fstat(fd, &e.st) == -1) {
                 w->error = fd == -ENOENT ? w->error : fd < 0 ? fd : -errno;
         } else {
-                e.deleted = read_record(fd, &e.deleted_ns, &e.mtime);
+                e.deleted = read_record(fd, TRASH_RECORD, &e.deleted_ns, &e.mtime);
+                e.described = e.deleted || read_record(fd, TRASH_PARENT, &e.deleted_ns, &e.mtime);
                 w->stopped = !w->on_entry(w->user, &e);
                 for (const struct dirent *child; !w->stopped && (child = readdir(d));)
                         visit_name(w, fd, id, child->d_name);
@@ -263,8 +264,8 @@ static int read_item(int fd, struct item *ret_item)
                                   .mtime = item_time(&st.st_mtim)};
         if (ret_item->kind == ITEM_LINK)
                 return read_link(fd, ret_item);
-        if (ret_item->kind == ITEM_DIRECTORY)
-                (void)read_record(fd, &deleted_ns, &ret_item->mtime);
+        if (ret_item->kind == ITEM_DIRECTORY && !read_record(fd, TRASH_RECORD, &deleted_ns, &ret_item->mtime))
+                (void)read_record(fd, TRASH_PARENT, &deleted_ns, &ret_item->mtime);
         return tree_extra(fd, &ret_item->extra, &ret_item->extra_size);
 }
 

@@ -96,6 +96,34 @@ def test_restore_translates_owners_by_name(cluster):
     s.mirror("alpha", "restore", WWW + "/index.html", "--since", "1h")
     assert s.sh("alpha", "stat -c %u:%g index.html") == "5001:5001\n"
 
+    # On beta, the ID of a user that exists only on alpha belongs to somebody else.
+    s.sh("alpha", "echo blog:x:6001:0::/:/bin/false >>/mnt/passwd; echo other:x:6002:0::/:/bin/false >>/mnt/passwd")
+    s.sh("beta", "echo other:x:6001:0::/:/bin/false >>/mnt/passwd")
+    s.sh("alpha", "echo post >post; chown blog post")
+    s.mirror("alpha", "wait")
+    s.sh("alpha", "rm post")
+    assert "post" in deleted(s)
+    s.mirror("alpha", "restore", WWW + "/post")
+    assert s.sh("alpha", "stat -c %U post") == "blog\n"
+
+
+def test_restore_creates_a_directory_that_was_renamed(cluster):
+    s = Site(cluster)
+    s.sh("alpha", "mkdir -p shop/private other; echo key >shop/private/key; echo a >other/a\n"
+         "chown 1234:2345 shop/private; chmod 2710 shop/private; chown 1234 shop; chmod 751 shop")
+    s.mirror("alpha", "wait")
+    s.sh("alpha", "rm shop/private/key other/a")
+    assert deleted(s) == ["other/a", "shop/private/key"]
+    s.sh("alpha", "mv shop store; mv other elsewhere")
+    s.mirror("alpha", "restore", WWW + "/shop")
+    assert s.sh("alpha", "stat -c '%a %u %g' shop shop/private").splitlines() == ["751 1234 0", "2710 1234 2345"]
+    assert s.sh("alpha", "cat shop/private/key; test ! -e other") == "key\n"
+
+    # Without a record of the directory, its files are exposed to nobody.
+    s.sh("beta", """python3 -c "import os, sys; os.removexattr(sys.argv[1], 'trusted.haven.parent')" /mnt/.haven/www/deleted/*/other""")
+    assert "only root can enter this directory" in s.mirror("alpha", "restore", WWW + "/other").stdout
+    assert s.sh("alpha", "stat -c '%a %u' other; ls other") == "700 0\na\n"
+
 
 def test_kept_files_expire(cluster):
     s = Site(cluster, settings="keep-deleted = 10s")

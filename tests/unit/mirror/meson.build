@@ -14,6 +14,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
   endforeach
   test('mirror-untrusted', executable('test-mirror-untrusted', 'untrusted_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
        timeout: 120)
+  test('mirror-kept', executable('test-mirror-kept', 'kept_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]), timeout: 120)
   test('mirror-program', executable('test-mirror-program', 'program_test.c', c_args: release, dependencies: [mirror, cmocka]),
        args: haven_mirror, timeout: 120)
   mirror_random = executable('test-mirror-random', 'random_test.c', 'play.c', dependencies: mirror)

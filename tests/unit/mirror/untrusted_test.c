@@ -10,11 +10,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <malloc.h>
+#include <pwd.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #define GENERATION "2023-11-14_22.13.0"
@@ -141,7 +143,8 @@ static int restore(const char *item, const char *bytes, const char *path, struct
         if (bytes)
                 send_sample(bytes);
         send_sample(DONE);
-        return restore_receive(m, &m->tree, receiver, &(struct owners){0}, path, ret_file);
+        return restore_receive(m, &m->tree, receiver, &(struct owners){0}, path, ret_file,
+                               (char[RESTORE_WHY]){""});
 }
 
 static struct stat status(const char *path)
@@ -181,6 +184,40 @@ static void greetings_keep_their_format(void **state)
         r = expect_sample(OLD_WELCOME);
         hear_welcome(&r, &welcome);
         assert_true(!r.failed && !welcome.exclude[0]);
+}
+
+static void set_owners_record(const char *record)
+{
+        char path[512];
+
+        text_format(path, sizeof(path), "%s/deleted/" GENERATION "/f", p.node[0].m.tree.work);
+        assert_int_equal(setxattr(path, "trusted.haven.owners", record, strlen(record), 0), 0);
+}
+
+static void recorded_owners_precede_a_deleted_file(void **state)
+{
+        static struct mirror_settings settings = {.options.owners = MIRROR_OWNERS_NAME};
+        json_t *arguments = json_pack("{s:[{s:s}]}", "entries", "id", GENERATION "/f");
+        struct mirror_request r = {
+                .settings = &settings, .node.tree_is_open = true, .arguments = arguments, .wire = sender};
+        char ambiguous[16];
+
+        sh(0, "mkdir -m 700 " TRASH "; cd " TRASH "; mkdir " GENERATION "; cd " GENERATION
+              "; echo hi >f; chown 1234:2345 f; chmod 640 f; touch -d @1700000000 f");
+        text_copy(settings.path, sizeof(settings.path), p.node[0].path);
+        set_owners_record("u 1234 www\ng 2345 \n");
+        deleted_serve_fetch(&r);
+        expect_sample("1500000004d20003777777");
+        expect_sample("1501000009290000");
+        expect_sample(FILE_ITEM);
+        expect_sample(FILE_BYTES);
+        expect_sample(DONE);
+
+        set_owners_record("u 1234 :\ng 2345 \n");
+        deleted_serve_fetch(&r);
+        json_decref(arguments);
+        text_format(ambiguous, sizeof(ambiguous), "04%08x", ENOTUNIQ);
+        expect_sample(ambiguous);
 }
 
 static void deleted_files_keep_their_format(void **state)
@@ -313,14 +350,29 @@ static void arbitrary_ids_use_limited_memory(void **state)
                                     &(struct item){.uid = 1000000 + round * IDENTITY_MAX + i});
                 used[round] = mallinfo2().uordblks;
         }
-        owners_clear(&owners);
         assert_true(used[1] < used[0] + (1 << 20));
+
+        /* With owners = name, an ID that has a name is still sent. */
+        const struct passwd *user = getpwnam("daemon");
+        char sample[64];
+        assert_non_null(user);
+        struct item named = {.uid = user->pw_uid};
+        owners.by_name = true;
+        for (uint32_t i = 0; i < 2000; i++)
+                owners_send(&owners, sender, &(struct item){.uid = 2000000 + i});
+        assert_true(mallinfo2().uordblks < used[1] + (1 << 19));
+        owners_send(&owners, sender, &named);
+        assert_false(owners.unresolved);
+        text_format(sample, sizeof(sample), "1500%08x00066461656d6f6e", named.uid);
+        expect_sample(sample);
+        owners_clear(&owners);
 }
 
 int main(int argc, char **argv)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(greetings_keep_their_format),
+                TEST(recorded_owners_precede_a_deleted_file),
                 TEST(deleted_files_keep_their_format),
                 TEST(a_restore_does_not_give_away_what_takes_its_place),
                 TEST(a_restore_links_only_the_file_that_it_has_created),
