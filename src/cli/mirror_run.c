@@ -5,9 +5,11 @@
 #include "base/text.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #define SILENCE_LIMIT span_s(60)
@@ -15,14 +17,16 @@
 
 static int connect_to_mirror(struct mirror_run *run)
 {
-        struct sockaddr_un address;
-        socklen_t size = request_socket_address(run->mirror->name, &address);
-        int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-        int error = fd == -1 || connect(fd, (struct sockaddr *)&address, size) == -1 ? errno : 0;
+        char socket_path[PATH_MAX];
 
+        text_copy(socket_path, sizeof(socket_path), run->arguments->socket);
+        int fd = request_socket_connect(dirname(socket_path), run->mirror->name), error = fd < 0 ? -fd : 0;
         if (!error && request_peer_is_trusted(fd))
                 return fd;
-        if (error == ECONNREFUSED) {
+        if (error == EACCES) {
+                text_copy(run->error, sizeof(run->error),
+                          "cannot connect to haven-mirror: permission denied; run the command as root");
+        } else if (error == ECONNREFUSED || error == ENOENT) {
                 run->status = CLI_NO_DAEMON;
                 text_format(
                         run->error, sizeof(run->error),
@@ -32,7 +36,7 @@ static int connect_to_mirror(struct mirror_run *run)
                 text_format(run->error, sizeof(run->error), "cannot connect to haven-mirror: %s",
                             error ? strerror(error) : "its socket belongs to another user");
         }
-        if (fd != -1)
+        if (fd >= 0)
                 close(fd);
         return -1;
 }

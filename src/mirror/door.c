@@ -14,14 +14,16 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define TRY_AGAIN 500000 /* us */
-#define AT_ONCE   128    /* connections that say nothing yet, or are answered */
+#define SOCKET_NAME "haven-mirror/%u/%08x"
+#define TRY_AGAIN   500000 /* us */
+#define AT_ONCE     128    /* connections that say nothing yet, or are answered */
 
 struct door {
         struct ip ip;
         uint16_t port;
         uint32_t id;
-        int inside; /* connections that others have accepted for us */
+        int inside;   /* connections that others have accepted for us */
+        bool listens; /* `inside` has its name */
         door_fn *on_connection;
         void *user;
         _Atomic int open;
@@ -38,7 +40,7 @@ struct guest {
 static socklen_t name_of(const struct door *d, uint32_t id, struct sockaddr_un *ret_name)
 {
         struct sockaddr_un a = {.sun_family = AF_UNIX};
-        int n = snprintf(a.sun_path + 1, sizeof(a.sun_path) - 1, "haven-mirror/%u/%08x", d->port, id);
+        int n = snprintf(a.sun_path + 1, sizeof(a.sun_path) - 1, SOCKET_NAME, d->port, id);
 
         *ret_name = a;
         return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)n);
@@ -61,6 +63,7 @@ static void hand_over(const struct door *d, uint32_t id, int fd)
                 .msg_iov = &io, .msg_iovlen = 1, .msg_control = space, .msg_controllen = sizeof(space)};
         struct cmsghdr *c = CMSG_FIRSTHDR(&m);
         struct sockaddr_un name;
+        struct timeval limit = {.tv_sec = WIRE_PATIENCE};
         socklen_t size = name_of(d, id, &name);
         int to = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
@@ -70,7 +73,8 @@ static void hand_over(const struct door *d, uint32_t id, int fd)
         memcpy(CMSG_DATA(c), &fd, sizeof(int));
         /* what nobody has is read, too: else its end is another one than that of a greeting with a wrong key, and tells who
          * asks whether there is such a mirror */
-        if (to == -1 || connect(to, (struct sockaddr *)&name, size) == -1 || !is_ours(to) ||
+        if (to == -1 || setsockopt(to, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) == -1 ||
+            connect(to, (struct sockaddr *)&name, size) == -1 || !is_ours(to) ||
             sendmsg(to, &m, MSG_NOSIGNAL) == -1)
                 (void)recv(fd, hello, sizeof(hello), MSG_DONTWAIT);
         if (to != -1)
@@ -144,10 +148,42 @@ static void admit(struct door *d, int fd, bool handed)
                 close(fd);
 }
 
+/* 0 or a negative errno. */
+static int listen_inside(struct door *d)
+{
+        struct sockaddr_un name;
+        socklen_t size = name_of(d, d->id, &name);
+
+        d->listens = bind(d->inside, (struct sockaddr *)&name, size) == 0 && listen(d->inside, 64) == 0;
+        return d->listens ? 0 : -errno;
+}
+
+/* Any user can bind an abstract socket, so a name that is in use does not prove that another haven-mirror is running. */
+static bool has_twin(const struct door *d)
+{
+        struct sockaddr_un name;
+        socklen_t size = name_of(d, d->id, &name);
+        int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+        if (fd == -1)
+                return true;
+        bool twin = connect(fd, (struct sockaddr *)&name, size) == 0 && is_ours(fd);
+        close(fd);
+        return twin;
+}
+
 static void *attend_inside(void *user)
 {
         struct door *d = user;
 
+        for (bool warned = false; !d->listens && listen_inside(d) < 0; warned = true) {
+                if (!warned)
+                        log_warning(
+                                "another program uses the Unix socket @" SOCKET_NAME
+                                ", so some mirror connections to TCP port %u will fail; find that program with 'ss -xap' and stop it",
+                                d->port, d->id, d->port);
+                usleep(TRY_AGAIN);
+        }
         for (;;) {
                 int from = accept4(d->inside, NULL, NULL, SOCK_CLOEXEC);
                 if (from == -1)
@@ -197,7 +233,6 @@ static void *attend_outside(void *user)
 int door_open(const struct ip *ip, uint16_t port, uint32_t id, door_fn *on_connection, void *user)
 {
         struct door *d = calloc(1, sizeof(*d));
-        struct sockaddr_un name;
 
         if (!d)
                 return -ENOMEM;
@@ -207,11 +242,9 @@ int door_open(const struct ip *ip, uint16_t port, uint32_t id, door_fn *on_conne
                            .inside = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0),
                            .on_connection = on_connection,
                            .user = user};
-        socklen_t size = name_of(d, id, &name);
-        int error = d->inside == -1 || bind(d->inside, (struct sockaddr *)&name, size) == -1 ||
-                                    listen(d->inside, 64) == -1
-                            ? -errno
-                            : 0;
+        int error = d->inside == -1 ? -errno : listen_inside(d);
+        if (error == -EADDRINUSE && !has_twin(d))
+                error = 0;
         error = error ? error : begin_thread(attend_inside, d);
         if (error) {
                 if (d->inside != -1)

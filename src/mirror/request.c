@@ -9,15 +9,17 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
 
-#define TAG_JSON    1
-#define ID_MASK     0x52455155U /* distinguishes the ID for requests from the ID for replication */
-#define CLIENTS_MAX 64
-#define CONNECT_MS  3000
-#define POLL_MS     200
-#define RETRY_US    200000
+#define TAG_JSON        1
+#define ID_MASK         0x52455155U /* distinguishes the ID for requests from the ID for replication */
+#define CLIENTS_MAX     64
+#define CONNECT_MS      3000
+#define POLL_MS         200
+#define SOCKET_CHECK_MS 2000
+#define RETRY_US        200000
 
 _Static_assert(REQUEST_MESSAGE <= WIRE_CONTENT, "a message must fit the connection between nodes");
 
@@ -304,22 +306,29 @@ static void admit(int fd)
         close(fd);
 }
 
-/* The previous haven-mirror may still hold the address for a moment. */
+/* A socket file that was deleted is created again. */
 static void *accept_clients(void *user)
 {
-        struct sockaddr_un address;
-        socklen_t size = request_socket_address(server.settings->path, &address);
-        int fd;
+        const struct mirror_settings *s = server.settings;
+        struct pollfd p = {.fd = -1, .events = POLLIN};
+        char path[PATH_MAX];
+        bool warned = false;
 
-        while ((fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0)) == -1)
-                usleep(RETRY_US);
-        while (bind(fd, (struct sockaddr *)&address, size) == -1)
-                usleep(RETRY_US);
-        while (listen(fd, CLIENTS_MAX) == -1)
-                usleep(RETRY_US);
+        request_socket_path(s->run_dir, s->path, path);
         for (;;) {
-                int client = accept4(fd, NULL, NULL, SOCK_CLOEXEC);
-
+                if (p.fd < 0 || access(path, F_OK) == -1) {
+                        if (p.fd >= 0)
+                                close(p.fd);
+                        p.fd = request_socket_listen(s->run_dir, s->path);
+                        if (p.fd < 0 && !warned)
+                                log_warning(
+                                        "%s: 'haven mirror' is unavailable on this node until haven can create the socket %s: %s",
+                                        s->path, path, strerror(-p.fd));
+                        warned = p.fd < 0;
+                }
+                if (poll(&p, 1, SOCKET_CHECK_MS) <= 0)
+                        continue;
+                int client = accept4(p.fd, NULL, NULL, SOCK_CLOEXEC);
                 if (client == -1)
                         usleep(RETRY_US);
                 else
@@ -335,7 +344,7 @@ void request_listen(struct mirror *m, const struct mirror_settings *settings)
 
         server.m = m;
         server.settings = settings;
-        if (!start_thread(accept_clients, NULL))
+        if (settings->run_dir[0] && !start_thread(accept_clients, NULL))
                 log_warning("%s: 'haven mirror' is unavailable: cannot start a thread", settings->path);
         if (!is_node || !settings->address[0])
                 return;

@@ -2,21 +2,62 @@
 
 #include "base/text.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <sodium.h>
-#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
-#define KEY_SIZE 64
+#define KEY_SIZE    64
+#define SOCKET_NAME "mirror.%08x.sock"
+#define BACKLOG     64
 
-socklen_t request_socket_address(const char *directory, struct sockaddr_un *ret_address)
+void request_socket_path(const char *run_dir, const char *directory, char path[static PATH_MAX])
 {
-        *ret_address = (struct sockaddr_un){.sun_family = AF_UNIX};
-        size_t n = text_format(ret_address->sun_path + 1, sizeof(ret_address->sun_path) - 1,
-                               "haven-mirror/requests/%08x", text_id(directory));
+        text_format(path, PATH_MAX, "%s/" SOCKET_NAME, run_dir, text_id(directory));
+}
 
-        return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + n);
+static bool listen_at(int fd, const struct sockaddr_un *address)
+{
+        (void)unlink(address->sun_path);
+        return bind(fd, (const struct sockaddr *)address, sizeof(*address)) == 0 && listen(fd, BACKLOG) == 0;
+}
+
+static bool connect_to(int fd, const struct sockaddr_un *address)
+{
+        return connect(fd, (const struct sockaddr *)address, sizeof(*address)) == 0;
+}
+
+/* The path of the run directory might be too long for a socket address, so the address names a descriptor of the directory. */
+static int open_socket(const char *run_dir, const char *directory,
+                       bool (*attach)(int fd, const struct sockaddr_un *address))
+{
+        struct sockaddr_un address = {.sun_family = AF_UNIX};
+        int dir = open(run_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+
+        if (dir == -1)
+                return -errno;
+        text_format(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/" SOCKET_NAME, dir,
+                    text_id(directory));
+        int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        int error = fd != -1 && attach(fd, &address) ? 0 : -errno;
+        close(dir);
+        if (error && fd != -1)
+                close(fd);
+        return error ? error : fd;
+}
+
+int request_socket_listen(const char *run_dir, const char *directory)
+{
+        return open_socket(run_dir, directory, listen_at);
+}
+
+int request_socket_connect(const char *run_dir, const char *directory)
+{
+        return open_socket(run_dir, directory, connect_to);
 }
 
 bool request_peer_is_trusted(int fd)

@@ -6,15 +6,18 @@
 #pragma once
 
 #include <jansson.h>
+#include <limits.h>
 #include <stdbool.h>
-#include <sys/socket.h>
-#include <sys/un.h>
+#include <stddef.h>
 
 #define REQUEST_MESSAGE 49000 /* bytes in one message at most */
 #define REQUEST_ERROR   512
 
-/* The abstract socket of the haven-mirror that replicates `directory`. */
-socklen_t request_socket_address(const char *directory, struct sockaddr_un *ret_address);
+/* The socket of the haven-mirror that replicates `directory` is a file in havend's run directory, where no other user can create one. */
+void request_socket_path(const char *run_dir, const char *directory, char path[static PATH_MAX]);
+/* Each returns a nonblocking socket, or a negative errno. request_socket_listen() replaces an existing socket. */
+int request_socket_listen(const char *run_dir, const char *directory);
+int request_socket_connect(const char *run_dir, const char *directory);
 /* Whether the process at the other end runs as root or as the caller's user. */
 bool request_peer_is_trusted(int fd);
 

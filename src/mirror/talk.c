@@ -24,11 +24,12 @@ static size_t write_out(json_t *json, char *text, size_t size)
 
 size_t mirror_settings_write(const struct mirror_settings *s, char *text, size_t size)
 {
-        return write_out(json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:s, s:o}}", "settings",
-                                   "cluster", s->cluster, "node", s->node, "path", s->path, "name", s->name,
-                                   "manifest", s->manifest, "address", s->address, "port", (int)s->port,
-                                   "secret", s->secret, "receivers", s->receivers, "owners", s->owners,
-                                   "options", mirror_options_to_json(&s->options)),
+        return write_out(json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:s, s:s, s:o}}",
+                                   "settings", "cluster", s->cluster, "node", s->node, "path", s->path,
+                                   "name", s->name, "manifest", s->manifest, "address", s->address, "port",
+                                   (int)s->port, "secret", s->secret, "receivers", s->receivers, "owners",
+                                   s->owners, "run_dir", s->run_dir, "options",
+                                   mirror_options_to_json(&s->options)),
                          text, size);
 }
 
@@ -120,6 +121,8 @@ bool mirror_settings_read(const char *text, size_t n, struct mirror_settings *re
                     take(s, "owners", ret->owners, sizeof(ret->owners)) && ret->path[0] == '/' &&
                     mirror_options_from_json(json_object_get(s, "options"), &ret->options);
 
+        if (!take(s, "run_dir", ret->run_dir, sizeof(ret->run_dir)))
+                ret->run_dir[0] = '\0';
         ret->port = (uint16_t)number(s, "port");
         json_decref(json);
         return good;

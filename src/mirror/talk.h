@@ -30,6 +30,7 @@ struct mirror_settings {
         char path[256];             /* the tree */
         char name[MIRROR_NAME];     /* mirror_name() */
         char manifest[512];         /* a file outside the tree, and only for this one */
+        char run_dir[512];          /* for the socket of `haven mirror`; "": there is none */
         char address[IP_TEXT];      /* to listen at; "": nobody can ask */
         uint16_t port;
         char secret[65]; /* hexadecimal; the same on all nodes */

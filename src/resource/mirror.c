@@ -276,6 +276,7 @@ static void make_settings(const struct mirrored *m, struct mirror_settings *s)
         mirror_name(setup->config->cluster, m->r.group, m->r.config.name, s->name);
         text_format(s->manifest, sizeof(s->manifest), "%s/mirror.%s.%08x", setup->data_dir, m->r.group,
                     text_id(m->r.config.name));
+        text_copy(s->run_dir, sizeof(s->run_dir), setup->run_dir);
         if (ip)
                 ip_format(ip, s->address);
         for (char **name = m->r.config.argv; name && *name; name++)

@@ -50,7 +50,7 @@ class Site:
         return self.c.machine(node).run("sh", "-ec", "cd %s\n%s" % (WWW, script)).stdout
 
     def mirror_command(self, node, *words):
-        return ["env", "HAVEN_CONFIG=" + self.c.config_path(node), haven_program(), "mirror", *words]
+        return ["env", "HAVEN_CONFIG=" + self.c.config_path(node), haven_program(), "-s", self.c[node].socket, "mirror", *words]
 
     def mirror(self, node, *words, check=True):
         """Runs `haven mirror` on that node."""
