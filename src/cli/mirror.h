@@ -32,10 +32,10 @@ bool mirror_request(struct mirror_run *run, int node, json_t *request, span sile
                     void *user);
 /* Prints `run->error` as the failure of `node`, and sets the exit status. */
 void mirror_report_error(struct mirror_run *run, int node);
-/* Asks every node of the group. Returns all rows, each with the member "node", sorted by path. Failures have been reported. */
-json_t *mirror_collect(struct mirror_run *run, const char *operation);
-/* The same for a request with arguments. Takes over the reference to `request`. */
-json_t *mirror_collect_request(struct mirror_run *run, json_t *request);
+/* Sends `request` to every node of the group, and takes over its reference. Prints the rows, each with the member "node", sorted by
+ * path: as JSON with --json, otherwise with `print`. `none` is the message for an empty result. */
+void mirror_print_rows(struct mirror_run *run, json_t *request,
+                       void (*print)(const struct mirror_run *run, const json_t *row), const char *none);
 /* Prints a row as one line of JSON, with the member "mirror" and with an absolute "path". */
 void mirror_print_json(const struct mirror_run *run, const json_t *row);
 /* Prints the absolute path of a row. */

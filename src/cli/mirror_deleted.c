@@ -32,20 +32,8 @@ static void print_deleted(const struct mirror_run *run, const json_t *row)
 
 void mirror_deleted(struct mirror_run *run)
 {
-        json_t *rows = mirror_collect_request(run, new_request(run, "deleted")), *row;
-        bool as_json = run->arguments->given[OPTION_JSON];
-        size_t i;
-
-        json_array_foreach(rows, i, row)
-        {
-                if (as_json)
-                        mirror_print_json(run, row);
-                else
-                        print_deleted(run, row);
-        }
-        if (!as_json && json_array_size(rows) == 0 && run->status == CLI_DONE)
-                printf("%s: the nodes keep no matching deleted files\n", run->mirror->name);
-        json_decref(rows);
+        mirror_print_rows(run, new_request(run, "deleted"), print_deleted,
+                          "the nodes keep no matching deleted files");
 }
 
 static json_t *list_nodes(const struct mirror_run *run)

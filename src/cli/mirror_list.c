@@ -17,18 +17,6 @@ static void print_entry(const struct mirror_run *run, const json_t *row)
 
 void mirror_list(struct mirror_run *run)
 {
-        json_t *rows = mirror_collect(run, "list"), *row;
-        bool as_json = run->arguments->given[OPTION_JSON];
-        size_t i;
-
-        json_array_foreach(rows, i, row)
-        {
-                if (as_json)
-                        mirror_print_json(run, row);
-                else
-                        print_entry(run, row);
-        }
-        if (!as_json && json_array_size(rows) == 0 && run->status == CLI_DONE)
-                printf("%s: no files are pending, failed or skipped\n", run->mirror->name);
-        json_decref(rows);
+        mirror_print_rows(run, json_pack("{s:s}", "operation", "list"), print_entry,
+                          "no files are pending, failed or skipped");
 }

@@ -156,7 +156,7 @@ static json_t *sort_rows(json_t *rows)
         return sorted;
 }
 
-json_t *mirror_collect_request(struct mirror_run *run, json_t *request)
+static json_t *collect_rows(struct mirror_run *run, json_t *request)
 {
         struct collection c = {.rows = json_array()};
 
@@ -171,9 +171,17 @@ json_t *mirror_collect_request(struct mirror_run *run, json_t *request)
         return sort_rows(c.rows);
 }
 
-json_t *mirror_collect(struct mirror_run *run, const char *operation)
+void mirror_print_rows(struct mirror_run *run, json_t *request,
+                       void (*print)(const struct mirror_run *run, const json_t *row), const char *none)
 {
-        return mirror_collect_request(run, json_pack("{s:s}", "operation", operation));
+        json_t *rows = collect_rows(run, request);
+        bool as_json = run->arguments->given[OPTION_JSON];
+
+        for (size_t i = 0; i < json_array_size(rows); i++)
+                (as_json ? mirror_print_json : print)(run, json_array_get(rows, i));
+        if (!as_json && json_array_size(rows) == 0 && run->status == CLI_DONE)
+                printf("%s: %s\n", run->mirror->name, none);
+        json_decref(rows);
 }
 
 static void absolute_path(const struct mirror_run *run, const json_t *row, char path[static PATH_SIZE])
