@@ -16,6 +16,9 @@ if sqlite.found() and zstd.found() and xxhash.found()
        timeout: 120)
   test('mirror-kept', executable('test-mirror-kept', 'kept_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]), timeout: 120)
   test('mirror-sockets', executable('test-mirror-sockets', 'sockets_test.c', dependencies: [mirror, cmocka]))
+  test('mirror-manifest-format', executable('test-mirror-manifest-format', 'manifest_format_test.c', 'scene.c', 'play.c',
+                                            c_args: '-DGOLDEN="@0@"'.format(meson.current_source_dir() / 'golden'),
+                                            dependencies: [mirror, cmocka]), timeout: 120)
   test('mirror-program', executable('test-mirror-program', 'program_test.c', c_args: release, dependencies: [mirror, cmocka]),
        args: haven_mirror, timeout: 120)
   mirror_random = executable('test-mirror-random', 'random_test.c', 'play.c', dependencies: mirror)

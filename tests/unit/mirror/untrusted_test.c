@@ -57,6 +57,19 @@
         "01"                                                                                                 \
         "0000000000000000"
 
+/* The file a/f as version 3 of timeline 9. Later releases add one byte. */
+#define OLD_ENTRY                                                                                            \
+        "07"                                                                                                 \
+        "000161"                                                                                             \
+        "000166"                                                                                             \
+        "02"                                                                                                 \
+        "000001a0" OWNER_IDS "0000000000000003" MODIFIED "0000"                                              \
+        "0000000000000009"                                                                                   \
+        "0000000000000003"                                                                                   \
+        "0000000000000002"                                                                                   \
+        "0000000000000001"                                                                                   \
+        "17979cfe362a0001"
+
 static struct wire *sender, *receiver;
 static const struct wire_secret secret;
 static const char *intruder; /* takes the name of the next directory or link that is created */
@@ -184,6 +197,41 @@ static void greetings_keep_their_format(void **state)
         r = expect_sample(OLD_WELCOME);
         hear_welcome(&r, &welcome);
         assert_true(!r.failed && !welcome.exclude[0]);
+}
+
+static void check_entry(const char *sample, bool replaced)
+{
+        struct reader r = expect_sample(sample);
+        struct wanted w = {.replaced = !replaced};
+
+        hear_entry(&r, &w);
+        assert_false(r.failed);
+        assert_string_equal(w.name, "f");
+        assert_int_equal(w.order, 1700000000000000001);
+        assert_int_equal(w.replaced, replaced);
+        item_done(&w.is);
+}
+
+static void entries_keep_their_format(void **state)
+{
+        const struct row r = {.name = (char *)"f",
+                              .is = {.kind = ITEM_FILE,
+                                     .mode = 0640,
+                                     .uid = 1234,
+                                     .gid = 2345,
+                                     .size = 3,
+                                     .mtime = 1700000000000000000},
+                              .ctime = 1700000000000000001,
+                              .stamp = {.line = 9, .version = 3},
+                              .born = 2,
+                              .first = 1};
+
+        say_entry(sender, "a", &r, true);
+        check_entry(OLD_ENTRY "01", true);
+        say_entry(sender, "a", &r, false);
+        check_entry(OLD_ENTRY "00", false);
+        send_sample(OLD_ENTRY);
+        check_entry(OLD_ENTRY, false);
 }
 
 static void set_owners_record(const char *record)
@@ -372,6 +420,7 @@ int main(int argc, char **argv)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(greetings_keep_their_format),
+                cmocka_unit_test(entries_keep_their_format),
                 TEST(recorded_owners_precede_a_deleted_file),
                 TEST(deleted_files_keep_their_format),
                 TEST(a_restore_does_not_give_away_what_takes_its_place),
