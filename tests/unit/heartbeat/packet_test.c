@@ -141,6 +141,23 @@ static void copies_are_passed_over_by_who_does_not_know_them(void **state)
         assert_refused(packet_decode(body, (size_t)n, &back), PACKET_BAD_VALUE);
 }
 
+/* On a started group, flag 32 means that the group is restarting. The flag adds no bytes, so an earlier release reads the rest. */
+static void a_restarting_group_is_sent_as_recorded(void **state)
+{
+        uint8_t golden[PACKET_BODY_MAX];
+        size_t n = sample_golden(GOLDEN "/body-1-restarting.hex", golden, sizeof(golden));
+
+        sample_message(&message);
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        message.hold[0].start_failed = true;
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+        assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
+        assert_int_equal(back.hold[0].state, HOLD_STARTED);
+        assert_true(back.hold[0].start_failed);
+        assert_true(sample_messages_equal(&message, &back));
+}
+
 /* A section that came later. A release that does not know it passes it over, and the rest counts: so does
  * this one, where a later release says yet more. */
 static void a_penalty_is_said_where_there_is_one(void **state)
@@ -424,6 +441,7 @@ int main(void)
                 cmocka_unit_test(the_largest_message_fits_a_packet),
                 cmocka_unit_test(the_bytes_are_those_of_the_golden_files),
                 cmocka_unit_test(what_a_node_lacks_is_passed_over_by_who_does_not_know_it),
+                cmocka_unit_test(a_restarting_group_is_sent_as_recorded),
                 cmocka_unit_test(a_penalty_is_said_where_there_is_one),
                 cmocka_unit_test(how_late_things_come_is_said_now_and_then),
                 cmocka_unit_test(copies_are_passed_over_by_who_does_not_know_them),
