@@ -117,7 +117,9 @@ static enum cli_status run_on_paths(const struct operation *o, const struct argu
                 if (find_mirror(&run, a->word[i]))
                         o->run(&run);
                 else
-                        run.status = cli_fail("%s is not in a mirrored directory of %s", a->word[i], c->path);
+                        run.status = cli_fail(
+                                "%s is not in a mirrored directory of %s; specify a path inside the directory of a mirror section",
+                                a->word[i], c->path);
                 status = status == CLI_DONE ? run.status : status;
         }
         return status;

@@ -90,7 +90,8 @@ void mirror_restore(struct mirror_run *run)
                failed = print_results(run, rows, "failed");
         json_decref(rows);
         if (succeeded && failed > 0)
-                text_format(run->error, sizeof(run->error), "%zu file%s could not be restored", failed,
+                text_format(run->error, sizeof(run->error),
+                            "%zu file%s could not be restored; see the reasons in the list above", failed,
                             failed > 1 ? "s" : "");
         else if (succeeded && restored == 0)
                 text_format(

@@ -66,10 +66,13 @@ static json_t *receive_message(struct mirror_run *run, int fd, span silence)
         json_t *message = n > 0 ? json_loadb(text, (size_t)n, 0, NULL) : NULL;
 
         if (!message)
-                text_copy(run->error, sizeof(run->error),
-                          ready == 0       ? "haven-mirror does not answer; it might be hung"
-                          : geteuid() != 0 ? "haven-mirror has refused the request; run the command as root"
-                                           : "haven-mirror has ended before it completed the request");
+                text_copy(
+                        run->error, sizeof(run->error),
+                        ready == 0
+                                ? "haven-mirror does not answer; it might be hung; check the mirrored directory's disk and havend's log"
+                        : geteuid() != 0
+                                ? "haven-mirror has refused the request; run the command as root"
+                                : "haven-mirror has ended before it completed the request; see havend's log, and run the command again");
         return message;
 }
 

@@ -45,9 +45,10 @@ static void print_summary(const struct mirror_run *run, const json_t *row)
                 printf("%lld mismatch%s, %lld repaired", mismatches, mismatches == 1 ? "" : "es",
                        number(row, "repaired"));
         if (number(row, "skipped") > 0)
-                printf("; skipped %lld that are being written or cannot be opened", number(row, "skipped"));
+                printf("; files skipped because they are being written or cannot be opened: %lld",
+                       number(row, "skipped"));
         if (number(row, "missing") > 0)
-                printf("; has not received %lld (see 'haven mirror list')", number(row, "missing"));
+                printf("; files not received yet: %lld (see 'haven mirror list')", number(row, "missing"));
         puts(flag(row, "compared") ? ""
                                    : "; not compared with the primary, because the replica is not connected");
 }

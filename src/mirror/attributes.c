@@ -87,8 +87,10 @@ static bool inspect(int fd, const char *dir, const char *name)
         backlog_clear(BACKLOG_ATTRIBUTES, dir, name);
         if (found && security_mode == MIRROR_SECURITY_REPORT &&
             backlog_count(BACKLOG_ATTRIBUTES, BACKLOG_SKIPPED) < LISTED_MAX)
-                backlog_set(BACKLOG_ATTRIBUTES, dir, name, BACKLOG_SKIPPED,
-                            "is replicated without its attribute %s", found);
+                backlog_set(
+                        BACKLOG_ATTRIBUTES, dir, name, BACKLOG_SKIPPED,
+                        "is replicated without its attribute %s; set security-attributes = replicate to include it",
+                        found);
         return found != NULL;
 }
 
@@ -161,6 +163,6 @@ void attributes_unlock(const struct tree *t, const char *dir, const char *name)
         close(at);
         if (unlocked && item_path(dir, name, path))
                 log_warning(
-                        "%s: removed the immutable or append-only flag from %s or its directory, because the primary has changed the file",
+                        "%s: removed the immutable or append-only flag from %s or its directory, because the primary has changed the file; no action is needed",
                         t->path, text_clean(path));
 }

@@ -36,11 +36,13 @@ static void explain(const char *path, const struct snapshot_file *f)
                                    path);
         else if (error == -ENODATA)
                 mirror_problem_set(
-                        CODE, "the SQLite database %s is open for writing and shorter than its header says",
+                        CODE,
+                        "the SQLite database %s is open for writing and shorter than its header says; if this persists, run 'PRAGMA integrity_check' on it",
                         path);
         else if (error)
                 mirror_problem_set(
-                        CODE, "%s changes continuously, and haven cannot make a temporary copy to send: %s",
+                        CODE,
+                        "%s changes continuously, and haven cannot make a temporary copy to send: %s; check the free space on the primary's disk",
                         path, strerror(-error));
         else
                 mirror_problem_set(

@@ -58,7 +58,9 @@ bool checker_open(struct checker *c, const char *directory, char why[static TREE
                 text_format(why, TREE_WHY, "cannot read the manifest (file index) %s: %s",
                             c->m->manifest_path, strerror(-error));
         else
-                text_copy(why, TREE_WHY, "the initial synchronization has not begun");
+                text_copy(
+                        why, TREE_WHY,
+                        "the initial synchronization has not begun, so there are no checksums to compare yet; see 'haven status'");
         checker_close(c);
         return false;
 }

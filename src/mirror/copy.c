@@ -171,11 +171,13 @@ void round_finish(struct copy *c, const struct wanted *w, int error)
                 attributes_unlock(c->tree, w->dir, w->name);
         c->full |= error == -ENOSPC || error == -EDQUOT;
         if (error == -ESTALE || error == -ENOENT) {
-                backlog_set(BACKLOG_COPY, w->dir, w->name, BACKLOG_PENDING,
-                            "changed again on the primary before it was transferred");
+                backlog_set(
+                        BACKLOG_COPY, w->dir, w->name, BACKLOG_PENDING,
+                        "changed again on the primary before it was transferred; the new version will be transferred instead");
                 return;
         }
-        backlog_set(BACKLOG_COPY, w->dir, w->name, BACKLOG_FAILED, "cannot be updated: %s", strerror(-error));
+        backlog_set(BACKLOG_COPY, w->dir, w->name, BACKLOG_FAILED,
+                    "cannot be updated: %s; haven keeps trying", strerror(-error));
         explain(c, w, error);
 }
 

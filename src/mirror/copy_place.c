@@ -85,8 +85,9 @@ void copy_keep_aside(struct copy *c, enum tree_part part, const char *file, cons
         if (error)
                 error = move_aside(c, part, file, file);
         if (error)
-                log_error("%s: cannot move %s/%s/%s into quarantine as %s: %s; the file is left in place",
-                          c->tree->path, c->tree->work, tree_part_names[part], file, path, strerror(-error));
+                log_error(
+                        "%s: cannot move %s/%s/%s into quarantine as %s: %s; the file is left in place; copy it elsewhere if you need its content",
+                        c->tree->path, c->tree->work, tree_part_names[part], file, path, strerror(-error));
         else
                 c->kept_aside++;
 }

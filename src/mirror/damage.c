@@ -196,9 +196,9 @@ void damage_describe(const struct damage *d, char *text, size_t size)
         static const char *const phrases[DAMAGE_KINDS] = {
                 [DAMAGE_CORRUPT] = "is damaged (checksum mismatch)",
                 [DAMAGE_UNREADABLE] = "is damaged (read error)",
-                [DAMAGE_UNRECORDED] = "is intact, but the other copies have another content",
+                [DAMAGE_UNRECORDED] = "is intact, but the other nodes have a different version",
                 [DAMAGE_AMBIGUOUS] =
-                        "does not match its checksum, and is either damaged or was written unnoticed"};
+                        "does not match its checksum, and is either damaged or was written without a new timestamp"};
 
         text_format(text, size, "%s%s%s", phrases[d->kind], d->failure[0] ? "; not repaired: " : "",
                     d->failure);
@@ -228,7 +228,7 @@ static void raise_problem(const struct summary *s)
         else if (s->count == 1)
                 mirror_problem_set(s->code, "%s", s->first);
         else
-                mirror_problem_set(s->code, "%zu files; for example, %s", s->count, s->first);
+                mirror_problem_set(s->code, "%zu files are affected; for example, %s", s->count, s->first);
 }
 
 void damage_report(void)

@@ -98,7 +98,10 @@ void deleted_serve_list(struct mirror_request *r)
                 return;
         int error = trash_walk(trash, "", r->path, send_row, &s);
         if (error)
-                request_fail(r, "cannot read all deleted files: %s", strerror(-error));
+                request_fail(
+                        r,
+                        "the list is incomplete, because some of the kept deleted files cannot be read: %s",
+                        strerror(-error));
         close(trash);
 }
 
@@ -154,7 +157,7 @@ void deleted_serve_fetch(struct mirror_request *r)
         int trash = r->wire ? open_trash(r, false) : -1;
 
         if (trash == -1) {
-                request_fail(r, "the deleted files are not available");
+                request_fail(r, "this node cannot open its kept deleted files; see 'haven mirror deleted'");
                 return;
         }
         for (size_t i = 0; i < json_array_size(entries) && !r->closed; i++) {

@@ -247,7 +247,7 @@ void deletions_review(struct copy *c)
                 count_files(c, now);
         if (d->dropped > 0 && now >= d->warn_ms) {
                 log_warning(
-                        "%s: %llu deleted files were not kept, because they exceed the setting keep-deleted-size or the disk is almost full",
+                        "%s: %llu deleted files were not kept, because they exceed the setting keep-deleted-size or the disk is almost full; 'haven mirror restore' cannot restore them from this node",
                         c->tree->path, (unsigned long long)d->dropped);
                 d->dropped = 0;
                 d->warn_ms = now + PROBLEM_MS;

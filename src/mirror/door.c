@@ -207,8 +207,9 @@ static int listen_outside(const struct door *d)
         if (bind(fd, (struct sockaddr *)&address, size) == 0 && listen(fd, 64) == 0)
                 return fd;
         if (errno != EADDRINUSE && errno != EADDRNOTAVAIL)
-                log_error("cannot listen for mirror replication on TCP port %u: %s", d->port,
-                          strerror(errno));
+                log_error(
+                        "cannot listen for mirror replication on TCP port %u: %s; other servers cannot connect to this mirror, and haven keeps trying",
+                        d->port, strerror(errno));
         close(fd);
         return -1;
 }

@@ -138,7 +138,7 @@ static int hear_older(struct follow *f, bool older)
         f->older_ms = f->older_ms ? f->older_ms : now;
         mirror_say(
                 m,
-                "replication is paused, because the primary has older files than this replica; after one minute, this replica copies the primary's files anyway");
+                "replication is paused, because the primary has older files than this replica; after one minute, this replica copies the primary's files anyway and quarantines its own newer files");
         if (now - f->older_ms < OLDER)
                 return -EHOSTDOWN;
         f->copy.mine = (struct lines){0};
@@ -614,14 +614,17 @@ static void tell_error(const struct follow *f, int error)
         case -EIO:
         case -ENOMEM:
         case -EROFS:
-                mirror_say(m,
-                           "this replica cannot write the mirrored files or the manifest (file index) %s: %s",
-                           m->manifest_path, strerror(-error));
+                mirror_say(
+                        m,
+                        "this replica cannot write the mirrored files or the manifest (file index) %s: %s; check the free space and the state of this server's disks",
+                        m->manifest_path, strerror(-error));
                 return;
         default:
                 if (f->node == 0) /* the last of those that were asked speaks, or the log has each for ever */
-                        mirror_say(m, "the primary does not answer on TCP port %u: %s", m->port,
-                                   strerror(-error));
+                        mirror_say(
+                                m,
+                                "the primary does not answer on TCP port %u: %s; check that havend is running there and that no firewall blocks the port",
+                                m->port, strerror(-error));
         }
 }
 

@@ -438,7 +438,7 @@ void lead_end(struct lead *l)
 {
         struct mirror *m = l->m;
 
-        serve_end(m->serve, "has stopped sending files");
+        serve_end(m->serve, "has stopped sending files; this replica reconnects automatically");
         marks_move(&l->look.again, &m->marks); /* for whoever looks next */
         marks_move(&l->look.resting, &m->marks);
         pending_clear(&l->look.pending);
@@ -510,8 +510,10 @@ static bool go_on(struct lead *l)
         int error = l->begun ? 0 : lead_open(l);
 
         if (error && error != -ECANCELED) {
-                mirror_say(m, "cannot write the manifest (file index) %s: %s", m->manifest_path,
-                           strerror(-error));
+                mirror_say(
+                        m,
+                        "cannot write the manifest (file index) %s: %s; replication is interrupted until that disk is writable and has free space",
+                        m->manifest_path, strerror(-error));
                 mirror_wait(m, REST);
         }
         if (error)
@@ -522,7 +524,9 @@ static bool go_on(struct lead *l)
                 return false;
         }
         if (serve_heard(m->serve) > l->look.line) { /* a split has healed, and this side goes on */
-                serve_end(m->serve, "is restarting replication after a split brain");
+                serve_end(
+                        m->serve,
+                        "is restarting replication after a split brain; this replica reconnects automatically");
                 l->begun = false;
                 return true;
         }

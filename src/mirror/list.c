@@ -114,7 +114,10 @@ void list_serve(struct mirror_request *r)
         if (!request_open_tree(r, &l.tree))
                 return;
         if (!backlog_each(send_entry, &l))
-                request_fail(r, "the list is incomplete, because it has more than %d entries", BACKLOG_MAX);
+                request_fail(
+                        r,
+                        "the list is incomplete, because it has more than %d entries; run the command again when the listed files are resolved",
+                        BACKLOG_MAX);
         if (r->node.role == MIRROR_LEAD)
                 send_unconfirmed(&l);
         tree_close(&l.tree);

@@ -119,9 +119,10 @@ static bool judge_mark(void)
                 return false;
         }
         if (error || failed) {
-                text_format(self.why, sizeof(self.why),
-                            "cannot save the ID by which haven recognizes the mirrored directory %s: %s",
-                            m->tree.path, strerror(error ? -error : -failed));
+                text_format(
+                        self.why, sizeof(self.why),
+                        "cannot save the ID by which haven recognizes the mirrored directory %s: %s; the file system must be writable and support extended attributes",
+                        m->tree.path, strerror(error ? -error : -failed));
                 return false;
         }
         if (own_state_recognize(&self.own, &m->tree, m->manifest, mark, known))
@@ -219,13 +220,15 @@ static void rebuild_manifest(void)
 {
         struct mirror *m = &self.m;
 
-        log_warning("%s: the manifest (file index) %s is damaged; rebuilding it from the mirrored files",
-                    self.settings.path, m->manifest_path);
+        log_warning(
+                "%s: the manifest (file index) %s is damaged; rebuilding it from the mirrored files; the files themselves are not changed",
+                self.settings.path, m->manifest_path);
         self.rebuild_at = mirror_now_ms() + REBUILD_AGAIN;
         self.rebuild_error = account_rebuild(m);
         if (self.rebuild_error)
-                log_error("%s: cannot rebuild the manifest (file index) %s: %s", self.settings.path,
-                          m->manifest_path, strerror(-self.rebuild_error));
+                log_error(
+                        "%s: cannot rebuild the manifest (file index) %s: %s; check that disk for errors and free space; haven tries again in 30 s",
+                        self.settings.path, m->manifest_path, strerror(-self.rebuild_error));
         close_tree();
         self.try_at = 0;
 }
@@ -272,7 +275,7 @@ static void begin(enum mirror_goal goal)
         if (goal == MIRROR_LEAD && !m->is.reach.line && !self.want.begin) {
                 text_copy(
                         self.why, sizeof(self.why),
-                        "this node cannot become the primary, because its initial synchronization is incomplete"); /* M19 */
+                        "this node cannot become the primary, because its initial synchronization is incomplete; start the group on a node that has all files"); /* M19 */
                 return;
         }
         if (goal == MIRROR_LEAD && !m->hash) {
@@ -505,7 +508,9 @@ static bool take_orders(void)
 
         for (size_t n; (n = hear(text, sizeof(text), MSG_DONTWAIT)) > 0;) {
                 if (!mirror_want_read(text, n, &want)) {
-                        log_error("%s: ignoring an invalid message from haven-core", self.settings.path);
+                        log_error(
+                                "%s: ignoring an invalid message from haven-core; this is a bug, or the two programs are of different releases",
+                                self.settings.path);
                         continue;
                 }
                 self.want = want;
@@ -567,7 +572,9 @@ static void open_door(const struct ip *ip, uint32_t id, door_fn *fn, void *user)
         }
         if (error)
                 give_up("%s: cannot accept connections: %s%s", self.settings.path, strerror(-error),
-                        error == -EADDRINUSE ? "; another haven-mirror is running for this directory" : "");
+                        error == -EADDRINUSE
+                                ? "; another haven-mirror is running for this directory; stop that process"
+                                : "");
 }
 
 static void open_doors(void)
@@ -630,8 +637,8 @@ static void set_up(void)
         m->manifest_path = self.settings.manifest;
         int error = manifest_open(m->manifest_path, true, &m->manifest);
         if (error)
-                give_up("%s: cannot open the manifest (file index) %s: %s", self.settings.path,
-                        m->manifest_path, strerror(-error));
+                give_up("%s: cannot open the manifest (file index) %s: %s; make sure that its directory is writable and has free space",
+                        self.settings.path, m->manifest_path, strerror(-error));
 }
 
 int main(int argc, char **argv)
@@ -649,7 +656,7 @@ int main(int argc, char **argv)
         umask(077);
         snapshots_raise_limit();
         if (sodium_init() < 0)
-                give_up("cannot initialize libsodium");
+                give_up("cannot start: the cryptography library libsodium failed to initialize; check its installation");
         set_up();
         scrub_start(&self.m, self.settings.path);
         request_listen(&self.m, &self.settings);

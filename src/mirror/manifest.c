@@ -166,7 +166,9 @@ static void fail(struct manifest *m, const char *what)
         if (m->error == -EUCLEAN)
                 manifest_note_damage(true);
         if (m->error != m->said)
-                log_error("manifest: %s: %s", what, sqlite3_errmsg(m->db));
+                log_error(
+                        "manifest: %s: %s; haven cannot use the mirror's file index (manifest); check the disk of the state directory for errors and free space",
+                        what, sqlite3_errmsg(m->db));
         m->said = m->error;
 }
 

@@ -31,7 +31,7 @@ static bool restore_mark(const struct own_state *s, const struct tree *t)
         if (tree_set_mark(t, s->mark) < 0)
                 return false;
         log_info(
-                "%s: restored the extended attribute that marks the mirrored directory, which another program had changed",
+                "%s: restored the extended attribute that marks the mirrored directory, which another program had changed; no action is needed",
                 t->path);
         return true;
 }
@@ -74,7 +74,7 @@ void own_state_keep_work(struct own_state *s, const struct tree *t)
                 s->work_missed_ms = now;
                 if (tree_restore_work(t) == 0)
                         log_warning(
-                                "%s: created the work directory %s again; another program had removed it, with any quarantined files in it",
+                                "%s: created the work directory %s again; another program had removed it, with any quarantined files in it; exclude that directory from cleanup and deployment jobs",
                                 t->path, t->work);
         }
 }

@@ -239,7 +239,9 @@ static int force(const char *path)
         int error = apart_order(path, "new");
 
         if (error)
-                fprintf(stderr, "haven-mirror: cannot mark %s as a new disk: %s\n", path, strerror(-error));
+                fprintf(stderr,
+                        "haven-mirror: cannot mark %s as a new disk: %s; run the command as root on an existing, writable directory\n",
+                        path, strerror(-error));
         return error ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
@@ -272,7 +274,9 @@ int receive_main(int argc, char **argv)
         if (receive_file_read(self.config, &self.file, on_mistake, NULL) < 0)
                 return 2;
         if (mkdir(self.state_dir, 0700) == -1 && errno != EEXIST) {
-                log_error("cannot create the state directory %s: %s", self.state_dir, strerror(errno));
+                log_error(
+                        "cannot create the state directory %s: %s; run haven-mirror as root, or choose another directory with --state-dir",
+                        self.state_dir, strerror(errno));
                 return EXIT_FAILURE;
         }
         for (size_t i = 0; i < self.file.count; i++)

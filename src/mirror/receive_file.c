@@ -139,7 +139,8 @@ static void take_tree(struct tree *t, const struct entry *e, struct receive_file
                         path);
         for (size_t i = 0; i < f->count; i++)
                 if (strcmp(f->tree[i].path, to->path) == 0)
-                        tree_mistake(t, e->place, "mirror %s is defined twice", path);
+                        tree_mistake(t, e->place,
+                                     "mirror %s is defined twice; remove one of the two sections", path);
         for (size_t i = 0; i < e->child_count; i++)
                 if (!find_option(e->child[i]->word))
                         take_setting(t, e->child[i], to);

@@ -70,7 +70,8 @@ static bool submit(struct checker *c, struct batch *b)
         }
         for (size_t i = 0; i < b->count; i++) {
                 if (!taken && !c->stopped)
-                        damage_set_failure(b->inode[i], "replication is interrupted or busy");
+                        damage_set_failure(b->inode[i],
+                                           "replication is interrupted or busy; repeat the repair later");
                 repair_drop_replacement(&c->tree, b->inode[i]);
         }
         b->count = b->bytes = 0;

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #define NAME_SIZE 32
-#define CHANGED   "the file has changed"
+#define CHANGED   "the file has changed since it was verified"
 
 struct names {
         const struct damage *damage;

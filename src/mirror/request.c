@@ -92,7 +92,9 @@ bool request_reply(struct mirror_request *r, json_t *row)
 
         json_decref(message);
         if (error == -EMSGSIZE)
-                request_fail(r, "the reply is incomplete, because a part of it is too large");
+                request_fail(
+                        r,
+                        "the reply is incomplete, because one of its entries exceeds the maximum message size");
         else if (error)
                 r->closed = true;
         return !r->closed;
@@ -145,8 +147,10 @@ struct wire *request_call_open(const struct mirror *m, const char *address, cons
         int fd = connect_to(address, m->port);
 
         if (fd < 0) {
-                text_format(why, REQUEST_ERROR, "cannot connect to haven-mirror at %s, TCP port %u: %s",
-                            address, m->port, strerror(-fd));
+                text_format(
+                        why, REQUEST_ERROR,
+                        "cannot connect to haven-mirror at %s, TCP port %u: %s; check that havend is running on that node",
+                        address, m->port, strerror(-fd));
                 return NULL;
         }
         struct wire *call = wire_call(fd, m->secret, m->id ^ ID_MASK);
@@ -171,7 +175,7 @@ json_t *request_call_next(struct wire *call, struct mirror_request *origin, char
         const char *error = json_string_value(json_object_get(message, "error"));
 
         if (!row && !json_is_true(json_object_get(message, "end")))
-                error = "the connection to the other node was lost";
+                error = "the connection to the other node was lost; run the command again";
         text_copy(why, REQUEST_ERROR, error ? error : "");
         json_decref(message);
         return row;
@@ -213,9 +217,12 @@ static bool read_path(struct mirror_request *r)
         if (!json_object_get(r->arguments, "path"))
                 return true;
         if (!request_get_name(r->arguments, "path", r->path, sizeof(r->path)))
-                return request_fail(r, "the path is not valid");
+                return request_fail(
+                        r, "the path is not valid: it is too long, or is not inside the mirrored directory");
         const char *name = item_split(r->path, dir);
-        return !r->path[0] || item_place_is_good(dir, name) || request_fail(r, "the path is not valid");
+        return !r->path[0] || item_place_is_good(dir, name) ||
+               request_fail(r,
+                            "the path is not valid: it is too long, or is not inside the mirrored directory");
 }
 
 static void run(struct mirror_request *r, json_t *arguments)
@@ -235,7 +242,9 @@ static void run(struct mirror_request *r, json_t *arguments)
         else if (operation)
                 operation(r);
         else
-                request_fail(r, "the release of haven on that node does not support this operation");
+                request_fail(
+                        r,
+                        "the release of haven on that node does not support this operation; upgrade that node");
 }
 
 static void finish(const struct mirror_request *r)
@@ -345,7 +354,9 @@ void request_listen(struct mirror *m, const struct mirror_settings *settings)
         server.m = m;
         server.settings = settings;
         if (settings->run_dir[0] && !start_thread(accept_clients, NULL))
-                log_warning("%s: 'haven mirror' is unavailable: cannot start a thread", settings->path);
+                log_warning(
+                        "%s: 'haven mirror' is unavailable: cannot start a thread; replication is not affected; check the free memory and the task limit, and restart havend",
+                        settings->path);
         if (!is_node || !settings->address[0])
                 return;
         for (int i = 0;
@@ -353,6 +364,7 @@ void request_listen(struct mirror *m, const struct mirror_settings *settings)
              i++)
                 usleep(RETRY_US);
         if (error)
-                log_warning("%s: cannot accept 'haven mirror' requests from other nodes: %s", settings->path,
-                            strerror(-error));
+                log_warning(
+                        "%s: cannot accept 'haven mirror' requests from other nodes: %s; replication is not affected; restart havend on this node to try again",
+                        settings->path, strerror(-error));
 }

@@ -89,8 +89,10 @@ static void ask_node(struct restore *s, size_t node)
         for (json_t *row; call && (row = request_call_next(call, r, why)); json_decref(row))
                 complete &= add_candidate(s, node, row);
         if (why[0] || !complete)
-                request_fail(r, "files that only %s keeps were not restored: %s",
-                             node_member(s, node, "name"), why[0] ? why : "its list could not be processed");
+                request_fail(
+                        r, "files that only %s keeps were not restored: %s", node_member(s, node, "name"),
+                        why[0] ? why
+                               : "its list of deleted files is invalid, or too large for the available memory");
         wire_close(call);
         json_decref(arguments);
 }

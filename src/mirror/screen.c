@@ -89,6 +89,7 @@ void screen_content(struct look *l, int fd, const char *dir, const char *name, c
         memcpy(is->hash, d.recorded, MIRROR_HASH);
         (void)damage_put(&d);
         if (!known)
-                log_warning("%s/%s is damaged (checksum mismatch); its content is not replicated",
-                            l->tree->path, text_clean(d.path));
+                log_warning(
+                        "%s/%s is damaged (checksum mismatch); its content is not replicated; 'haven mirror verify --repair' fetches an intact copy from a replica",
+                        l->tree->path, text_clean(d.path));
 }

@@ -345,8 +345,9 @@ static void start_thread(void *(*run)(void *user))
         int error = pthread_create(&thread, NULL, run, NULL);
 
         if (error)
-                log_error("%s: cannot start the background verification: %s", scrub.directory,
-                          strerror(error));
+                log_error(
+                        "%s: cannot start the background verification: %s; replication continues, but damaged files are found only by 'haven mirror verify'",
+                        scrub.directory, strerror(error));
         else
                 pthread_detach(thread);
 }

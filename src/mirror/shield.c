@@ -144,8 +144,10 @@ bool shield_find_writer(const struct tree *t, char text[static SHIELD_TEXT])
                 text_format(path, sizeof(path), "/proc/%.16s/comm", e->d_name);
                 ssize_t n = file_read(path, name, sizeof(name) - 1);
                 name[n > 0 ? n - 1 : 0] = '\0'; /* its line end */
-                text_format(text, SHIELD_TEXT, "%s (PID %s) has %s open for writing on this replica", name,
-                            e->d_name, file + strlen(tree) + 1);
+                text_format(
+                        text, SHIELD_TEXT,
+                        "%s (PID %s) has %s open for writing on this replica; stop that program, because its changes are quarantined and not replicated",
+                        name, e->d_name, file + strlen(tree) + 1);
                 text_clean(text);
         }
         if (d)

@@ -97,7 +97,9 @@ int tree_open(const char *path, struct tree *ret_tree, char why[static TREE_WHY]
 
         if (seen == -1) {
                 error = -errno;
-                text_format(why, TREE_WHY, "cannot open %s: %s", path, strerror(-error));
+                text_format(why, TREE_WHY,
+                            "cannot open %s: %s; the mirrored directory must exist on this server", path,
+                            strerror(-error));
                 return error;
         }
         text_copy(t.path, sizeof(t.path), path);
@@ -123,8 +125,10 @@ int tree_open(const char *path, struct tree *ret_tree, char why[static TREE_WHY]
         if (parent != -1)
                 close(parent);
         if (error) {
-                text_format(why, TREE_WHY, "cannot create the work directory %s: %s", t.work,
-                            strerror(-error));
+                text_format(
+                        why, TREE_WHY,
+                        "cannot create the work directory %s: %s; make sure that the file system is writable and has free space",
+                        t.work, strerror(-error));
                 tree_close(&t);
                 return error;
         }

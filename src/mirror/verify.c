@@ -37,8 +37,9 @@ static bool report_progress(void *user, uint64_t bytes)
         v->reported_ms = mirror_now_ms();
         request_get_node(&node);
         if (node.role != v->request->node.role || !tree_is_there(&v->checker.tree))
-                return request_fail(v->request,
-                                    "the node's role or directory has changed; run the command again");
+                return request_fail(
+                        v->request,
+                        "the node's role or directory has changed during the verification; run the command again");
         return reply(v, "progress", json_pack("{s:I}", "files", (json_int_t)v->files));
 }
 
@@ -157,7 +158,9 @@ static void verify(struct verification *v)
         }
         bool compared = compare_entries(v, &missing);
         if (!is_known_path(&v->checker, r->path)) {
-                request_fail(r, "the path does not exist or is not replicated");
+                request_fail(
+                        r,
+                        "the path does not exist or is not replicated; 'haven mirror list' shows the skipped paths");
                 return;
         }
         int error = check_files(v, r->path);

@@ -89,8 +89,9 @@ static struct mirror_want wanted(const struct mirrored *m)
 static void send_text(struct mirrored *m, const char *text, size_t n)
 {
         if (n == 0 || send(m->talk.socket, text, n, MSG_DONTWAIT | MSG_NOSIGNAL) != (ssize_t)n)
-                log_warning("mirror %s: cannot send to haven-mirror: %s", m->r.config.name,
-                            strerror(n == 0 ? EMSGSIZE : errno));
+                log_warning(
+                        "mirror %s: cannot send to haven-mirror: %s; if this helper process has ended, haven restarts it automatically",
+                        m->r.config.name, strerror(n == 0 ? EMSGSIZE : errno));
 }
 
 static void pass_on(struct mirrored *m)
@@ -187,7 +188,7 @@ static void admit(struct mirrored *m)
         if (m->said.mark == MIRROR_COPY && m->said.unfinished > 0)
                 resource_say(
                         &m->r, RESOURCE_EV_NOTE,
-                        "becomes the primary without the latest changes to %llu file%s, which did not arrive from the previous primary",
+                        "becomes the primary without the latest changes to %llu file%s, which did not arrive from the previous primary; when that node returns, 'haven files' there lists its unreplicated versions",
                         (unsigned long long)m->said.unfinished, m->said.unfinished > 1 ? "s" : "");
 }
 
@@ -255,8 +256,9 @@ static void on_socket(uv_poll_t *poll, int status, int events)
                 if (mirror_said_read(text, (size_t)n, &said))
                         take(m, &said);
                 else
-                        log_warning("mirror %s: ignoring an invalid message from haven-mirror",
-                                    m->r.config.name);
+                        log_warning(
+                                "mirror %s: ignoring an invalid message from haven-mirror; this is a bug, or the two programs are of different releases",
+                                m->r.config.name);
         }
 }
 
@@ -385,7 +387,10 @@ static void launch(void *user)
         int error = begin(m);
         if (!error)
                 return;
-        text_format(m->text, sizeof(m->text), "cannot start haven-mirror: %s", strerror(-error));
+        text_format(
+                m->text, sizeof(m->text),
+                "cannot start haven-mirror: %s; check that this helper program of haven is installed; haven keeps trying",
+                strerror(-error));
         log_error("mirror %s: %s", m->r.config.name, m->text);
         if (m->r.state == RESOURCE_STARTING)
                 resource_say(&m->r, RESOURCE_EV_START_REFUSED, "%s", m->text);

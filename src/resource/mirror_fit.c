@@ -188,7 +188,8 @@ static void compare(struct mirrored *m)
                 return;
         m->lesser_since = further >= 0 ? instant_now() : INSTANT_LONG_AGO;
         if (further >= 0)
-                resource_say(&m->r, RESOURCE_EV_LESSER, "has older files than %s",
+                resource_say(&m->r, RESOURCE_EV_LESSER,
+                             "has older files than %s, so that node is preferred in a failover",
                              setup->config->node[further].name);
         else
                 resource_say(&m->r, RESOURCE_EV_EQUAL, "%s",
@@ -224,7 +225,8 @@ static bool former_primary_is_current(struct mirrored *m, const struct reports *
                 bool further = r->line == s->opened && compare_position(r, s) > 0 && !s->reboot.unpublished &&
                                mirror_stopped_ahead(m, r->line, r->version) != self;
                 if (later || further) {
-                        text_format(why, size, "%s has newer files", node_name(m, r->node));
+                        text_format(why, size, "%s has newer files, so the group must start there first",
+                                    node_name(m, r->node));
                         return false;
                 }
         }
@@ -346,7 +348,8 @@ static bool is_fit(struct mirrored *m, char *why, size_t size)
         if (!m->heard && m->owner == m->r.world->setup.self)
                 return true; /* it is about to be adopted, or the start waits for haven-mirror */
         if (!m->heard) {
-                text_copy(why, size, "haven has not scanned the mirrored directory yet");
+                text_copy(why, size,
+                          "haven has not scanned the mirrored directory yet; the scan starts automatically");
                 return false;
         }
         if (m->said.chosen && m->said.mark != MIRROR_LOST && m->said.mark != MIRROR_UNKNOWN)

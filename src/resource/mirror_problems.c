@@ -24,7 +24,7 @@ static const struct problem_type replica_ineligible = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .delay_s = 20,
         .remedy =
-                "a scan or transfer ends by itself, and 'haven files' on that node shows its progress; 'haven mirror list' shows the files that cannot be replicated",
+                "take the action that the cause names, if any; otherwise wait for the replica to catch up, and run 'haven mirror list' to see the files that are pending or cannot be replicated",
 };
 
 static const struct problem_type replication_stalled = {
@@ -32,7 +32,7 @@ static const struct problem_type replication_stalled = {
         .severity = SEVERITY_WARNING,
         .delay_s = 10,
         .remedy =
-                "correct the cause (see 'haven files' on that node); a failover would lose the changes that have not arrived on the replica",
+                "run 'haven mirror list' to see which files fail and why, and check the free space on that node; a failover would lose the changes that have not arrived on the replica",
 };
 
 static const struct problem_type receiver_disconnected = {
@@ -84,7 +84,7 @@ static const struct problem_type reported[] = {
         {.code = "mirror-mass-deletion",
          .severity = SEVERITY_WARNING,
          .remedy =
-                 "if the deletion was a mistake, run 'haven mirror restore'; otherwise the problem ends by itself"},
+                 "if the deletion was a mistake, run 'haven mirror restore PATH'; otherwise the problem ends by itself"},
         {.code = "mirror-on-change-failed",
          .severity = SEVERITY_WARNING,
          .remedy =
@@ -126,8 +126,12 @@ static void check_replica(const struct mirrored *m, const struct problem_sink *t
         else if (s->lacks[0])
                 problem_raise(to, &replication_stalled, "%s", s->lacks);
         else if (!s->connected)
-                problem_raise(to, &replication_stalled, "the replica is not connected to the primary%s%s",
-                              s->text[0] ? ": " : "", s->text);
+                problem_set_remedy(
+                        problem_raise(to, &replication_stalled,
+                                      "the replica is not connected to the primary%s%s",
+                                      s->text[0] ? ": " : "", s->text),
+                        "check that this node can reach TCP port %d of the primary; a failover would lose the changes that have not arrived on the replica",
+                        (int)m->r.config.port);
 }
 
 void mirror_readiness(struct resource *r, const struct problem_sink *to)

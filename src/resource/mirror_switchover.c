@@ -151,7 +151,7 @@ static bool publish_result(struct mirrored *m)
                 resource_say(
                         &m->r, RESOURCE_EV_NOTE, "stopped before its last changes were replicated; %s",
                         m->stop.planned
-                                ? "haven will not start the group on a node that is missing these changes"
+                                ? "haven will not start the group on a node that is missing these changes, so keep this node available until the group has started here again"
                                 : "if another node takes over, this node will move the unreplicated files to its "
                                   "quarantine directory (see 'haven files')");
         return true;
