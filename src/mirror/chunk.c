@@ -116,24 +116,3 @@ bool chunk_file(int fd, uint64_t size, struct hash *hash, const atomic_bool *sto
         free(k);
         return whole;
 }
-
-bool chunk_blocks(int fd, uint64_t size, uint32_t block, struct hash *hash, const atomic_bool *stop,
-                  chunk_fn *on_chunk, void *user)
-{
-        uint8_t *bytes = malloc(block);
-        bool whole = bytes != NULL;
-
-        for (uint64_t at = 0; whole && at < size; at += block) {
-                struct chunk c = {.offset = at, .size = size - at < block ? (uint32_t)(size - at) : block};
-                whole = fill_up(fd, bytes, c.size, at) && !(stop && atomic_load(stop));
-                if (!whole)
-                        break;
-                c.zero = is_zero(bytes, c.size);
-                hash_begin(hash);
-                hash_add(hash, bytes, c.size);
-                hash_end(hash, c.hash);
-                whole = on_chunk(user, &c);
-        }
-        free(bytes);
-        return whole;
-}

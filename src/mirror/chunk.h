@@ -22,6 +22,3 @@ typedef bool chunk_fn(void *user, const struct chunk *c); /* false: enough */
  * NULL. */
 bool chunk_file(int fd, uint64_t size, struct hash *hash, const atomic_bool *stop, chunk_fn *on_chunk,
                 void *user);
-/* The same for blocks of one size, which cost much less to find. They help only if no bytes were inserted or removed. */
-bool chunk_blocks(int fd, uint64_t size, uint32_t block, struct hash *hash, const atomic_bool *stop,
-                  chunk_fn *on_chunk, void *user);

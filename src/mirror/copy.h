@@ -27,7 +27,7 @@ struct copy_owner {
         int (*receive)(void *user, const struct wanted *w, int fd);
         /* Makes `fd`, which has the size that is wanted, from the `size` bytes of an older content in `from` and what only the
          * owner has, while no question is open. `cloned`: so far it is that content, else empty. As receive(); -ENOENT: it
-         * has to come as a whole. */
+         * has to come as a whole. It may pass the beginning of the new file to copy_stream(). */
         int (*change)(void *user, const struct wanted *w, int from, uint64_t size, int fd, bool cloned);
         /* The content, if it came with the news; NULL: it did not, or there is no such function. */
         const void *(*along)(void *user, const struct wanted *w);

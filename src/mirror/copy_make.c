@@ -419,8 +419,12 @@ int copy_change(struct copy *c, const struct wanted *w, uint64_t number)
         int fd = copy_open_new(c, number);
         bool cloned = fd >= 0 && ioctl(fd, FICLONE, from) == 0;
         int error = fd < 0 ? fd : ftruncate(fd, (off_t)w->is.size) == -1 ? -errno : 0;
+        hash_begin(c->hash);
+        c->streams = true;
+        c->streamed = 0;
         if (!error)
                 error = c->owner.change(c->owner.user, w, from, size, fd, cloned);
+        c->streams = false;
         close(from);
-        return fd < 0 ? fd : copy_finish_file(c, fd, w, number, error);
+        return fd < 0 ? fd : finish_from(c, fd, w, number, c->streamed, error);
 }

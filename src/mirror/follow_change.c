@@ -3,6 +3,7 @@
 #include "mirror/follow.h"
 
 #include "mirror/chunk.h"
+#include "mirror/holes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,6 +14,7 @@
 #define ASKED   16 /* parts under way */
 #define SHIFTED 8  /* if more than this fraction of the blocks differs, the content may have been shifted */
 #define LARGEST (4 << 20) /* bytes of one part */
+#define BLOCKS  8         /* that are read and written together */
 
 /* Pieces of the older file, to be found by their hashes: an open table, at most half full. */
 struct pieces {
@@ -103,8 +105,8 @@ struct cutting {
         struct follow *f;
         const struct wanted *w;
         struct pieces old;
-        struct chunk *block; /* of the older file, in order; NULL: it is cut by content */
-        size_t count, room;  /* pieces of the new one, in order */
+        bool *in_place; /* for each block of SAY_PIECE bytes, whether the new file has it already; may be NULL */
+        size_t count, room; /* pieces of the new one, in order */
         struct chunk *chunk;
         uint64_t size; /* of these together */
         bool heard;    /* there are no more */
@@ -165,9 +167,80 @@ static bool on_older(void *user, const struct chunk *c)
 
         while (!k->heard && wire_wait(k->f->wire, 0))
                 hear(k);
-        if (k->block)
-                k->block[c->offset / SAY_PIECE] = *c;
         return k->error != -ENOTCONN && note(&k->old, c);
+}
+
+/* Whether the primary has the same block at that offset. Waits for its hash. */
+static bool is_unchanged(struct cutting *k, struct hash *hash, const uint8_t *bytes, struct chunk *block)
+{
+        size_t i = (size_t)(block->offset / SAY_PIECE);
+
+        block->zero = is_zero(bytes, block->size);
+        hash_begin(hash);
+        hash_add(hash, bytes, block->size);
+        hash_end(hash, block->hash);
+        while (!k->heard && k->count <= i)
+                hear(k);
+        return i < k->count && memcmp(k->chunk[i].hash, block->hash, MIRROR_HASH) == 0;
+}
+
+/* Compares `n` bytes of the older file, and writes the unchanged blocks to `fd` unless that is -1. Zeros stay holes. */
+static int take_blocks(struct cutting *k, struct hash *hash, const uint8_t *bytes, size_t n, uint64_t offset,
+                       int fd)
+{
+        size_t unwritten = 0;
+        int error = 0;
+
+        for (size_t at = 0; at < n && !error; at += SAY_PIECE) {
+                struct chunk block = {.offset = offset + at,
+                                      .size = n - at < SAY_PIECE ? (uint32_t)(n - at) : SAY_PIECE};
+                bool unchanged = is_unchanged(k, hash, bytes + at, &block);
+
+                if (!on_older(k, &block))
+                        return -ENOENT;
+                k->in_place[block.offset / SAY_PIECE] = unchanged;
+                if (unchanged && fd != -1)
+                        copy_stream(&k->f->copy, bytes + at, block.size, block.offset);
+                if (unchanged && !block.zero)
+                        continue;
+                error = fd == -1 ? 0 : copy_write(fd, bytes + unwritten, at - unwritten, offset + unwritten);
+                unwritten = at + block.size;
+        }
+        return error || fd == -1 ? error
+                                 : copy_write(fd, bytes + unwritten, n - unwritten, offset + unwritten);
+}
+
+/* One pass over the older file both compares and copies it. -ENOENT: it cannot be read. */
+static int take_unchanged(struct cutting *k, int from, int fd)
+{
+        static const size_t most = (size_t)BLOCKS * SAY_PIECE;
+        struct hash *hash = hash_new(k->f->m->seed);
+        uint8_t *bytes = malloc(most);
+        uint64_t size = k->w->is.size, out = 0;
+        int error = hash && bytes ? 0 : -ENOMEM;
+
+        for (uint64_t at = 0; at < size && !error && !k->error; at += most) {
+                size_t n = size - at < most ? (size_t)(size - at) : most;
+
+                if (copy_stopped(&k->f->copy) || pread(from, bytes, n, (off_t)at) != (ssize_t)n)
+                        error = -ENOENT;
+                else
+                        error = take_blocks(k, hash, bytes, n, at, fd);
+                if (fd != -1)
+                        copy_write_out(fd, at + n, &out);
+        }
+        free(bytes);
+        hash_free(hash);
+        return error;
+}
+
+static bool is_in_place(const struct cutting *k, const struct chunk *c)
+{
+        bool all = k->in_place != NULL;
+
+        for (uint64_t i = c->offset / SAY_PIECE; all && i * SAY_PIECE < c->offset + c->size; i++)
+                all = k->in_place[i];
+        return all;
 }
 
 /* `cloned`: the new file is the older one so far. */
@@ -177,11 +250,9 @@ static int compare(const struct cutting *k, bool cloned, struct parts *ret_parts
 
         for (size_t i = 0; i < k->count && !error; i++) {
                 const struct chunk *new = &k->chunk[i], *old = k->old.room ? find(&k->old, new->hash) : NULL;
-                if (k->block && memcmp(k->block[new->offset / SAY_PIECE].hash, new->hash, MIRROR_HASH) == 0)
-                        old = &k->block[new->offset / SAY_PIECE]; /* rather than an equal block elsewhere */
                 uint64_t from = !old || old->size != new->size ? ASK : old->zero ? ZERO : old->offset;
                 bool there = from == ZERO ? !cloned : cloned && from == new->offset;
-                if (!there)
+                if (!there && !is_in_place(k, new))
                         error = add(ret_parts, new->offset, new->offset + new->size, from);
         }
         return error;
@@ -247,28 +318,39 @@ static int carry_out(struct follow *f, const struct wanted *w, int from, int fd,
         return error;
 }
 
-/* Compares fixed blocks (SAY_SUMS) or pieces that are cut by content (SAY_CHUNKS). */
-static int find_parts(struct follow *f, const struct wanted *w, enum say request, int from, uint64_t size,
-                      bool cloned, struct parts *ret_parts)
-{
-        struct cutting k = {.f = f, .w = w};
-        struct mirror *m = f->m;
+struct change {
+        struct follow *f;
+        const struct wanted *w;
+        int from, fd;
+        uint64_t size; /* of `from` */
+        bool cloned;
+        bool *in_place; /* as in struct cutting */
+};
 
-        if (request == SAY_SUMS)
-                k.block = calloc((size_t)(size / SAY_PIECE) + 1, sizeof(*k.block));
-        (void)follow_ask(f, request, w, 0, w->is.size);
-        (void)wire_flush(f->wire);
-        bool known = request == SAY_SUMS
-                             ? chunk_blocks(from, size, SAY_PIECE, m->hash, &m->stop, on_older, &k)
-                             : chunk_file(from, size, m->hash, &m->stop, on_older, &k);
+static int cut_older(struct cutting *k, int from, uint64_t size)
+{
+        struct hash *hash = hash_new(k->f->m->seed);
+        bool known = hash && chunk_file(from, size, hash, &k->f->m->stop, on_older, k);
+
+        hash_free(hash);
+        return known ? 0 : -ENOENT; /* one that cannot be read here is replaced as a whole */
+}
+
+/* Compares fixed blocks (SAY_SUMS) or pieces that are cut by content (SAY_CHUNKS). */
+static int find_parts(const struct change *c, enum say request, struct parts *ret_parts)
+{
+        struct cutting k = {.f = c->f, .w = c->w, .in_place = c->in_place};
+
+        (void)follow_ask(c->f, request, c->w, 0, c->w->is.size);
+        (void)wire_flush(c->f->wire);
+        int error = request == SAY_SUMS ? take_unchanged(&k, c->from, c->cloned ? -1 : c->fd)
+                                        : cut_older(&k, c->from, c->size);
         while (!k.heard)
                 hear(&k);
-        /* one that cannot be read here is replaced as a whole */
-        int error = k.error ? k.error : known ? 0 : -ENOENT;
+        error = k.error ? k.error : error;
         ret_parts->count = 0;
         if (!error)
-                error = compare(&k, cloned, ret_parts);
-        free(k.block);
+                error = compare(&k, c->cloned, ret_parts);
         free(k.old.chunk);
         free(k.chunk);
         return error;
@@ -285,19 +367,28 @@ static uint64_t missing_bytes(const struct parts *p)
 
 int follow_change(void *user, const struct wanted *w, int from, uint64_t size, int fd, bool cloned)
 {
-        struct follow *f = user;
+        struct change c = {.f = user, .w = w, .from = from, .fd = fd, .size = size, .cloned = cloned};
+        struct copy *copy = &c.f->copy;
         struct parts parts = {0};
         struct stat st;
 
-        if (!f->cuts)
+        if (!c.f->cuts)
                 return -ENOENT;
         /* a file that keeps its size was probably overwritten in place; but blocks would read all holes of a sparse file */
-        bool blocks = size == w->is.size && fstat(from, &st) == 0 && (uint64_t)st.st_blocks * 512 >= size / 2;
-        int error = blocks ? find_parts(f, w, SAY_SUMS, from, size, cloned, &parts) : 0;
-        if (!error && (!blocks || missing_bytes(&parts) > size / SHIFTED))
-                error = find_parts(f, w, SAY_CHUNKS, from, size, cloned, &parts);
+        if (size == w->is.size && fstat(from, &st) == 0 && (uint64_t)st.st_blocks * 512 >= size / 2)
+                c.in_place = calloc((size_t)(size / SAY_PIECE) + 1, sizeof(*c.in_place));
+        int error = c.in_place ? find_parts(&c, SAY_SUMS, &parts) : 0;
+        if (!error && (!c.in_place || missing_bytes(&parts) > size / SHIFTED))
+                error = find_parts(&c, SAY_CHUNKS, &parts);
+        /* M12: what is written again must be hashed again */
+        if (parts.count > 0 && parts.part[0].offset < copy->streamed) {
+                hash_begin(copy->hash);
+                copy->streamed = 0;
+        }
+        copy->streams = false;
         if (!error)
-                error = carry_out(f, w, from, fd, cloned, &parts);
+                error = carry_out(c.f, w, from, fd, cloned, &parts);
+        free(c.in_place);
         free(parts.part);
         return error;
 }

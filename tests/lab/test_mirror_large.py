@@ -21,6 +21,13 @@ def write_mixture(f):
     f.flush()
 
 
+def overwrite_parts(s, primary, name):
+    """A small change is found by comparing blocks. After a large one, the file is also searched for shifted content."""
+    for count in (1, 2000):
+        s.sh(primary, "dd if=/dev/urandom of=%s bs=4K seek=3001 count=%d conv=notrunc status=none" % (name, count))
+        s.wait_alike(primary)
+
+
 @pytest.mark.parametrize("fs", ["ext4", "xfs", "btrfs"])
 def test_a_file_that_is_sent_while_it_is_open_arrives_intact(cluster, fs):
     s = Site(cluster, fs=fs)
@@ -31,6 +38,7 @@ def test_a_file_that_is_sent_while_it_is_open_arrives_intact(cluster, fs):
         wait_for(lambda: used_bytes(s, "beta") > before + 30 * MIB, PATIENCE, "beta has the beginning")
         f.write(random.randbytes(MIB + 1))
     assert "film" in s.wait_alike("alpha")
+    overwrite_parts(s, "alpha", "film")
     assert not s.quarantined("beta")
 
 
@@ -43,3 +51,4 @@ def test_large_files_during_a_rolling_upgrade(cluster):
         with open(s.c.machine(primary).path(WWW + "/" + primary), "wb") as f:
             write_mixture(f)
         assert primary in s.wait_alike(primary)
+        overwrite_parts(s, primary, primary)

@@ -143,6 +143,18 @@ static void changed_blocks_and_shifted_content_arrive(void **state)
         replicate("(echo x; head -c 2999998 a/image) >new; mv new a/image");
 }
 
+static void unchanged_blocks_are_read_and_written_once(void **state)
+{
+        begin_with("(head -c 5M /dev/urandom; head -c 1M /dev/zero; head -c 2000001 /dev/urandom) >a/image");
+        struct cost cost = replicate("echo x | dd of=a/image bs=1K seek=8000 conv=notrunc status=none");
+        assert_in_range(cost.read, 0, 9 * MIB);
+        assert_in_range(cost.written, 0, 8 * MIB);
+        /* So much differs that the file is also searched for shifted content. */
+        cost = replicate("dd if=/dev/urandom of=a/image bs=100K seek=21 count=20 conv=notrunc status=none");
+        assert_in_range(cost.written, 0, 8 * MIB);
+        replicate("dd if=a/image of=a/image bs=64K skip=1 seek=70 count=2 conv=notrunc status=none");
+}
+
 static void a_file_that_has_not_only_grown_is_replaced(void **state)
 {
         begin_with("head -c 2M /dev/urandom >a/large; head -c 100K /dev/urandom >a/medium");
@@ -337,6 +349,7 @@ int main(int argc, char **argv)
                 TEST(an_append_writes_only_the_new_bytes),
                 TEST(the_primary_reads_only_what_was_appended),
                 TEST(changed_blocks_and_shifted_content_arrive),
+                TEST(unchanged_blocks_are_read_and_written_once),
                 TEST(a_file_that_has_not_only_grown_is_replaced),
                 TEST(a_longer_file_that_is_renamed_into_place_is_not_appended),
                 TEST(a_backup_by_hard_link_is_not_changed),
