@@ -496,10 +496,11 @@ Hard links between symbolic links are replicated as separate symbolic links.
 btrfs subvolumes inside the directory are replicated as ordinary directories, and project IDs are not replicated. Subvolumes and project IDs
 that exist on a replica are kept. Updates in them are slower, and briefly use a temporary name that begins with _.haven-_.
 
-An SQLite database is replicated as one file in a committed state, without its _-wal_, _-shm_ and _-journal_ files. A transaction over
-several attached databases is not replicated atomically. To send a database or another file that changes continuously, the primary makes a
-temporary snapshot. On a file system without reflinks, such as ext4, that takes free space of up to twice the file's size. If a file changes
-too often for a consistent snapshot, the replication lag grows (see the *loss* setting), and *haven health* names the file.
+An SQLite database is replicated as one file in a committed state, without its _-wal_, _-shm_ and _-journal_ files. Other files with these
+names are replicated unless they are empty. A transaction over several attached databases is not replicated atomically. To send a database
+or another file that changes continuously, the primary makes a temporary snapshot. On a file system without reflinks, such as ext4, that
+takes free space of up to twice the file's size. If a file changes too often for a consistent snapshot, the replication lag grows (see the
+*loss* setting), and *haven health* names the file.
 
 # EXAMPLES
 

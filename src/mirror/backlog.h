@@ -23,6 +23,7 @@ enum backlog_source {
         BACKLOG_COPY,       /* removed when the replica has applied the change, or no longer has to */
         BACKLOG_ATTRIBUTES, /* the content is replicated, but an owner or attribute is not */
         BACKLOG_VERIFY,
+        BACKLOG_SIDECARS, /* of SQLite databases; they are no cause for a notice in the status */
         BACKLOG_SOURCES
 };
 

@@ -31,7 +31,8 @@ static bool send_entry(void *user, const struct backlog_entry *e)
         const struct listing *l = user;
 
         if (!request_path_is_below(e->path, l->request->path) ||
-            (e->source == BACKLOG_SCAN && has_disappeared(&l->tree, e->path)))
+            ((e->source == BACKLOG_SCAN || e->source == BACKLOG_SIDECARS) &&
+             has_disappeared(&l->tree, e->path)))
                 return true;
         json_t *row = json_pack("{s:s, s:s, s:I}", "state", backlog_state_name(e->state), "reason", e->reason,
                                 "since", (json_int_t)e->since);

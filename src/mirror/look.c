@@ -595,6 +595,7 @@ bool look_whole(struct look *l, bool (*between)(void *user), void *user)
         }
         l->left[0] = '\0';
         backlog_pass_begin(BACKLOG_SCAN);
+        backlog_pass_begin(BACKLOG_SIDECARS);
         l->attributes_reviewed &= !attributes_any_reported();
         bool first = manifest_is_empty(l->manifest);
         if (first)
@@ -614,8 +615,10 @@ bool look_whole(struct look *l, bool (*between)(void *user), void *user)
                         (!between || between(user));
         }
         marks_clear(&left);
-        if (whole)
+        if (whole) {
                 backlog_pass_end(BACKLOG_SCAN);
+                backlog_pass_end(BACKLOG_SIDECARS);
+        }
         l->attributes_reviewed |= whole;
         if (first)
                 manifest_fill(l->manifest, false);

@@ -1,6 +1,7 @@
 #include "mirror/snapshot_look.h"
 
 #include "base/text.h"
+#include "mirror/backlog.h"
 #include "mirror/exclude.h"
 #include "mirror/mirror.h"
 #include "mirror/snapshot.h"
@@ -294,38 +295,59 @@ static enum content_read read_database(struct reading *r, const struct snapshot_
 
 /* --- sidecar files --- */
 
-/* A former primary may have a database with a log. Recovery turns these into the one file that was published, or into one file for the
- * quarantine. Sidecar files that a primary of an earlier release has sent are ordinary files. */
-static bool recover(struct look *l, int dir_fd, const char *dir, const char *database)
+/* Sidecar files that a primary of an earlier release has sent are ordinary files. */
+static bool is_received(struct look *l, const char *dir, const char *name)
 {
-        char name[ITEM_NAME];
-        bool found = false;
         struct row r;
 
+        if (!manifest_get(l->manifest, dir, name, &r))
+                return false;
+        bool received = r.is.kind != ITEM_GONE && r.stamp.line != 0;
+        row_done(&r);
+        return received;
+}
+
+/* A former primary may have a database with a log. Recovery turns these into the one file that was published, or into one file for the
+ * quarantine. */
+static bool recover(struct look *l, int dir_fd, const char *dir, const char *database)
+{
+        char name[ITEM_NAME], same[ITEM_NAME];
+        bool found = false;
+
         for (size_t i = 0; i < SQLITEDB_SIDECARS && sqlitedb_sidecar_name(database, i, name); i++) {
-                found |= faccessat(dir_fd, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
-                if (!manifest_get(l->manifest, dir, name, &r))
-                        continue;
-                bool received = r.is.kind != ITEM_GONE && r.stamp.line != 0;
-                row_done(&r);
-                if (received)
+                enum sqlitedb_sidecar type = sqlitedb_classify(dir_fd, name, same);
+                if (type != SQLITEDB_UNRELATED && is_received(l, dir, name))
                         return false;
+                found |= type == SQLITEDB_SIDECAR;
         }
         return found && sqlitedb_recover(dir_fd, database);
+}
+
+static void list_sidecar(const char *dir, const char *name, enum sqlitedb_sidecar type, const char *database)
+{
+        if (type == SQLITEDB_SIDECAR || type == SQLITEDB_CLEARED)
+                backlog_set(BACKLOG_SIDECARS, dir, name, BACKLOG_SKIPPED,
+                            "belongs to the SQLite database %s, which is replicated as one file", database);
+        else
+                backlog_clear(BACKLOG_SIDECARS, dir, name);
 }
 
 bool snapshot_absorbs(struct look *l, int dir_fd, const char *dir, const char *name,
                       char ret_database[static ITEM_NAME])
 {
+        enum sqlitedb_sidecar type = sqlitedb_classify(dir_fd, name, ret_database);
         struct sqlitedb state;
         struct row r;
 
-        if (!sqlitedb_is_sidecar(dir_fd, name, ret_database))
-                return false;
-        if (exclude_has(l->exclude, dir, ret_database, false))
+        if (type != SQLITEDB_UNRELATED && exclude_has(l->exclude, dir, ret_database, false))
                 return true; /* the sidecar files are left alone with their database */
-        if (!l->line)
-                return recover(l, dir_fd, dir, ret_database);
+        if (l->line)
+                list_sidecar(dir, name, type, ret_database);
+        if (type == SQLITEDB_UNRELATED)
+                return false;
+        if (!l->line) /* a cleared journal cannot be identified with certainty, so it stays in place */
+                return type == SQLITEDB_CLEARED ? !is_received(l, dir, name)
+                                                : recover(l, dir_fd, dir, ret_database);
         if (!manifest_get(l->manifest, dir, ret_database, &r))
                 return true;
         /* a commit to the WAL does not change the database file */
@@ -346,6 +368,7 @@ enum content_read snapshot_read(struct look *l, const struct snapshot_target *t,
                             .is_sqlite = sqlitedb_is_database(t->dir_fd, t->name, t->fd),
                             .item = ret_item,
                             .ctime = ret_ctime};
+        char database[ITEM_NAME];
         struct stat st;
 
         if (!l->line && r.is_sqlite)
@@ -364,7 +387,11 @@ enum content_read snapshot_read(struct look *l, const struct snapshot_target *t,
                 errno = -error;
                 return CONTENT_ERROR;
         }
-        return r.is_sqlite ? read_database(&r, f) : read_file(&r);
+        enum content_read result = r.is_sqlite ? read_database(&r, f) : read_file(&r);
+        /* SQLite may have overwritten the file with a log meanwhile, and that log would corrupt the database on a replica */
+        return result == CONTENT_READ && sqlitedb_classify(t->dir_fd, t->name, database) != SQLITEDB_UNRELATED
+                       ? CONTENT_GONE
+                       : result;
 }
 
 void snapshot_confirm(struct look *l, const char *dir, const char *name, const struct item *is)

@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "mirror/content.h"
 #include "mirror/copy.h"
+#include "mirror/holes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,6 +21,13 @@
 #define LOCK_FIRST     0x40000000 /* the bytes that SQLite locks */
 #define LOCK_COUNT     512
 #define LOCK_SHARED_AT (LOCK_FIRST + 2)
+
+#define SECTOR_MAX      4096       /* that SQLite uses on Linux */
+#define PAGE_NUMBER_MAX (1U << 24) /* that is plausible at the beginning of a journal */
+#define SHM_VERSION     3007000
+#define SHM_REGION      32768
+#define SHM_LOCK_AT     128 /* the byte that every connection locks */
+#define SHM_ZEROS_MAX   (16 << 20)
 
 enum { SIDECAR_JOURNAL, SIDECAR_WAL };
 const char *const sqlitedb_suffixes[SQLITEDB_SIDECARS] = {"-journal", "-wal", "-shm"};
@@ -142,10 +150,14 @@ static int apply_wal(const struct sqlitedb *db, uint8_t *buffer, int copy)
 
 /* --- the rollback journal --- */
 
+static bool has_journal_sizes(const uint8_t *header)
+{
+        return is_block_size(big_endian(header + 20), 32) && is_block_size(big_endian(header + 24), PAGE_MIN);
+}
+
 static bool is_journal_header(const uint8_t *header)
 {
-        return memcmp(header, journal_magic, sizeof(journal_magic)) == 0 &&
-               is_block_size(big_endian(header + 20), 32) && is_block_size(big_endian(header + 24), PAGE_MIN);
+        return memcmp(header, journal_magic, sizeof(journal_magic)) == 0 && has_journal_sizes(header);
 }
 
 /* Restores the page in one record. 1: done; 0: the journal ends here; or a negative errno. */
@@ -252,25 +264,6 @@ bool sqlitedb_is_truncated(int fd)
         return count_is_valid && (uint64_t)st.st_size < (uint64_t)big_endian(header + 28) * size;
 }
 
-bool sqlitedb_is_sidecar(int dir, const char *name, char ret_database[static ITEM_NAME])
-{
-        const char *suffix = strrchr(name, '-');
-        bool matches = false;
-        struct stat st;
-
-        for (size_t i = 0; suffix && suffix != name && i < SQLITEDB_SIDECARS; i++)
-                matches |= strcmp(suffix, sqlitedb_suffixes[i]) == 0;
-        if (!matches)
-                return false;
-        text_format(ret_database, ITEM_NAME, "%.*s", (int)(suffix - name), name);
-        int fd = open_regular(dir, ret_database, O_RDONLY, &st);
-        if (fd < 0)
-                return false;
-        bool is = sqlitedb_is_database(dir, ret_database, fd);
-        close(fd);
-        return is;
-}
-
 /* Without a valid journal, only the exclusive lock reveals a commit (journal_mode MEMORY or OFF). With locking_mode EXCLUSIVE that lock
  * is never released, but each commit ends by clearing the journal, which is then newer than the database. */
 static bool is_committing(int fd, const struct stat *file, const struct stat *journal)
@@ -344,21 +337,126 @@ int64_t sqlitedb_mtime(const struct sqlitedb *db)
         return db->kind == SQLITEDB_WAL && log > file ? log : file;
 }
 
-/* The log is removed only after the file is on disk, so a crash leaves a database that can be recovered again. */
-static bool recover_locked(int dir, const char *name, int fd)
+/* --- sidecar files --- */
+
+/* Until the journal is synced, its magic number and record count are zero. */
+static enum sqlitedb_sidecar classify_journal(const uint8_t *start, size_t n)
 {
-        char sidecar[ITEM_NAME];
+        if (n < JOURNAL_HEADER)
+                return SQLITEDB_UNRELATED;
+        if (is_journal_header(start) || (is_zero(start, 12) && has_journal_sizes(start)))
+                return SQLITEDB_SIDECAR;
+        for (size_t sector = PAGE_MIN; sector <= SECTOR_MAX && sector <= n && is_zero(start, sector);
+             sector *= 2) {
+                uint32_t page = sector + 4 <= n ? big_endian(start + sector) : 0;
+                if (sector == n || (page > 0 && page < PAGE_NUMBER_MAX))
+                        return SQLITEDB_CLEARED;
+        }
+        return SQLITEDB_UNRELATED;
+}
+
+/* SQLite locks the file before it writes the header. The file is never synced, so a power failure can leave only zeros. */
+static bool is_shared_memory(int fd, off_t size)
+{
+        struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = SHM_LOCK_AT, .l_len = 1};
+        uint32_t block[1024];
+
+        if (fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK && lock.l_len == 1)
+                return true;
+        if (size % SHM_REGION != 0 || read_at(fd, block, sizeof(block), 0) != 1)
+                return false;
+        if (block[0] == SHM_VERSION)
+                return true;
+        for (off_t at = 0; at < size; at += (off_t)sizeof(block))
+                if (at >= SHM_ZEROS_MAX || read_at(fd, block, sizeof(block), (uint64_t)at) != 1 ||
+                    !is_zero((const uint8_t *)block, sizeof(block)))
+                        return false;
+        return true;
+}
+
+static enum sqlitedb_sidecar classify_content(int fd, size_t sidecar, off_t size)
+{
+        uint8_t start[SECTOR_MAX + 4];
+        ssize_t n = pread(fd, start, sizeof(start), 0);
+
+        if (n <= 0)
+                return n == 0 ? SQLITEDB_SIDECAR : SQLITEDB_UNRELATED;
+        if (sidecar == SIDECAR_JOURNAL)
+                return classify_journal(start, (size_t)n);
+        bool is =
+                sidecar == SIDECAR_WAL ? n >= WAL_HEADER && is_wal_header(start) : is_shared_memory(fd, size);
+        return is ? SQLITEDB_SIDECAR : SQLITEDB_UNRELATED;
+}
+
+static enum sqlitedb_sidecar classify_file(int dir, const char *name, size_t sidecar)
+{
+        struct stat st = {0};
+        int fd = open_regular(dir, name, O_RDONLY, &st);
+
+        if (fd < 0)
+                return fd == -ENOENT && (!st.st_mode || S_ISREG(st.st_mode)) ? SQLITEDB_ABSENT
+                                                                             : SQLITEDB_UNRELATED;
+        enum sqlitedb_sidecar type = classify_content(fd, sidecar, st.st_size);
+        close(fd);
+        return type;
+}
+
+enum sqlitedb_sidecar sqlitedb_classify(int dir, const char *name, char ret_database[static ITEM_NAME])
+{
+        const char *suffix = strrchr(name, '-');
+        size_t sidecar = 0;
+        struct stat st;
+
+        if (!suffix || suffix == name)
+                return SQLITEDB_UNRELATED;
+        while (sidecar < SQLITEDB_SIDECARS && strcmp(suffix, sqlitedb_suffixes[sidecar]) != 0)
+                sidecar++;
+        if (sidecar == SQLITEDB_SIDECARS)
+                return SQLITEDB_UNRELATED;
+        text_format(ret_database, ITEM_NAME, "%.*s", (int)(suffix - name), name);
+        int fd = open_regular(dir, ret_database, O_RDONLY, &st);
+        if (fd < 0)
+                return SQLITEDB_UNRELATED;
+        bool is_database = sqlitedb_is_database(dir, ret_database, fd);
+        close(fd);
+        return is_database ? classify_file(dir, name, sidecar) : SQLITEDB_UNRELATED;
+}
+
+/* --- recovery --- */
+
+static bool remove_sidecar(int dir, const char *database, size_t sidecar)
+{
+        char name[ITEM_NAME];
+
+        return !sqlitedb_sidecar_name(database, sidecar, name) ||
+               classify_file(dir, name, sidecar) != SQLITEDB_SIDECAR || unlinkat(dir, name, 0) == 0 ||
+               errno == ENOENT;
+}
+
+/* Applies and removes the log, if there is one. The log is removed only after the file is on disk, so a crash leaves a database that
+ * can be recovered again. */
+static bool merge_log(int dir, const char *name, int fd)
+{
         struct sqlitedb db;
         bool done = sqlitedb_examine(dir, name, fd, &db) == 0 && !db.committing;
 
         if (done && db.log != -1)
                 done = db.log_file.st_uid == db.file.st_uid && db.file.st_nlink == 1 &&
                        sqlitedb_apply_log(&db, fd) == 0 && copy_date(fd, sqlitedb_mtime(&db)) == 0 &&
-                       fsync(fd) == 0;
+                       fsync(fd) == 0 &&
+                       remove_sidecar(dir, name, db.kind == SQLITEDB_WAL ? SIDECAR_WAL : SIDECAR_JOURNAL);
         sqlitedb_done(&db);
+        return done;
+}
+
+static bool recover_locked(int dir, const char *name, int fd)
+{
+        bool done = true;
+
+        for (size_t log = SIDECAR_JOURNAL; done && log <= SIDECAR_WAL; log++) /* a database can have both */
+                done = merge_log(dir, name, fd);
         for (size_t i = 0; done && i < SQLITEDB_SIDECARS; i++)
-                if (sqlitedb_sidecar_name(name, i, sidecar))
-                        done = unlinkat(dir, sidecar, 0) == 0 || errno == ENOENT;
+                done = remove_sidecar(dir, name, i);
         return done && fsync(dir) == 0;
 }
 

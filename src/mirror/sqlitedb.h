@@ -13,6 +13,14 @@ extern const char *const sqlitedb_suffixes[SQLITEDB_SIDECARS];
 
 enum sqlitedb_log { SQLITEDB_NO_LOG, SQLITEDB_JOURNAL, SQLITEDB_WAL };
 
+/* What a name is to the database beside it. The content decides, because any file can have such a name. */
+enum sqlitedb_sidecar {
+        SQLITEDB_UNRELATED, /* there is no such database, or SQLite has not written this file */
+        SQLITEDB_ABSENT,
+        SQLITEDB_SIDECAR,
+        SQLITEDB_CLEARED /* apparently a journal whose header SQLite has cleared (journal_mode PERSIST); SQLite ignores it */
+};
+
 struct sqlitedb {
         struct stat file, log_file; /* `log_file` is zero without a log */
         enum sqlitedb_log kind;
@@ -25,8 +33,8 @@ struct sqlitedb {
 bool sqlitedb_is_database(int dir, const char *name, int fd);
 /* Whether the file is shorter than its header says, as during an upload. */
 bool sqlitedb_is_truncated(int fd);
-/* Whether `name` is that of a database's journal, WAL or shared memory file. That file need not exist. */
-bool sqlitedb_is_sidecar(int dir, const char *name, char ret_database[static ITEM_NAME]);
+/* Whether `name` is a database's journal, WAL or shared memory file. `ret_database` is valid unless the result is UNRELATED. */
+enum sqlitedb_sidecar sqlitedb_classify(int dir, const char *name, char ret_database[static ITEM_NAME]);
 /* False: the name would be too long. */
 bool sqlitedb_sidecar_name(const char *database, size_t suffix, char ret_name[static ITEM_NAME]);
 
@@ -38,6 +46,6 @@ void sqlitedb_done(struct sqlitedb *db);
 int sqlitedb_apply_log(const struct sqlitedb *db, int copy);
 /* The time of the last change of the database or its WAL, in ns. */
 int64_t sqlitedb_mtime(const struct sqlitedb *db);
-/* Does what SQLite does when it opens and closes a database: applies the log to the file itself, and removes the sidecar files.
- * False: the database is in use or cannot be recovered. */
+/* Does what SQLite does when it opens and closes a database: applies the log to the file itself, and removes the files of the
+ * type SQLITEDB_SIDECAR. False: the database is in use or cannot be recovered. */
 bool sqlitedb_recover(int dir, const char *name);

@@ -2,6 +2,7 @@
 #include "scene.h"
 
 #include "base/text.h"
+#include "mirror/backlog.h"
 #include "mirror/exclude.h"
 #include "mirror/snapshot.h"
 #include "mirror/snapshot_look.h"
@@ -287,6 +288,73 @@ static void other_files_with_such_names_are_replicated(void **state)
         sh(1, "grep -q diary a/notes-journal; grep -q wall a/x-wal");
 }
 
+static void foreign_files_beside_a_database_are_replicated_and_survive_a_failover(void **state)
+{
+        static const char check[] =
+                "grep -q diary a/shop.db-journal; grep -q wall a/shop.db-wal; test -s a/shop.db-shm; "
+                "grep -q entry b/c.db-journal/monday; test -L b/c.db-wal; grep -q end b/c.db-shm";
+
+        app_start(0);
+        app_run(FILL);
+        app_kill();
+        sh(0,
+           "echo diary >a/shop.db-journal; yes wall | head -c 5000 >a/shop.db-wal; head -c 32k /dev/urandom >a/shop.db-shm; "
+           "cp a/shop.db b/c.db; mkdir b/c.db-journal; echo entry >b/c.db-journal/monday; ln -s y b/c.db-wal; "
+           "{ head -c 32764 /dev/zero; echo end; } >b/c.db-shm");
+        replicate();
+        sh(1, check);
+        play_lead(&p, 1);
+        replicate();
+        for (int node = 0; node < NODES; node++) {
+                sh(node, check);
+                assert_nothing_quarantined(node);
+        }
+}
+
+static void a_former_primary_quarantines_a_foreign_file_beside_a_database(void **state)
+{
+        app_start(0);
+        app_run("PRAGMA journal_mode = WAL\n" FILL);
+        replicate();
+        app_kill();
+        play_lead(&p, 1);
+        sh(0, "echo diary >a/shop.db-journal");
+        replicate();
+        assert_int_equal(sum_on(0), 300);
+        assert_true(is_aside(0, "diary"));
+        sh(0, "test $(find ../.haven/tree/aside -type f | wc -l) = 1");
+}
+
+static void a_foreign_file_that_sqlite_overwrites_is_withdrawn(void **state)
+{
+        app_start(0);
+        app_run(FILL);
+        sh(0, "echo memo >a/shop.db-shm");
+        replicate();
+        sh(1, "grep -q memo a/shop.db-shm");
+        app_run("PRAGMA journal_mode = WAL\nUPDATE t SET n = 2\n");
+        replicate();
+        assert_int_equal(sum_on(1), 600);
+}
+
+static void sidecar_files_are_listed_and_a_cleared_journal_is_never_removed(void **state)
+{
+        app_start(0);
+        app_run("PRAGMA journal_mode = WAL\n" FILL);
+        publish();
+        assert_int_equal(backlog_count(BACKLOG_SIDECARS, BACKLOG_SKIPPED), 2);
+        app_run("PRAGMA journal_mode = PERSIST\nUPDATE t SET n = 2\n");
+        publish();
+        assert_int_equal(backlog_count(BACKLOG_SIDECARS, BACKLOG_SKIPPED), 1);
+        app_kill();
+        replicate();
+        assert_int_equal(sum_on(1), 600);
+        play_lead(&p, 1);
+        replicate();
+        sh(0, "test -s a/shop.db-journal");
+        assert_nothing_quarantined(0);
+}
+
 static struct mirror_reboot reboot_after(const char *damage)
 {
         struct node *n = &p.node[0];
@@ -373,6 +441,10 @@ int main(int argc, char **argv)
                 CASE(a_log_that_is_in_use_on_a_replica_is_quarantined_with_its_database),
                 CASE(an_excluded_database_keeps_its_log_on_a_replica),
                 CASE(other_files_with_such_names_are_replicated),
+                CASE(foreign_files_beside_a_database_are_replicated_and_survive_a_failover),
+                CASE(a_former_primary_quarantines_a_foreign_file_beside_a_database),
+                CASE(a_foreign_file_that_sqlite_overwrites_is_withdrawn),
+                CASE(sidecar_files_are_listed_and_a_cleared_journal_is_never_removed),
                 CASE(a_wal_that_has_survived_a_reboot_is_no_loss),
                 CASE(a_wal_that_a_reboot_has_shortened_is_a_loss),
                 CASE(a_file_that_is_rewritten_in_place_arrives),
