@@ -482,8 +482,8 @@ A database that haven manages (*haven-databases*(5)) must be outside
 the mirrored directory, because that directory is read-only on the replicas.
 
 A directory counts as a PostgreSQL data directory if it contains the file _PG_VERSION_ and the directories _base_ and _global_. It counts as
-a MariaDB data directory if it contains the file _ibdata1_ and the directory _mysql_. Paths of more than 4095 bytes are skipped too.
-*haven mirror list* shows each skipped path.
+a MariaDB data directory if it contains the file _ibdata1_ and the directory _mysql_. Paths of more than 4095 bytes, counted from the
+mirrored directory, are skipped too. There is no other limit on the depth of directories. *haven mirror list* shows each skipped path.
 
 A program that truncates a file and then rewrites it exposes the incomplete file, and haven can replicate that state. To replace a file
 atomically, write a new file and rename it.

@@ -188,9 +188,11 @@ static bool is_left_alone(struct copy *c, const char *dir)
 
         if (strcmp(dir, c->last) == 0)
                 return c->last_is_left;
-        text_copy(c->last, sizeof(c->last), dir);
+        if (c->last_is_left) /* otherwise the directories above the last one need no second look */
+                c->last[0] = '\0';
         text_copy(path, sizeof(path), dir);
-        for (c->last_is_left = false; path[0] && !c->last_is_left; text_copy(path, sizeof(path), above)) {
+        for (c->last_is_left = false; path[0] && !c->last_is_left && !item_is_within(c->last, path);
+             text_copy(path, sizeof(path), above)) {
                 struct row r;
                 const char *name = item_split(path, above);
                 if (!manifest_get(c->manifest, above, name, &r))
@@ -198,6 +200,7 @@ static bool is_left_alone(struct copy *c, const char *dir)
                 c->last_is_left = r.is.kind == ITEM_LEFT && r.stamp.line == 0;
                 row_done(&r);
         }
+        text_copy(c->last, sizeof(c->last), dir);
         return c->last_is_left;
 }
 

@@ -123,6 +123,13 @@ bool item_path(const char *dir, const char *name, char path[static ITEM_PATH])
         return true;
 }
 
+bool item_is_within(const char *path, const char *dir)
+{
+        size_t n = strlen(dir);
+
+        return strncmp(path, dir, n) == 0 && (path[n] == '/' || path[n] == '\0');
+}
+
 const char *item_split(const char *path, char dir[static ITEM_PATH])
 {
         const char *slash = strrchr(path, '/');

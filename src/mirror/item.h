@@ -57,5 +57,7 @@ void item_get(struct reader *r, struct item *ret_item);
 bool item_place_is_good(const char *dir, const char *name);
 /* "a/b" from "a" and "b". False: too long. */
 bool item_path(const char *dir, const char *name, char path[static ITEM_PATH]);
+/* Whether `path` is the directory `dir`, which is not the root, or is below it. */
+bool item_is_within(const char *path, const char *dir);
 /* Splits "a/b/c" into "a/b" and "c"; the root has no name. */
 const char *item_split(const char *path, char dir[static ITEM_PATH]);

@@ -529,7 +529,7 @@ static char *pop(struct marks *m)
 }
 
 /* At the first `count` marks, which are of one directory. */
-static void look_at(struct look *l, char *const *mark, size_t count)
+static void look_at(struct look *l, char *const *mark, size_t count, char verified[static ITEM_PATH])
 {
         struct marks below = {0};
 
@@ -539,7 +539,7 @@ static void look_at(struct look *l, char *const *mark, size_t count)
                                             l);
                 return;
         }
-        if (look_is_in_skipped(l, mark[0]))
+        if (look_is_in_skipped(l, mark[0], verified))
                 return;
         if (*marks_name(mark[0]))
                 visit_names(l, mark, count, &below);
@@ -557,18 +557,20 @@ static void mark_remaining_names(struct look *l)
 {
         marks_sort(&l->parted);
         if (l->parted.count > 0)
-                look_at(l, l->parted.dir, l->parted.count);
+                look_at(l, l->parted.dir, l->parted.count, (char[ITEM_PATH]){""});
         l->again.whole |= l->parted.whole;
         marks_clear(&l->parted);
 }
 
 void look_at_marked(struct look *l, struct marks *marks)
 {
+        char verified[ITEM_PATH] = "";
+
         marks_sort(marks);
         for (size_t i = 0, n; i < marks->count; i += n) {
                 for (n = 1; i + n < marks->count && strcmp(marks->dir[i + n], marks->dir[i]) == 0;)
                         n++;
-                look_at(l, marks->dir + i, n);
+                look_at(l, marks->dir + i, n, verified);
         }
         mark_remaining_names(l);
         l->again.whole |= marks->whole;

@@ -4,6 +4,7 @@
 #include "mirror/backlog.h"
 #include "mirror/foreign.h"
 
+#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -56,27 +57,37 @@ bool look_is_skipped(const struct look *l, const char *dir)
         return left;
 }
 
-/* It is told as such before anything of what is in it. */
-static bool has_become_database(struct look *l, const char *dir)
+/* Takes over `fd`, which is a directory in `dir`, or negative. This avoids resolving the whole path at each level. */
+static int open_above(const struct look *l, int fd, const char *dir)
 {
-        int fd = tree_directory(l->tree, dir);
-        bool database = fd >= 0 && foreign_is_database(fd, ".");
-
-        if (fd >= 0)
-                close(fd);
-        if (database)
-                look_mark_directory(l, dir);
-        return database;
+        if (fd < 0)
+                return tree_directory(l->tree, dir);
+        int above = openat(fd, "..", O_PATH | O_DIRECTORY | O_CLOEXEC);
+        close(fd);
+        return above;
 }
 
-bool look_is_in_skipped(struct look *l, const char *dir)
+bool look_is_in_skipped(struct look *l, const char *dir, char verified[static ITEM_PATH])
 {
         char path[ITEM_PATH], above[ITEM_PATH];
-        bool left = exclude_has(l->exclude, dir, "", true);
+        bool skipped = exclude_has(l->exclude, dir, "", true);
+        int fd = -1;
 
-        for (text_copy(path, sizeof(path), dir); path[0] && !left; text_copy(path, sizeof(path), above)) {
-                left = look_is_skipped(l, path) || has_become_database(l, path);
+        for (text_copy(path, sizeof(path), dir); path[0] && !skipped && !item_is_within(verified, path);
+             text_copy(path, sizeof(path), above)) {
+                skipped = look_is_skipped(l, path);
+                if (!skipped)
+                        fd = open_above(l, fd, path);
+                if (!skipped && fd >= 0 && foreign_is_database(fd, ".")) {
+                        look_mark_directory(l,
+                                            path); /* it is published as a database before any of its files */
+                        skipped = true;
+                }
                 item_split(path, above);
         }
-        return left;
+        if (fd >= 0)
+                close(fd);
+        if (!skipped)
+                text_copy(verified, ITEM_PATH, dir);
+        return skipped;
 }

@@ -2,6 +2,7 @@
 
 #include "base/privilege.h"
 #include "base/text.h"
+#include "mirror/long_path.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -29,7 +30,7 @@ struct watch {
         const struct tree *tree;
         pid_t self;
         struct writes writes;
-        char prefix[ITEM_PATH]; /* the root, as the kernel calls it */
+        char prefix[LONG_PATH]; /* the root, as the kernel calls it */
         size_t prefix_size;
         size_t last_size;                                         /* 0: none */
         uint8_t last[sizeof(struct file_handle) + MAX_HANDLE_SZ]; /* the directory that was told of last, */
@@ -48,16 +49,6 @@ static void ignore_work_area(const struct watch *w, const struct tree *t)
 #endif
 }
 
-static size_t path_of(int fd, char path[static ITEM_PATH])
-{
-        char link[32];
-
-        snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-        ssize_t n = readlink(link, path, ITEM_PATH - 1);
-        path[n > 0 ? n : 0] = '\0';
-        return n > 0 ? (size_t)n : 0;
-}
-
 struct watch *watch_new(const struct tree *t)
 {
         /* Events carry file handles. Without the capability to open them, every event would be dropped. */
@@ -71,7 +62,7 @@ struct watch *watch_new(const struct tree *t)
         w->root = t->root;
         w->tree = t;
         w->self = getpid();
-        w->prefix_size = path_of(t->root, w->prefix);
+        w->prefix_size = long_path_of(t->root, 0, w->prefix);
         if (w->prefix_size == 1) /* "/" */
                 w->prefix_size = 0;
         w->fd = fanotify_init(FAN_CLASS_NOTIF | TOLD | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
@@ -139,7 +130,7 @@ static void enter(struct watch *w, const char *path, struct marks *marks)
                 return; /* elsewhere on the file system */
         path += w->prefix_size;
         path += *path == '/';
-        if (strncmp(path, TREE_WORK "/", sizeof(TREE_WORK)) == 0)
+        if (strncmp(path, TREE_WORK "/", sizeof(TREE_WORK)) == 0 || strlen(path) >= ITEM_PATH)
                 return;
         text_copy(w->dir, sizeof(w->dir), path);
         w->inside = true;
@@ -162,7 +153,7 @@ static bool is_last(struct watch *w, const struct file_handle *h)
 
 static void find(struct watch *w, struct file_handle *h, struct marks *marks)
 {
-        char path[ITEM_PATH];
+        char path[LONG_PATH];
 
         w->inside = false;
         int fd = open_by_handle_at(w->root, h, O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -170,7 +161,7 @@ static void find(struct watch *w, struct file_handle *h, struct marks *marks)
                 marks->whole |= errno == EMFILE || errno == ENFILE || errno == ENOMEM; /* the event is lost */
                 return; /* gone: the one above it tells */
         }
-        if (path_of(fd, path) > 0)
+        if (long_path_of(fd, w->prefix_size / 2 + 1, path) > 0)
                 enter(w, path, marks);
         close(fd);
 }

@@ -23,7 +23,7 @@ lab_env.set('HAVEN_BUILD', meson.project_build_root())
 lab_env.set('PYTHONDONTWRITEBYTECODE', '1')
 
 # Files run beside each other: they wait more than they work, and know nothing of each other. The longest begin first.
-lab_files = ['services', 'ready_fencing', 'copies', 'gluster', 'gluster_options', 'gluster_volumes', 'databases', 'data_postgresql', 'postgresql_keep', 'postgresql_settings', 'postgresql_configurations', 'postgresql_storm', 'etcd', 'join', 'mirror', 'mirror_busy', 'mirror_commands', 'mirror_cost', 'mirror_deleted', 'mirror_hosting', 'mirror_large', 'mirror_losses', 'mirror_verify', 'mirror_settings', 'mirror_storm', 'data_mariadb', 'data_mariadb_hand',
+lab_files = ['services', 'ready_fencing', 'copies', 'gluster', 'gluster_options', 'gluster_volumes', 'databases', 'data_postgresql', 'postgresql_keep', 'postgresql_settings', 'postgresql_configurations', 'postgresql_storm', 'etcd', 'join', 'mirror', 'mirror_busy', 'mirror_commands', 'mirror_cost', 'mirror_deep', 'mirror_deleted', 'mirror_hosting', 'mirror_large', 'mirror_losses', 'mirror_verify', 'mirror_settings', 'mirror_storm', 'data_mariadb', 'data_mariadb_hand',
              'data_mariadb_loss', 'mariadb_configurations', 'mariadb_settings',
              'mariadb_sessions', 'postgresql_probe', 'mariadb_page', 'database_roles', 'database_retries', 'mariadb_storm', 'ocf', 'orders',
              'kinds', 'promotable', 'witness', 'watch', 'storm', 'changeover', 'agents_examples', 'rotate', 'alerts', 'ready_monitoring', 'deaths', 'disk',
