@@ -328,11 +328,15 @@ haven cannot make the directory read-only on a replica if another file system is
 link. If a program changes files on such a writable replica, haven moves the changed files to a quarantine directory (see *QUARANTINED
 FILES*).
 
-A program that starts on a replica can keep the read-only mount after the node has become the primary. This affects a container with a bind
-mount of the directory, and a systemd unit that has *ProtectSystem=strict* and names the directory in *ReadWritePaths=*. A program whose
-working directory is in the mirrored directory can write, but _getcwd_(3) fails. *haven health* names such a program on the primary, even if
-its mount is meant to be read-only. Restart the program. To avoid the problem, make the program a resource of the group. If the program must
-run on all nodes, name the parent directory in *ReadWritePaths=*, or bind the parent directory with the propagation _rslave_.
+A program that starts on a replica can keep the read-only mount after the node has become the primary. If the program is a systemd service
+that names the directory, or a path in it, in *ReadWritePaths=* or *BindPaths=*, haven restores its write access with *systemctl bind* just
+after the promotion. This requires systemd 248. haven does not do so if the new mount would hide another mount or lift *NoExecPaths=*.
+
+haven does not change the bind mounts of containers and other programs, because it cannot tell which of them are meant to be read-only. A
+program whose working directory is in the mirrored directory can write, but _getcwd_(3) fails. *haven health* names such a program on the
+primary, even if its mount is meant to be read-only. Restart the program. To avoid the problem, make the program a resource of the group. If
+the program must run on all nodes, name the parent directory in *ReadWritePaths=*, or bind the parent directory with the propagation
+_rslave_.
 
 # EXCLUDED PATHS
 

@@ -5,20 +5,20 @@
 #include "base/text.h"
 #include "mirror/mirror.h"
 #include "mirror/problems.h"
+#include "mirror/unit_paths.h"
 
 #include <ctype.h>
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
 #define CODE       "mirror-program-read-only"
 #define AGAIN_MS   5000
+#define FIRST_MS   200  /* after the promotion, which the search must not slow down */
 #define NAMESPACES 1024 /* that are remembered as examined */
 #define DEPTH      256
 
@@ -65,16 +65,8 @@ static bool is_in_tree(const struct search *s, int pid, const char *point)
         return mount_path_is_in(path, s->path);
 }
 
-static bool is_read_only(int pid, const char *path)
-{
-        char seen[PATH_MAX];
-        struct statvfs fs;
-
-        text_format(seen, sizeof(seen), "/proc/%d/root%s", pid, path);
-        return statvfs(seen, &fs) == 0 && fs.f_flag & ST_RDONLY;
-}
-
-static bool has_copied_mount(struct search *s, int pid)
+/* `elsewhere`: a mount at the mirrored directory itself does not count. */
+static bool has_copied_mount(struct search *s, int pid, bool elsewhere)
 {
         struct mount_table t;
         char path[64];
@@ -85,7 +77,8 @@ static bool has_copied_mount(struct search *s, int pid)
         for (size_t i = 0; i < t.count && !s->cause[0]; i++) {
                 const struct mount_entry *e = &t.entry[i];
                 if (e->device == s->device && text_has_word(e->options, "ro") &&
-                    text_has_word(e->options, "nodiratime") != s->nodiratime && is_read_only(pid, e->point) &&
+                    text_has_word(e->options, "nodiratime") != s->nodiratime &&
+                    !(elsewhere && strcmp(e->point, s->path) == 0) && unit_sees_read_only(pid, e->point) &&
                     is_in_tree(s, pid, e->point))
                         text_format(s->cause, sizeof(s->cause),
                                     "still has a read-only mount of the directory at %s", e->point);
@@ -94,46 +87,20 @@ static bool has_copied_mount(struct search *s, int pid)
         return s->cause[0];
 }
 
-static bool find_unit(int pid, char unit[static 256])
-{
-        static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:_.@-\\";
-        char path[64], text[4096];
-
-        text_format(path, sizeof(path), "/proc/%d/cgroup", pid);
-        ssize_t n = file_read(path, text, sizeof(text) - 1);
-        text[n > 0 ? n : 0] = '\0';
-        const char *end = strstr(text, ".service"), *start = end;
-        while (start && start > text && strchr(allowed, start[-1]))
-                start--;
-        if (start != end)
-                text_format(unit, 256, "%.*s.service", (int)(end - start), start);
-        return start != end;
-}
-
 /* For ReadWritePaths=, systemd makes no mount of its own where there is one already. When that mount goes, ProtectSystem= applies. */
-static bool has_lost_writable_path(struct search *s, int pid)
+static bool stays_read_only(struct search *s, int pid)
 {
-        char unit[256], command[400], paths[8192] = "", *rest;
+        struct unit_paths paths;
 
-        if (!is_read_only(pid, s->path) || !find_unit(pid, unit))
+        if (!has_copied_mount(s, pid, false) && !unit_sees_read_only(pid, s->path))
                 return false;
-        text_format(command, sizeof(command), "systemctl show --value -p ReadWritePaths -- '%s' 2>/dev/null",
-                    unit);
-        FILE *answer = popen(command, "re"); // NOLINT(cert-env33-c): the name contains no quote
-        if (!answer)
-                return false;
-        if (!fgets(paths, sizeof(paths), answer))
-                paths[0] = '\0';
-        pclose(answer);
-        for (char *path = strtok_r(paths, " \n", &rest); path && !s->cause[0];
-             path = strtok_r(NULL, " \n", &rest)) {
-                char real[PATH_MAX];
-                if (realpath(path + strspn(path, "-+"), real) && mount_path_is_in(real, s->path) &&
-                    is_read_only(pid, real))
-                        text_format(s->cause, sizeof(s->cause),
-                                    "of %s cannot write to %s despite ReadWritePaths=", unit, real);
-        }
-        return s->cause[0];
+        s->cause[0] = '\0';
+        unit_paths_restore(pid, s->path, &paths);
+        if (paths.read_only[0])
+                text_format(s->cause, sizeof(s->cause),
+                            "of %s cannot write to %s despite ReadWritePaths= or BindPaths=", paths.unit,
+                            paths.read_only);
+        return s->cause[0] || has_copied_mount(s, pid, paths.declared);
 }
 
 static bool is_same(const struct stat *a, const struct stat *b)
@@ -187,8 +154,10 @@ static void examine(struct search *s, int pid)
 {
         char path[64], name[32];
 
-        if (!has_detached_directory(s, pid) &&
-            !(is_new_namespace(s, pid) && (has_copied_mount(s, pid) || has_lost_writable_path(s, pid))))
+        s->cause[0] = '\0';
+        bool stranded =
+                (is_new_namespace(s, pid) && stays_read_only(s, pid)) || has_detached_directory(s, pid);
+        if (!stranded || self.cause[0])
                 return;
         text_format(path, sizeof(path), "/proc/%d/comm", pid);
         ssize_t n = file_read(path, name, sizeof(name) - 1);
@@ -224,7 +193,7 @@ static void *search_processes(void *user)
 
         self.cause[0] = '\0';
         self.complete = d != NULL;
-        for (const struct dirent *e; d && !self.cause[0] && (e = readdir(d));)
+        for (const struct dirent *e; d && (e = readdir(d));)
                 if (isdigit((unsigned char)e->d_name[0]))
                         examine(&s, atoi(e->d_name));
         if (d)
@@ -249,7 +218,7 @@ void stranded_watch(const char *path, bool is_primary)
                 mirror_problem_clear(CODE);
         self.clean &= is_primary;
         if (!is_primary)
-                self.next_ms = mirror_now_ms() + AGAIN_MS / 2; /* the search is not to slow down a failover */
+                self.next_ms = mirror_now_ms() + FIRST_MS;
         if (self.running || self.clean || mirror_now_ms() < self.next_ms)
                 return;
         self.path = path;

@@ -1,7 +1,8 @@
 /* stranded.h - finds programs on the primary that still see the write protection of the time when this node was a replica.
  *
- * A bind mount or a mount namespace copies the read-only mount (shield.h), and the copy stays. haven does not change such mounts,
- * because it cannot know which of them are meant to be read-only. It names the program in `haven health`. */
+ * A bind mount or a mount namespace copies the read-only mount (shield.h), and the copy stays. Such a copy cannot be told from
+ * a mount that is meant to be read-only. haven therefore restores write access only where a systemd unit declares it (unit_paths.h), and
+ * names any other program in `haven health`. */
 #pragma once
 
 #include <stdbool.h>

@@ -83,9 +83,10 @@ def test_a_subvolume_or_project_per_customer(cluster, fs, prepare):
     assert sorted(s.sh("beta", "find /mnt -path '*/aside/*' -type f | xargs cat").splitlines()) == ["unsent one", "unsent two"]
 
 
-def test_programs_that_keep_the_write_protection_are_named(servers):
+def test_services_get_their_write_access_back_and_other_programs_are_named(servers):
     # systemd makes all mounts shared, except in a container such as the lab's machines.
-    c = servers(groups=[GROUP], var="64M", prepare="mount --make-rshared /\n" + on("alpha", "echo page >%s/page" % SITE))
+    c = servers(groups=[GROUP], var="64M",
+                prepare="mount --make-rshared /\n" + on("alpha", "cd %s; echo page >page; mkdir uploads config" % SITE))
     alpha, beta = c["alpha"], c["beta"]
     c.start(timeout=PATIENCE)
     c.wait_group("site", "alpha", timeout=PATIENCE)
@@ -101,19 +102,28 @@ def test_programs_that_keep_the_write_protection_are_named(servers):
 
     beta.sh("mkdir /var/app")
     start("directory", "WorkingDirectory=" + SITE)
-    start("container", "BindPaths=%s:/var/app" % SITE)
+    start("container", command="unshare -m sh -c 'mount --bind %s /var/app; exec sleep infinity'" % SITE)
+    start("nested", "ProtectSystem=strict", "ReadWritePaths=" + SITE, "InaccessiblePaths=%s/config" % SITE, "NoExecPaths=" + SITE)
+    start("early-reader", "BindReadOnlyPaths=%s:/var/app" % SITE)
+    start("bound", "BindPaths=%s:/var/app" % SITE)
+    start("partial", "ProtectSystem=strict", "ReadWritePaths=%s/uploads" % SITE)
     start("sandbox", "ProtectSystem=strict", "ReadWritePaths=" + SITE)
     start("recommended", "ProtectSystem=strict", "ReadWritePaths=" + os.path.dirname(SITE))
     start("unrelated", "ProtectSystem=strict")
     c.move_when_fit("site", "beta")
     c.wait_group("site", "beta", timeout=PATIENCE)
     start("reader", "BindReadOnlyPaths=%s:/var/app" % SITE)
-    assert [writes("recommended", SITE), writes("sandbox", SITE), writes("container", "/var/app")] == [True, False, False]
+    for unit, path in (("recommended", SITE), ("sandbox", SITE), ("bound", "/var/app"), ("partial", SITE + "/uploads")):
+        wait_for(lambda unit=unit, path=path: writes(unit, path), PATIENCE, unit + " can write")
+    for unit, path in (("container", "/var/app"), ("early-reader", "/var/app"), ("reader", "/var/app"), ("partial", SITE),
+                       ("unrelated", SITE), ("nested", SITE + "/config")):
+        assert not writes(unit, path), unit
 
     assert "restart the program" in wait_problem(c, READ_ONLY, node="beta")["remedy"]
-    for unit, words in (("directory", "getcwd fails"), ("container", "at /var/app"), ("sandbox", "of sandbox.service cannot write")):
+    for unit, words in (("directory", "getcwd fails"), ("container", "a read-only mount"), ("nested", "of nested.service cannot write"),
+                        ("early-reader", "at /var/app")):
         c.wait_status(lambda status, words=words: any(words in p["cause"] for p in problems(status, READ_ONLY)), unit + " is named", None,
                       PATIENCE)
         beta.sh("systemctl restart " + unit)
     wait_cleared(c, READ_ONLY)
-    assert writes("sandbox", SITE) and writes("container", "/var/app")
+    assert writes("nested", SITE) and writes("container", "/var/app")

@@ -1,0 +1,175 @@
+#include "mirror/unit_paths.h"
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/mounts.h"
+#include "base/text.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#define PROPERTY 8192
+
+struct service {
+        int pid;
+        const char *tree;
+        struct unit_paths *result;
+};
+
+static const char *as_seen(int pid, const char *path, char ret_path[static PATH_MAX])
+{
+        text_format(ret_path, PATH_MAX, "/proc/%d/root%s", pid, path);
+        return ret_path;
+}
+
+bool unit_sees_read_only(int pid, const char *path)
+{
+        char seen[PATH_MAX];
+        struct statvfs fs;
+
+        return statvfs(as_seen(pid, path, seen), &fs) == 0 && fs.f_flag & ST_RDONLY;
+}
+
+static bool find_unit(int pid, char unit[static UNIT_NAME])
+{
+        static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:_.@-\\";
+        char path[64], text[4096];
+
+        text_format(path, sizeof(path), "/proc/%d/cgroup", pid);
+        ssize_t n = file_read(path, text, sizeof(text) - 1);
+        text[n > 0 ? n : 0] = '\0';
+        const char *end = strstr(text, ".service"), *start = end;
+        while (start && start > text && strchr(allowed, start[-1]))
+                start--;
+        if (start != end)
+                text_format(unit, UNIT_NAME, "%.*s.service", (int)(end - start), start);
+        return start != end;
+}
+
+/* The arguments must be quoted. False: systemctl has failed, or its output is too long. */
+static bool systemctl(const char *arguments, char ret_output[static PROPERTY])
+{
+        char command[3 * PATH_MAX];
+
+        ret_output[0] = '\0';
+        text_format(command, sizeof(command), "systemctl %s 2>&1", arguments);
+        FILE *answer = popen(command, "re"); // NOLINT(cert-env33-c): no argument contains a quote
+        if (!answer)
+                return false;
+        size_t n = fread(ret_output, 1, PROPERTY - 1, answer);
+        ret_output[n > 0 && ret_output[n - 1] == '\n' ? n - 1 : n] = '\0';
+        return pclose(answer) == 0 && n < PROPERTY - 1;
+}
+
+/* False also if the value cannot be split at spaces. */
+static bool read_property(const struct service *s, const char *name, char ret_value[static PROPERTY])
+{
+        char arguments[UNIT_NAME + 64];
+
+        text_format(arguments, sizeof(arguments), "show --value -p %s -- '%s'", name, s->result->unit);
+        return systemctl(arguments, ret_value) && !strpbrk(ret_value, "\"\\");
+}
+
+static bool is_same_file(const char *a, const char *b)
+{
+        struct stat x, y;
+
+        return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
+/* systemd changes the mount namespace of the main process. */
+static bool is_in_main_namespace(const struct service *s)
+{
+        char pid[PROPERTY], own[64], of_main[64];
+
+        if (!read_property(s, "MainPID", pid))
+                return false;
+        text_format(own, sizeof(own), "/proc/%d/ns/mnt", s->pid);
+        text_format(of_main, sizeof(of_main), "/proc/%.16s/ns/mnt", pid);
+        return is_same_file(own, of_main);
+}
+
+static bool is_declared_read_only(const struct service *s, const char *target)
+{
+        char paths[PROPERTY], seen[PATH_MAX], other[PATH_MAX], *rest;
+
+        if (!read_property(s, "ReadOnlyPaths", paths))
+                return true;
+        for (const char *path = strtok_r(paths, " ", &rest); path; path = strtok_r(NULL, " ", &rest))
+                if (is_same_file(as_seen(s->pid, target, seen),
+                                 as_seen(s->pid, path + strspn(path, "-+"), other)))
+                        return true;
+        return false;
+}
+
+/* A new mount would hide the mounts below it, and would have the flags of its source. */
+static bool would_lift_restriction(const struct service *s, const char *source, const char *target)
+{
+        struct statvfs own, seen;
+        struct mount_table t;
+        char path[PATH_MAX];
+        bool below = false;
+
+        if (statvfs(source, &own) == -1 || statvfs(as_seen(s->pid, target, path), &seen) == -1 ||
+            seen.f_flag & ~own.f_flag & ST_NOEXEC)
+                return true;
+        text_format(path, sizeof(path), "/proc/%d/mountinfo", s->pid);
+        if (mount_table_read(path, &t) < 0)
+                return true;
+        for (size_t i = 0; i < t.count; i++)
+                below |= mount_path_is_in(t.entry[i].point, target) && strcmp(t.entry[i].point, target) != 0;
+        mount_table_free(&t);
+        return below;
+}
+
+static void mount_again(const struct service *s, const char *source, const char *target)
+{
+        char arguments[2 * PATH_MAX + 2 * UNIT_NAME], output[PROPERTY];
+
+        if (strchr(source, '\'') || strchr(target, '\'') || would_lift_restriction(s, source, target) ||
+            !is_in_main_namespace(s))
+                return;
+        text_format(arguments, sizeof(arguments), "bind -- '%s' '%s' '%s'", s->result->unit, source, target);
+        if (systemctl(arguments, output) && !unit_sees_read_only(s->pid, target))
+                log_info("%s: restored the write access of %s to %s", s->tree, s->result->unit, target);
+}
+
+/* `target` is where the service sees `path`; NULL: at the same place. */
+static void restore_path(const struct service *s, const char *path, const char *target)
+{
+        char source[PATH_MAX], seen[PATH_MAX];
+
+        if (!realpath(path + strspn(path, "-+"), source) || !mount_path_is_in(source, s->tree))
+                return;
+        target = target ? target : source;
+        if (!is_same_file(source, as_seen(s->pid, target, seen)))
+                return;
+        s->result->declared = true;
+        if (!unit_sees_read_only(s->pid, target) || is_declared_read_only(s, target))
+                return;
+        mount_again(s, source, target);
+        if (unit_sees_read_only(s->pid, target))
+                text_copy(s->result->read_only, sizeof(s->result->read_only), target);
+}
+
+void unit_paths_restore(int pid, const char *tree, struct unit_paths *ret)
+{
+        const struct service s = {.pid = pid, .tree = tree, .result = ret};
+        char paths[PROPERTY], *rest;
+
+        *ret = (struct unit_paths){0};
+        if (!find_unit(pid, ret->unit) || !read_property(&s, "ReadWritePaths", paths))
+                return;
+        for (const char *path = strtok_r(paths, " ", &rest); path; path = strtok_r(NULL, " ", &rest))
+                restore_path(&s, path, NULL);
+        if (!read_property(&s, "BindPaths", paths))
+                return;
+        for (char *mount = strtok_r(paths, " ", &rest); mount; mount = strtok_r(NULL, " ", &rest)) {
+                const char *source = strsep(&mount, ":"), *target = strsep(&mount, ":");
+                if (target && target[0] == '/')
+                        restore_path(&s, source, target);
+        }
+}
