@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "mirror/content.h"
+#include "mirror/damage.h"
 #include "mirror/names.h"
 #include "mirror/snapshot_look.h"
 
@@ -43,6 +44,8 @@ bool account_seed(struct mirror *m, const uint8_t *seed)
                 /* what was found by another hash says nothing: the next look begins anew */
                 manifest_reset(m->manifest);
                 manifest_set_bytes(m->manifest, "seed", seed, HASH_SEED);
+                if (damage_count() > 0) /* the list must outlast the scan, as in a rebuild */
+                        manifest_set_number(m->manifest, "rebuilt", 1);
                 memcpy(own, seed, sizeof(own));
                 m->looked = false;
                 hash_free(m->hash);

@@ -78,6 +78,7 @@ struct copy {
         struct copy_owner owner;
         struct deletions *deletions; /* may be NULL */
         struct owners *owners;       /* of the connection to the primary; may be NULL */
+        const struct stat *expected; /* the only file to replace (exchange_guard.h); may be NULL */
 
         uint64_t line;     /* that is followed */
         uint64_t floor;    /* its first look ended there */

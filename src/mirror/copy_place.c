@@ -6,6 +6,7 @@
 #include "mirror/copy_move.h"
 #include "mirror/crossing.h"
 #include "mirror/deletions.h"
+#include "mirror/exchange_guard.h"
 #include "mirror/foreign.h"
 #include "mirror/sqlitedb.h"
 
@@ -380,12 +381,13 @@ static int exchange_across(struct staging *s, uint64_t number, uint64_t told)
                 return -EBUSY;
         if (renameat2(s->fd, s->name, s->fd, w->name, RENAME_EXCHANGE) == -1)
                 return -errno;
+        int error = exchange_confirm(c, s->fd, s->name, s->fd, w->name);
         bool known = manifest_get(c->manifest, w->dir, w->name, &old);
         c->ahead |= put_away_across(c, s->fd, s->name, number, path, known ? &old : NULL, &before, &w->is,
                                     told) < 0;
         if (known)
                 row_done(&old);
-        return 0;
+        return error;
 }
 
 /* The new file cannot be renamed into the directory `fd`, so it is copied there under a temporary name first. */
@@ -404,8 +406,8 @@ static int place_across(struct copy *c, int fd, const struct wanted *w, uint64_t
                                 : crossing_copy(at, file, fd, s.name);
         if (error == -EEXIST)
                 return error;
-        if (!error && renameat2(fd, s.name, fd, w->name, RENAME_NOREPLACE) == -1)
-                error = errno == EEXIST ? exchange_across(&s, number, told) : -errno;
+        if (!error && (c->expected || renameat2(fd, s.name, fd, w->name, RENAME_NOREPLACE) == -1))
+                error = c->expected || errno == EEXIST ? exchange_across(&s, number, told) : -errno;
         unlinkat(error ? fd : at, error ? s.name : file, kind);
         if (!error && w->is.shared) { /* its other names in this round must find it */
                 struct placed placed = see(c, fd, w->name);
@@ -438,8 +440,9 @@ static int exchange(struct copy *c, int fd, const struct wanted *w, uint64_t num
                 (void)renameat2(at, file, c->tree->part[TREE_NEW], file, RENAME_NOREPLACE);
                 return error;
         }
+        error = exchange_confirm(c, at, file, fd, w->name);
         put_away(c, file, number, path, old, &before, &w->is, told);
-        return 0;
+        return error;
 }
 
 /* An old SQLite journal or WAL would corrupt the new database, so it does not wait for the other deletions (M15). */
@@ -470,7 +473,7 @@ int copy_place(struct copy *c, const struct wanted *w, uint64_t number, int file
         marks_add(&c->touched, w->dir);
         int error = remove_sidecars(c, w, told);
         if (!error)
-                error = name_new(c, number, file, fd, w->name);
+                error = c->expected ? -EEXIST : name_new(c, number, file, fd, w->name);
         if (error == -EEXIST) {
                 bool known = manifest_get(c->manifest, w->dir, w->name, &old);
                 error = exchange(c, fd, w, number, file, known ? &old : NULL, told);

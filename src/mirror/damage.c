@@ -1,5 +1,6 @@
 #include "mirror/damage.h"
 
+#include "base/log.h"
 #include "base/mounts.h"
 #include "base/text.h"
 #include "mirror/backlog.h"
@@ -123,6 +124,18 @@ void damage_remove(uint64_t inode)
                 list.generation++;
         }
         pthread_mutex_unlock(&list.lock);
+}
+
+void damage_abandon(const char *tree)
+{
+        struct damage d = {0};
+
+        while (damage_next(d.inode, &d)) {
+                log_warning(
+                        "%s/%s did not match its checksum, and is now replicated as it is, because the manifest (file index) was lost; compare it with a backup or with the versions that the replicas quarantine",
+                        tree, text_clean(d.path));
+                damage_remove(d.inode);
+        }
 }
 
 void damage_set_failure(uint64_t inode, const char *why)

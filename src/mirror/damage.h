@@ -36,6 +36,8 @@ bool damage_get(uint64_t inode, struct damage *ret);
 /* The entry with the lowest inode above `after`. */
 bool damage_next(uint64_t after, struct damage *ret);
 void damage_remove(uint64_t inode);
+/* Logs and removes all entries, because the hash of their checksums is lost. `tree` is the mirrored directory. */
+void damage_abandon(const char *tree);
 void damage_set_failure(uint64_t inode, const char *why);
 size_t damage_count(void);
 /* Changes whenever the list does. */

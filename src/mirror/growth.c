@@ -2,6 +2,7 @@
 
 #include "mirror/appenders.h"
 #include "mirror/content.h"
+#include "mirror/damage.h"
 #include "mirror/mirror.h"
 
 #include <string.h>
@@ -40,7 +41,7 @@ static struct log *observe(int file, const struct stat *st)
         int64_t now = mirror_now_ms();
 
         for (size_t i = log_count; i-- > 0;)
-                if (now - logs[i].read_ms > TRUSTED_MS)
+                if (now - logs[i].read_ms > 2 * (int64_t)TRUSTED_MS)
                         forget(&logs[i]);
         for (size_t i = 0; i < log_count; i++)
                 if (logs[i].device == st->st_dev && logs[i].inode == st->st_ino)
@@ -67,16 +68,31 @@ static bool hash_range(struct look *l, int file, uint64_t from, uint64_t to,
         return whole;
 }
 
+/* `*ret_untouched`: no program has written to the old part. */
 static bool read_new_part(struct look *l, int file, const struct log *g, const struct item *old,
-                          uint64_t size, uint8_t ret_hash[static MIRROR_HASH])
+                          uint64_t size, uint8_t ret_hash[static MIRROR_HASH], bool *ret_untouched)
 {
         uint8_t ending[ENDING];
-        bool hashed = !l->awaited && memcmp(g->hash, old->hash, MIRROR_HASH) == 0 &&
-                      hash_resume(l->hash, old->hash) && hash_range(l, file, old->size, size, ret_hash) &&
-                      read_ending(file, old->size, ending) && memcmp(ending, g->ending, ENDING) == 0;
+        bool hashed = !l->awaited && mirror_now_ms() - g->read_ms <= TRUSTED_MS &&
+                      hash_resume(l->hash, old->hash) && hash_range(l, file, old->size, size, ret_hash);
+        bool continues = memcmp(g->hash, old->hash, MIRROR_HASH) == 0 &&
+                         read_ending(file, old->size, ending) && memcmp(ending, g->ending, ENDING) == 0;
 
         /* last, so that it covers what was just read; and always, so that the events before a complete read are consumed */
-        return appenders_only(g->watch, file) && hashed;
+        *ret_untouched = appenders_only(g->watch, file) && continues;
+        return *ret_untouched && hashed;
+}
+
+/* M27: the old part of a log has changed although it was only appended to. A memory mapping could explain that, too. */
+static void suspect_damage(struct look *l, int file, const char *dir, const struct row *old)
+{
+        struct damage d = {
+                .inode = old->inode, .mtime = old->is.mtime, .size = old->is.size, .kind = DAMAGE_AMBIGUOUS};
+
+        memcpy(d.recorded, old->is.hash, MIRROR_HASH);
+        if (item_path(dir, old->name, d.path) && content_hash(l, file, d.size, d.found) == 0 &&
+            memcmp(d.found, d.recorded, MIRROR_HASH) != 0)
+                (void)damage_put(&d);
 }
 
 /* The old part has not changed if it still has its hash. The new part is compared before and after. */
@@ -97,18 +113,21 @@ static bool read_all(struct look *l, int file, const struct item *old, uint64_t 
         return hash_range(l, file, old->size, size, after) && memcmp(before, after, MIRROR_HASH) == 0;
 }
 
-static bool read_grown(struct look *l, int file, const struct stat *st, const struct item *old,
-                       uint8_t ret_hash[static MIRROR_HASH])
+static bool read_grown(struct look *l, int file, const struct stat *st, const char *dir,
+                       const struct row *row, uint8_t ret_hash[static MIRROR_HASH])
 {
+        const struct item *old = &row->is;
         uint64_t size = (uint64_t)st->st_size;
         struct log *g = observe(file, st);
         uint8_t ending[ENDING];
-        bool known = read_ending(file, size, ending);
-        bool appended = known && g && read_new_part(l, file, g, old, size, ret_hash);
+        bool known = read_ending(file, size, ending), untouched = false;
+        bool appended = known && g && read_new_part(l, file, g, old, size, ret_hash, &untouched);
 
         if (appended)
                 hash_keep(l->hash, old->hash);
         known = appended || (known && read_all(l, file, old, size, ret_hash));
+        if (!known && untouched)
+                suspect_damage(l, file, dir, row);
         if (g && !known)
                 forget(g);
         if (!g || !known)
@@ -129,7 +148,7 @@ bool growth_read(struct look *l, int file, const char *dir, const char *name, co
         if (!l->line || size < LEAST || st->st_nlink != 1 || !manifest_get(l->manifest, dir, name, &old))
                 return false;
         bool read = old.is.kind == ITEM_FILE && old.inode == st->st_ino && old.is.size < size &&
-                    old.is.size >= size / 2 && read_grown(l, file, st, &old.is, ret_hash);
+                    old.is.size >= size / 2 && read_grown(l, file, st, dir, &old, ret_hash);
         row_done(&old);
         return read;
 }

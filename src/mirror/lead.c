@@ -200,7 +200,7 @@ static void lack_no_more(struct lead *l)
 {
         struct manifest *m = l->m->manifest;
 
-        if (!l->lacks || !l->begun || !serve_had_all(l->m->serve))
+        if (!l->lacks || !l->begun || l->look.needs_timeline || !serve_had_all(l->m->serve))
                 return;
         manifest_begin(m);
         manifest_content_drop(m, CONTENT_LACKED, INT64_MAX);
@@ -381,7 +381,11 @@ int lead_open(struct lead *l)
         if (error)
                 return error;
         serve_prepare(m->serve, m->seed);
-        if (!look_first(l))
+        l->look.needs_timeline = false;
+        l->look.opening = true;
+        bool scanned = look_first(l);
+        l->look.opening = false;
+        if (!scanned)
                 return -ECANCELED;
         manifest_begin(m->manifest);
         account_publish_rebuilt(m, &l->past);
@@ -405,6 +409,16 @@ int lead_open(struct lead *l)
         tell(l);
         show(l);
         return 0;
+}
+
+bool lead_end_timeline_if_needed(struct lead *l)
+{
+        if (!l->look.needs_timeline)
+                return false;
+        serve_end(l->m->serve, "is restarting replication, because a damaged file was changed");
+        busy_wake(l->m->busy); /* the first scan must read the file */
+        l->begun = false;
+        return true;
 }
 
 static int pause_of(const struct lead *l)
@@ -518,6 +532,8 @@ static bool go_on(struct lead *l)
         }
         if (error)
                 return !atomic_load(&m->finish);
+        if (lead_end_timeline_if_needed(l))
+                return true;
         if (atomic_load(&m->finish)) {
                 lead_finish(l);
                 show(l); /* a restart on this node is judged by this position */

@@ -40,6 +40,8 @@ void lead_recover(struct mirror *m);
 void lead_prepare(struct lead *l, struct mirror *m);
 /* Opens a timeline, looks at everything, and begins to answer. 0 or a negative errno; -ECANCELED: told to stop. */
 int lead_open(struct lead *l);
+/* Ends the timeline if a change is waiting for the next one (screen.h). True: lead_open() must follow. */
+bool lead_end_timeline_if_needed(struct lead *l);
 /* One look at all that was marked by now, and tells what it found. False: nothing was marked. */
 bool lead_look(struct lead *l);
 /* One at everything. False: it has to be done again. */

@@ -23,6 +23,9 @@ static bool publish_all(struct lead *l)
                 if ((i == 0 && switchover) || !m->watch || l->whole_at == 0)
                         lead_look_whole(l);
                 bool any = lead_look(l);
+                if (lead_end_timeline_if_needed(l) && lead_open(l) != 0)
+                        return false;
+                l->look.awaited = true;
                 bool calm = !any && !marks_any(&l->look.again) && l->sight == l->look.version;
                 if (calm || l->unread[0] ||
                     mirror_now_ms() - began > l->took + atomic_load(&m->settle_ms) + RECONNECT)

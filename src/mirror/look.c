@@ -150,10 +150,11 @@ static void drop(struct look *l, const char *dir, struct row *r)
         manifest_put(l->manifest, dir, r);
 }
 
-/* M6: told as deleted by the next look only, for it may have been moved. */
+/* M6: told as deleted by the next look only, for it may have been moved. If it was moved and its change is withheld
+ * (screen.h), the deletion waits for the next timeline, too. */
 static void vanish(struct look *l, const char *dir, struct row *r)
 {
-        if (r->missing || !l->line) {
+        if ((r->missing && !l->needs_timeline) || !l->line) {
                 drop(l, dir, r);
                 return;
         }
@@ -260,12 +261,32 @@ static enum content_read see(struct look *l, int fd, const char *dir, const char
                 r = see_link_target(fd, name, &i);
                 *ret_ctime = item_time(&st->st_ctim); /* M15 */
         }
+        if (r == CONTENT_ERROR && screen_unreadable(fd, dir, name, st, &i)) {
+                r = CONTENT_READ;
+                *ret_ctime = item_time(&st->st_ctim);
+        }
         if (r == CONTENT_ERROR && !S_ISREG(st->st_mode))
                 say_unreadable(l, dir, name);
         if (r == CONTENT_READ && l->line && (i.kind == ITEM_FILE || i.kind == ITEM_DIRECTORY))
                 attributes_report(fd, dir, name);
         *ret_item = i;
         return r;
+}
+
+/* As see(), without publishing damage (M27). */
+static enum content_read see_screened(struct look *l, int fd, const char *dir, const char *name,
+                                      const struct row *old, const struct stat *st, struct item *ret_item,
+                                      int64_t *ret_ctime)
+{
+        enum content_read r = see(l, fd, dir, name, st, ret_item, ret_ctime);
+
+        if (r != CONTENT_READ || ret_item->kind != ITEM_FILE)
+                return r;
+        screen_content(l, fd, dir, name, st, *ret_ctime != 0, ret_item);
+        if (!screen_withholds(l, old, st, ret_item))
+                return r;
+        item_done(ret_item);
+        return CONTENT_LATER;
 }
 
 static bool is_unchanged(const struct row *r, const struct stat *st)
@@ -387,7 +408,7 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
                 marks_add_name(&l->resting, dir, name);
                 return false;
         }
-        switch (see(l, fd, dir, name, &st, &is, &ctime)) {
+        switch (see_screened(l, fd, dir, name, old, &st, &is, &ctime)) {
         case CONTENT_FOREIGN:
                 marks_add_name(&l->resting, dir, name);
                 break; /* its end may be told of another name */
@@ -400,8 +421,6 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
                 return false;
         case CONTENT_GONE: marks_add_name(&l->again, dir, name); return false;
         }
-        if (is.kind == ITEM_FILE)
-                screen_content(l, fd, dir, name, &st, ctime != 0, &is);
         pending_remove(&l->pending, dir, name);
         snapshot_confirm(l, dir, name, &is);
         if (is.kind != ITEM_LEFT)

@@ -24,6 +24,8 @@ struct look {
         uint64_t version;        /* the newest given */
         bool inherits;           /* what differs from the manifest should be here and is not (M9) */
         bool awaited;            /* nobody is answered before its end (M8) */
+        bool opening;            /* the first scan of a timeline is running */
+        bool needs_timeline;     /* a change is withheld until the next timeline begins (screen.h) */
         bool renamed;            /* a file was found under a new name (M26) */
         bool postpones;          /* renames_postpone() */
         struct marks again;      /* what the next look has to begin with */

@@ -6,6 +6,7 @@
 #include "mirror/attributes.h"
 #include "mirror/backlog.h"
 #include "mirror/content.h"
+#include "mirror/damage.h"
 #include "mirror/deletions.h"
 #include "mirror/door.h"
 #include "mirror/lead.h"
@@ -280,6 +281,7 @@ static void begin(enum mirror_goal goal)
         }
         if (goal == MIRROR_LEAD && !m->hash) {
                 randombytes_buf(seed, sizeof(seed));
+                damage_abandon(m->tree.path);
                 account_seed(m, seed);
         }
         if (goal == MIRROR_LEAD && !m->hash)

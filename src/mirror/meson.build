@@ -12,7 +12,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
                               'arrivals.c', 'deleted.c', 'deletions.c', 'kept_owners.c', 'mass_deletion.c', 'restore.c', 'restore_entry.c', 'trash.c', 'trash_read.c', 'trash_usage.c',
                               'lead_requests.c', 'on_change.c', 'replicas.c', 'wait.c',
                               '../monitor/kinds/lag.c',
-                              'checker.c', 'damage.c', 'long_path.c', 'unit_paths.c', 'manifest_damage.c', 'repair.c', 'repair_fetch.c', 'repair_place.c', 'screen.c', 'scrub.c', 'verify.c', 'writes.c',
+                              'checker.c', 'damage.c', 'exchange_guard.c', 'long_path.c', 'unit_paths.c', 'manifest_damage.c', 'repair.c', 'repair_fetch.c', 'repair_place.c', 'screen.c', 'scrub.c', 'verify.c', 'writes.c',
                               'attributes.c', 'exclude.c', 'follow_settings.c', 'identity.c', 'link_order.c', 'look_skip.c', 'owners.c',
                               dependencies: [base, libcrypto, mirror_talk, sodium, sqlite, xxhash, zstd], include_directories: inc)
   mirror = declare_dependency(link_with: mirror_lib, dependencies: [base, libcrypto, mirror_talk, sodium, sqlite, xxhash, zstd, dependency('threads')],

@@ -70,17 +70,18 @@ int repair_open_replacement(const struct tree *t, const struct damage *d)
 
 /* A name that is not replaced, and a process that writes, would continue to use the damaged file. */
 static const char *check_old(const struct copy *c, const char *dir, const struct row *r, size_t names,
-                             bool primary)
+                             bool primary, struct stat *ret_stat)
 {
         int fd = checker_open_file(c->tree, dir, r);
         const char *obstacle = NULL;
-        struct stat st;
 
         if (fd == -1)
                 return CHANGED;
         if (content_is_written(fd))
                 obstacle = "a process has the file open for writing";
-        else if (primary && (fstat(fd, &st) == -1 || st.st_nlink != names))
+        else if (tree_stat(c->tree, fd, "", ret_stat) == -1 || item_time(&ret_stat->st_ctim) != r->ctime)
+                obstacle = CHANGED;
+        else if (primary && ret_stat->st_nlink != names)
                 obstacle = "the file has hard links that are not replicated";
         close(fd);
         return obstacle;
@@ -106,30 +107,28 @@ static int replace_name(struct copy *c, const char *dir, const struct row *r, in
         return error;
 }
 
-/* The check comes after the sync, so that an application has almost no time to open the old file unnoticed. */
+/* The check comes after the sync, so that an exchange rarely has to be undone. */
 static const char *prepare(const struct copy *c, const char *dir, const struct row *r, int fd, size_t names,
-                           bool primary)
+                           bool primary, struct stat *ret_old)
 {
         int error = copy_dress(fd, &r->is);
 
         if (!error && fsync(fd) == -1)
                 error = -errno;
-        return error ? strerror(-error) : check_old(c, dir, r, names, primary);
+        return error ? strerror(-error) : check_old(c, dir, r, names, primary, ret_old);
 }
 
 /* Every link and unlink has changed the ctime of the new file. On the primary, an application may already have written to the file, so
  * the next scan reads it. */
-static void note_new_file(struct copy *c, const char *dir, const char *name, struct marks *rescan)
+static void note_new_file(struct copy *c, const char *dir, const char *name, bool primary)
 {
         int parent = tree_directory(c->tree, dir);
         struct stat st;
 
         if (parent >= 0 && tree_stat(c->tree, parent, name, &st) == 0)
-                manifest_found(c->manifest, dir, name, st.st_ino, rescan ? 0 : item_time(&st.st_ctim));
+                manifest_found(c->manifest, dir, name, st.st_ino, primary ? 0 : item_time(&st.st_ctim));
         if (parent >= 0)
                 close(parent);
-        if (rescan)
-                marks_add_name(rescan, dir, name);
 }
 
 /* Without a ctime, the old file is unknown to the manifest. It is therefore quarantined (M13), and is not taken for a hard link to the
@@ -155,12 +154,15 @@ static int replace_names(struct copy *c, const struct damage *d, const struct ma
                 row_done(&r);
         }
         repair_drop_replacement(c->tree, d->inode);
-        for (size_t i = 0; i < names->count; i++)
+        for (size_t i = 0; i < names->count; i++) {
+                if (rescan)
+                        marks_add_name(rescan, names->dir[i], marks_name(names->dir[i]));
                 if (i < placed)
-                        note_new_file(c, names->dir[i], marks_name(names->dir[i]), rescan);
+                        note_new_file(c, names->dir[i], marks_name(names->dir[i]), rescan != NULL);
                 else
                         manifest_found(c->manifest, names->dir[i], marks_name(names->dir[i]), d->inode,
                                        d->ctime);
+        }
         return error;
 }
 
@@ -188,20 +190,23 @@ const char *repair_place(struct copy *c, const struct damage *d, int fd, struct 
         manifest_begin(c->manifest);
         struct marks names = find_names(c->manifest, d);
         const char *failure = CHANGED;
+        struct stat old;
         struct row r;
 
         if (names.count > 0 && !names.whole &&
             manifest_get(c->manifest, names.dir[0], marks_name(names.dir[0]), &r)) {
                 if (r.ctime == d->ctime)
-                        failure = prepare(c, names.dir[0], &r, fd, names.count, rescan != NULL);
+                        failure = prepare(c, names.dir[0], &r, fd, names.count, rescan != NULL, &old);
                 row_done(&r);
         }
         if (!failure && !has_all_names(c, &names))
                 failure = CHANGED;
+        c->expected = rescan ? &old : NULL;
         int error = failure ? 0 : replace_names(c, d, &names, fd, rescan);
+        c->expected = NULL;
         marks_clear(&names);
         c->ahead |= manifest_commit(c->manifest) < 0;
-        return error ? strerror(-error) : failure;
+        return error == -ESTALE || error == -ENOENT ? CHANGED : error ? strerror(-error) : failure;
 }
 
 void repair_republish(struct look *l, const struct damage *d)

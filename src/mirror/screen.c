@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "mirror/damage.h"
+#include "mirror/names.h"
 #include "mirror/watch.h"
 
 #include <fcntl.h>
@@ -69,12 +70,19 @@ static bool find_new_damage(struct look *l, int fd, const char *name, const stru
         return true;
 }
 
+/* Damage can read differently each time. A rebuilt manifest has no entry that would keep the scan from reading the file again. */
+static bool is_listed(struct look *l, const struct stat *st, const struct item *is, struct damage *ret)
+{
+        return damage_get(st->st_ino, ret) && ret->size == is->size &&
+               (memcmp(ret->found, is->hash, MIRROR_HASH) == 0 ||
+                (ret->ctime == item_time(&st->st_ctim) && manifest_number(l->manifest, "rebuilt") != 0));
+}
+
 void screen_content(struct look *l, int fd, const char *dir, const char *name, const struct stat *st,
                     bool at_rest, struct item *is)
 {
         struct damage d;
-        bool known = damage_get(st->st_ino, &d) && d.size == is->size &&
-                     memcmp(d.found, is->hash, MIRROR_HASH) == 0;
+        bool known = is_listed(l, st, is, &d);
 
         if ((!known && (!at_rest || !find_new_damage(l, fd, name, st, is, &d))) ||
             !item_path(dir, name, d.path))
@@ -92,4 +100,78 @@ void screen_content(struct look *l, int fd, const char *dir, const char *name, c
                 log_warning(
                         "%s/%s is damaged (checksum mismatch); its content is not replicated; 'haven mirror verify --repair' fetches an intact copy from a replica",
                         l->tree->path, text_clean(d.path));
+}
+
+bool screen_unreadable(int fd, const char *dir, const char *name, const struct stat *st, struct item *is)
+{
+        struct damage d;
+
+        if (!S_ISREG(st->st_mode) || !damage_get(st->st_ino, &d) || d.size != (uint64_t)st->st_size ||
+            d.mtime != item_time(&st->st_mtim) || !item_path(dir, name, d.path))
+                return false;
+        int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        if (file == -1)
+                return false;
+        int error = tree_extra(file, &is->extra, &is->extra_size);
+        close(file);
+        if (error)
+                return false;
+        is->kind = ITEM_FILE;
+        is->size = d.size;
+        memcpy(is->hash, d.recorded, MIRROR_HASH);
+        d.ctime = item_time(&st->st_ctim);
+        (void)damage_put(&d);
+        return true;
+}
+
+struct protection {
+        struct look *look;
+        struct damage damage;
+        bool found;
+};
+
+static bool protect_name(void *user, const char *dir, const struct row *r)
+{
+        struct protection *p = user;
+        struct content intact = {.version = p->look->version};
+        struct row next = *r;
+
+        if (memcmp(r->is.hash, p->damage.recorded, MIRROR_HASH) != 0)
+                return true;
+        p->found = true;
+        memcpy(intact.hash, r->is.hash, MIRROR_HASH);
+        manifest_content_add(p->look->manifest, CONTENT_LACKED, &intact);
+        next.stamp.version++; /* replicas keep the versions before this one */
+        names_lack(p->look, dir, &next);
+        return true;
+}
+
+/* Whether `is` supersedes the recorded content of a damaged file with that inode. */
+static bool protect(struct look *l, uint64_t inode, const struct item *is)
+{
+        struct protection p = {.look = l};
+
+        if (!damage_get(inode, &p.damage) || memcmp(p.damage.recorded, is->hash, MIRROR_HASH) == 0)
+                return false;
+        bool logged =
+                manifest_content_get(l->manifest, CONTENT_LACKED, p.damage.recorded, &(struct content){0});
+        manifest_with_inode(l->manifest, inode, protect_name, &p);
+        if (p.found && !logged)
+                log_warning(
+                        "%s/%s was changed while it was damaged; the new content is replicated although it might include the damage, and the replicas quarantine their versions",
+                        l->tree->path, text_clean(p.damage.path));
+        return p.found;
+}
+
+bool screen_withholds(struct look *l, const struct row *old, const struct stat *st, const struct item *is)
+{
+        if (!l->line || damage_count() == 0)
+                return false;
+        bool supersedes = protect(l, st->st_ino, is);
+        if (old && old->is.kind == ITEM_FILE && old->inode != st->st_ino) /* as by sed -i */
+                supersedes |= protect(l, old->inode, is);
+        if (!supersedes || l->opening)
+                return false;
+        l->needs_timeline = true;
+        return true;
 }

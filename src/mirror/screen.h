@@ -9,3 +9,8 @@
  * damage and puts the recorded checksum back into `is`. `at_rest`: the file itself was read, and nothing was writing. */
 void screen_content(struct look *l, int fd, const char *dir, const char *name, const struct stat *st,
                     bool at_rest, struct item *is);
+/* The scan could not read that file. True: the file is listed as damaged, and `is` now describes it with its recorded checksum. */
+bool screen_unreadable(int fd, const char *dir, const char *name, const struct stat *st, struct item *is);
+/* A new content of a damaged file may include the damage, so the replicas must quarantine their versions. They learn that only when
+ * a timeline begins (M9). True: `is` must not be published before then. `old` is the name's entry, or NULL. */
+bool screen_withholds(struct look *l, const struct row *old, const struct stat *st, const struct item *is);

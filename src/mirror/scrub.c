@@ -268,8 +268,16 @@ static bool sight(void *user, const char *dir, const struct row *r)
         return !s->unchanged;
 }
 
-/* Forgets the files that have been replaced or deleted, and reads those again that have been renamed or rewritten. */
-static void review(struct checker *c)
+/* A rebuild erases the seed with the entries, and then restores the seed together with its flag. */
+static bool is_incomplete(struct manifest *m)
+{
+        uint8_t seed[HASH_SEED];
+
+        return manifest_is_damaged() || manifest_bytes(m, "seed", seed, sizeof(seed)) != sizeof(seed) ||
+               manifest_number(m, "rebuilt") != 0;
+}
+
+void scrub_review(struct checker *c)
 {
         struct damage d = {0};
 
@@ -278,7 +286,7 @@ static void review(struct checker *c)
 
                 manifest_begin(c->manifest);
                 manifest_with_inode(c->manifest, d.inode, sight, &s);
-                bool incomplete = manifest_number(c->manifest, "rebuilt") != 0;
+                bool incomplete = is_incomplete(c->manifest);
                 if (manifest_commit(c->manifest) < 0 || s.unchanged)
                         continue;
                 if (!s.same_checksum && !incomplete)
@@ -311,7 +319,7 @@ static void attend(struct attendant *a)
 
         if (damage_count() == 0 || mirror_now_ms() < a->review_at || !open_worker(&w, 0))
                 return;
-        review(&w.checker);
+        scrub_review(&w.checker);
         if (damage_generation() != a->attempted) {
                 a->retry_ms = RETRY_FIRST;
                 a->repair_at = 0;

@@ -21,6 +21,8 @@ bool scrub_is_due(const struct scrub_progress *p, int64_t interval_s, int64_t no
 
 /* Loads the list of damage, and starts threads that run until the process ends. Both arguments must remain valid. */
 void scrub_start(const struct mirror *m, const char *directory);
+/* Forgets the damaged files that have been replaced or deleted, and reads those again that have been renamed or rewritten. */
+void scrub_review(struct checker *c);
 /* The end of the latest complete pass. */
 int64_t scrub_last_ended(void);
 /* A replica asks the primary for a file's content. One that asks repeatedly may be receiving a damaged content. */

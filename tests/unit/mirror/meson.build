@@ -12,6 +12,8 @@ if sqlite.found() and zstd.found() and xxhash.found()
     test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
          timeout: 120)
   endforeach
+  test('mirror-damage', executable('test-mirror-damage', 'damage_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka],
+                                   link_args: '-Wl,--wrap=renameat2,--wrap=pread64,--wrap=__pread64_chk'), timeout: 120)
   test('mirror-untrusted', executable('test-mirror-untrusted', 'untrusted_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
        timeout: 120)
   test('mirror-kept', executable('test-mirror-kept', 'kept_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]), timeout: 120)

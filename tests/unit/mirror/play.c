@@ -200,6 +200,8 @@ void play_look(struct play *p)
                 uint64_t before = l->look.version;
                 bool whole = l->m->watch && mirror_now_ms() < l->whole_at ? true : lead_look_whole(l);
                 lead_look(l);
+                if (lead_end_timeline_if_needed(l) && lead_open(l) != 0)
+                        fail("another timeline", EIO);
                 if (whole && l->whole_at != 0 && l->look.version == before && l->sight == before &&
                     !marks_any(&l->look.again))
                         return;
