@@ -251,6 +251,8 @@ class TreeStorm(MirrorStorm):
         self.site.wait_replicated(self.primary, time.monotonic())
         self.site.wait_identical(self.primary, ["cache/"])
         for name in self.site.names:
+            # Without the pattern, rsync must notice the excluded files. Otherwise its silence would prove nothing.
+            assert name == self.primary or any("a/cache/own" in line for line in self.site.differences(self.primary, name))
             assert self.site.sh(name, "cat a/cache/own") == self.own[name]
             assert ("last" in self.site.sh(name, "ls a/cache").split()) == (name == self.primary)
         return self.site.files(self.primary)
@@ -264,14 +266,15 @@ class TreeStorm(MirrorStorm):
     def run(self, count):
         faults = [self.power_cut_of_the_primary, self.power_cut_of_a_replica, self.kill, self.partition, self.switchover]
         schedule = [fault for _ in range(0, count, len(faults)) for fault in self.random.sample(faults, len(faults))]
-        for number, fault in enumerate(schedule[:count]):
+        schedule = schedule[:count]
+        schedule.insert(self.random.randrange(count + 1), self.flip_bytes)
+        for number, fault in enumerate(schedule):
             self.recover()
             self.check_databases()
             self.change_tree()
             print("%s fault %d: %s; the primary is %s" % (time.strftime("%T"), number + 1, fault.__name__, self.primary), flush=True)
             fault()
         self.recover()
-        self.flip_bytes()
         self.change_tree()
 
 

@@ -26,4 +26,5 @@ if sqlite.found() and zstd.found() and xxhash.found()
   mirror_random = executable('test-mirror-random', 'random_test.c', 'play.c', dependencies: mirror)
   test('mirror-random', mirror_random, timeout: 120)
   test('mirror-random-writers', mirror_random, args: ['1', '4', '70', 'writers'], timeout: 120)
+  test('mirror-random-damage', mirror_random, args: ['1', '4', '70', 'damage'], timeout: 120)
 endif

@@ -3,16 +3,19 @@
  * has had it. Afterwards all trees are equal, and whatever was written and not removed by somebody who had it is in the tree
  * or kept aside.
  *
- *     test-mirror-random [SEED [RUNS [STEPS [machines|writers]]]]
+ *     test-mirror-random [SEED [RUNS [STEPS [machines|writers|damage]]]]
  *
  * It tells each step where there is one run of a given length, or one seed alone.
  * In memory, and without waiting for clocks: a run takes a fraction of a second. With odd seeds the owner goes by what
  * the kernel tells of changes, with even ones it looks at everything. With `machines` any file is the disk of a virtual machine now
- * and then. With `writers` one file is rewritten in place before each scan and each transfer. rsync compares the trees, too.
+ * and then. With `writers` one file is rewritten in place before each scan and each transfer. With `damage` bytes are flipped on any
+ * node, and the file is then repaired or written to. rsync compares the trees, too. Subvolumes and excluded paths are covered by
+ * tests/lab/test_mirror_storm.py.
  */
 #include "play.h"
 
 #include "base/text.h"
+#include "mirror/repair.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -31,7 +34,7 @@
 
 static uint64_t state;
 static unsigned steps = STEPS;
-static bool machines, writers;
+static bool machines, writers, flips;
 
 static unsigned pick(unsigned n)
 {
@@ -378,7 +381,7 @@ static bool are_equal(const struct play *p)
                         equal = false;
                 }
                 free(own);
-                if (writers && i != p->owner)
+                if (i != p->owner)
                         equal &= rsync_finds_no_difference(p->node[p->owner].path, p->node[i].path);
         }
         free(owner);
@@ -466,6 +469,86 @@ static void rewrite_busy_file(struct play *p)
         busy_wake(n->m.busy);
 }
 
+static bool never_stops(void *user, uint64_t bytes)
+{
+        return true;
+}
+
+/* Flips a bit as a disk would, so the manifest has the file's new timestamps. True: a scrub finds the damage. */
+static bool flip_bit(struct node *n, const char *path, struct damage *ret_damage)
+{
+        struct checker c = {.m = &n->m, .progress = never_stops};
+        int fd = openat(n->m.tree.root, path, O_RDWR | O_CLOEXEC);
+        struct checker_cursor at;
+        char why[TREE_WHY], byte;
+        struct stat st;
+        struct row r;
+
+        bool flipped = fstat(fd, &st) == 0 && pread(fd, &byte, 1, 0) == 1 &&
+                       pwrite(fd, &(char){(char)(byte ^ 1)}, 1, 0) == 1 &&
+                       futimens(fd, (struct timespec[]){st.st_atim, st.st_mtim}) == 0 && fstat(fd, &st) == 0;
+        close(fd);
+        if (!flipped || !checker_open(&c, n->path, why))
+                return false;
+        manifest_begin(n->m.manifest);
+        manifest_found(n->m.manifest, at.dir, item_split(path, at.dir), st.st_ino, item_time(&st.st_ctim));
+        bool found = manifest_commit(n->m.manifest) == 0 && checker_find(&c, path, &at, &r) == 1;
+        if (found) {
+                found = checker_check(&c, at.dir, &r, ret_damage) == CHECKER_MISMATCH;
+                row_done(&r);
+        }
+        checker_close(&c);
+        return found;
+}
+
+static bool repair_from(struct node *n, const struct node *intact, const struct damage *d, bool is_primary)
+{
+        struct mirror *m = &n->m;
+        struct copy c = {
+                .tree = &m->tree, .manifest = m->manifest, .hash = m->hash, .number = d->inode << 32};
+        int from = openat(intact->m.tree.root, d->path, O_RDONLY | O_CLOEXEC),
+            fd = repair_create_replacement(&m->tree, d);
+        const char *failure = copy_bytes(&c, from, fd, d->size)
+                                      ? "cannot copy"
+                                      : repair_place(&c, d, fd, is_primary ? &m->marks : NULL);
+
+        if (failure)
+                fprintf(stderr, "%s is not repaired: %s\n", d->path, failure);
+        marks_clear(&c.touched);
+        close(from);
+        close(fd);
+        return !failure;
+}
+
+/* The flipped bit destroys the first content of the file on that node, and is_all_there() must still find that content. */
+static bool damage_file(struct play *p, int node)
+{
+        struct node *n = &p->node[node];
+        struct listing l = {0};
+        struct damage d;
+        struct stat st;
+        bool good = true;
+
+        play_level(p);
+        (void)play_follow(p, node); /* its scan records the present timestamps */
+        scan(n->path, &l, NULL);
+        const char *file = l.files ? l.file[pick((unsigned)l.files)] : NULL;
+        if (file && lstat(file, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0 && st.st_nlink == 1) {
+                good = flip_bit(n, file + strlen(n->path) + 1, &d);
+                if (!good)
+                        fprintf(stderr, "the damage in %s is not found\n", file);
+                else if (node == p->owner && pick(2) == 0)
+                        write_content(file, O_APPEND);
+                else
+                        good = repair_from(n, &p->node[(node + 1) % NODES], &d, node == p->owner);
+                note_states(n->path);
+                play_look(p);
+                damage_remove(st.st_ino);
+        }
+        listing_done(&l);
+        return good;
+}
+
 static bool step(struct play *p, bool tells)
 {
         if (machines && pick(5) == 0) {
@@ -473,6 +556,8 @@ static bool step(struct play *p, bool tells)
                 if (pick(2) == 0)
                         run_machine(p->node[p->owner].path, tells);
         }
+        if (flips && pick(10) == 0)
+                return damage_file(p, pick(2) == 0 ? p->owner : (int)pick(NODES));
         unsigned what = pick(100);
         int node = (int)pick(NODES);
         bool good = true;
@@ -553,7 +638,8 @@ int main(int argc, char **argv)
 
         steps = argc > 3 ? (unsigned)strtoul(argv[3], NULL, 10) : STEPS;
         writers = argc > 4 && strcmp(argv[4], "writers") == 0;
-        machines = argc > 4 && !writers;
+        flips = argc > 4 && strcmp(argv[4], "damage") == 0;
+        machines = argc > 4 && !writers && !flips;
 
         if (geteuid() != 0) {
                 fprintf(stderr, "only root may give files to others\n");

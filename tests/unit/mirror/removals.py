@@ -18,6 +18,7 @@ TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.dirname(os.path.ab
 PAGE = TOP + "/docs/mirror-rules.md"
 TABLE = "| Rule | Behavior without the rule | Source file | Detected by |\n|---|---|---|---|\n"
 RANDOM = "random 1 300"
+EVERY_TEST = ["scenarios", "copies", "left", "anew", "names", "lag", "snapshot", "damage", "judge", "program", RANDOM]
 ON_DISK = "written_through_an_old_mapping"  # which memory has no dates for
 PATIENCE = 90  # seconds: what never ends is noticed, too
 
@@ -64,7 +65,7 @@ REMOVALS = [
     ("M5", "the other hard links of a changed file are not scanned", "links.c",
      "                marks_add_name(&k->look->again, dir, r->name);\n", "                ;\n", "scenarios two_names_one_stale"),
     ("M6", "a name that has disappeared is published as deleted immediately", "look.c",
-     "        if (r->missing || !l->line) {\n", "        if (true) {\n", "scenarios a_missing_name_is_told_one_look_later"),
+     "        if ((r->missing && !l->needs_timeline) || !l->line) {\n", "        if (true) {\n", "scenarios a_missing_name_is_told_one_look_later"),
     ("M6", "content that has left the manifest is not recorded as out of sight", "look.c",
      "        if (l->line)\n                manifest_content_add(l->manifest, CONTENT_LEFT, &c);\n", "",
      "scenarios what_is_out_of_sight_does_not_count"),
@@ -86,7 +87,7 @@ REMOVALS = [
      ["!has_booted_since(m->manifest) && tree", "                manifest_content_add(l->manifest, CONTENT_LACKED, &c);\n"],
      ["tree", "                ;\n"], "scenarios power_cut_after_restart"),
     ("M8", "a primary serves replicas before its first full scan", "lead.c",
-     "        if (!look_first(l))\n                return -ECANCELED;\n", "", "scenarios restart_amid_a_change"),
+     "bool scanned = look_first(l);", "bool scanned = true;", "scenarios restart_amid_a_change"),
     ("M8", "a primary serves replicas although it has postponed reading some files", ["lead.c", "lead.c"],
      ["                if (whole && !marks_any(&l->look.again) && !l->look.put_off)\n", "whole && i < 1000 && "],
      ["                if (true)\n", "whole && i < 0 && "],
@@ -141,7 +142,7 @@ REMOVALS = [
      "        if (count + small > 0 && !manifest_has_room(r->copy->manifest))\n                return -ENOSPC;\n", "",
      "copies nothing_comes_that_cannot_be_written_down"),
     ("M12", "a new file overwrites the old file instead of being exchanged with it", "copy_place.c",
-     "w->name, RENAME_EXCHANGE)", "w->name, 0)", "copies changed_by_hand_while_it_rests"),
+     "file, fd, w->name, RENAME_EXCHANGE)", "file, fd, w->name, 0)", "copies changed_by_hand_while_it_rests"),
     ("M13", "a replaced file is assumed to be unchanged since the last scan", "copy_place.c",
      "{.known = is_as_known(old, before, &after) && ", "{.known = old != NULL && ", "copies changed_by_hand_as_it_is_replaced"),
     ("M13", "a replaced file is discarded although a process still has it open for writing", "copy_place.c",
@@ -179,6 +180,40 @@ REMOVALS = [
      "(i == 0 && switchover) || !m->watch || ", "!m->watch || ", "lag a_stop_names_the_position_that_a_replica_needs"),
     ("M22", "the disk is trusted after a reboot", "account.c",
      "v.lost == 0", "true", "lag a_primary_that_has_lost_a_file_is_behind"),
+    ("M23", "a file that is rewritten in place is sent without a snapshot", "snapshot_look.c",
+     "change == CHANGE_IN_PLACE && take_snapshot(r)", "false", "snapshot a_file_that_is_rewritten_in_place_arrives"),
+    ("M23", "a file that is replaced again and again is not held open for the transfer", "snapshot_look.c",
+     "note_direct(r, change == CHANGE_REPLACED)", "note_direct(r, false)", "snapshot a_file_that_is_replaced_again_and_again_arrives"),
+    ("M23", "a file that only grows is copied to a snapshot", "snapshot_look.c",
+     "content_begins(l, t->dir_fd, t->name, &old.is)", "false", "snapshot a_growing_file_is_not_copied"),
+    ("M24", "the write-ahead log is not applied to the snapshot", "sqlitedb.c",
+     "apply_wal(db, buffer, copy) :", "0 :", "snapshot commits_in_the_wal_arrive_in_the_database"),
+    ("M24", "the rollback journal is not applied to the snapshot", "sqlitedb.c",
+     ": apply_journal(db, buffer, copy)", ": 0", "snapshot an_unfinished_transaction_is_not_published"),
+    ("M24", "a database without a journal is published during a commit", "sqlitedb.c",
+     "is_committing(fd, &db->file, &journal)", "false", "snapshot a_transaction_without_a_journal_counts_as_lag"),
+    ("M24", "the sidecar files of a database are published", "sqlitedb.c",
+     "is_database ? classify_file(dir, name, sidecar)", "false ? classify_file(dir, name, sidecar)",
+     "snapshot commits_in_the_wal_arrive_in_the_database"),
+    ("M24", "any file with the name of a sidecar file is skipped", "sqlitedb.c",
+     "classify_content(fd, sidecar, st.st_size)", "SQLITEDB_SIDECAR",
+     "snapshot foreign_files_beside_a_database_are_replicated_and_survive_a_failover"),
+    ("M24", "a former primary deletes any file with the name of a sidecar file", "sqlitedb.c",
+     "classify_file(dir, name, sidecar) != SQLITEDB_SIDECAR", "false",
+     "snapshot a_former_primary_quarantines_a_foreign_file_beside_a_database"),
+    ("M24", "a former primary does not recover its databases", "snapshot_look.c",
+     "found && sqlitedb_recover(dir_fd, database)", "false", "snapshot a_former_primary_keeps_only_unpublished_commits"),
+    ("M27", "replicas discard their versions of a file that was changed while it was damaged", "look.c",
+     "!screen_withholds(l, old, st, ret_item)", "true", "damage an_append_to_a_damaged_file_keeps_the_intact_copies"),
+    ("M27", "a change in the old part of a log is not taken for damage", "growth.c",
+     "!known && untouched", "false", "damage damage_in_the_old_part_of_a_log_keeps_the_intact_copies"),
+    ("M27", "a repair replaces a file that an application has just changed", "repair_place.c",
+     "rescan ? &old : NULL", "NULL", "damage a_write_during_a_repair_stays_in_the_file"),
+    ("M28", "the list of damaged files is emptied with the manifest", "scrub.c",
+     "is_incomplete(c->manifest)", "manifest_number(c->manifest, \"rebuilt\") != 0",
+     "damage damage_is_remembered_while_the_manifest_is_erased"),
+    ("M28", "an unreadable file blocks the scan that rebuilds the manifest", "look.c",
+     "screen_unreadable(fd, dir, name, st, &i)", "false", "damage an_unreadable_file_does_not_block_a_rebuild"),
 ]
 
 
@@ -282,7 +317,7 @@ def main():
             continue
         known = row[5] or ""
         here = known and not known.startswith(("lab ", "covered "))
-        tests = ["scenarios", "copies", "left", "anew", "names", "lag", "judge", "program", RANDOM] if find else [known] if here else []
+        tests = EVERY_TEST if find else [known] if here else []
         with tempfile.TemporaryDirectory(prefix="haven-removals-") as work:
             build = Build(words[0], work)
             objects = remove(build, row)
