@@ -137,7 +137,11 @@ static void answer_events(struct api *api, struct client *c, const struct reques
                 return;
         }
         if (!api->journal) {
-                client_send(c, api_refusal(API_ERROR_NOT_SUPPORTED, "this daemon does not record events"));
+                client_send(
+                        c,
+                        api_refusal(
+                                API_ERROR_NOT_SUPPORTED,
+                                "this daemon does not record events (it might be a witness); run the command on a cluster node"));
                 return;
         }
         journal_read(api->journal, r->after, r->count, send_event, c);

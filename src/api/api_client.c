@@ -90,7 +90,8 @@ void client_send_bytes(struct client *c, const char *bytes, size_t n)
         /* one answer alone may be larger, as a table of 10 000 servers is */
         size_t unread = uv_stream_get_write_queue_size((uv_stream_t *)&c->pipe);
         if (unread > 0 && unread + n > API_UNREAD_MAX) {
-                log_warning("control socket: disconnected a client that does not read its responses");
+                log_warning(
+                        "control socket: disconnected a client that does not read its responses; the cluster is not affected");
                 client_drop(c);
                 return;
         }

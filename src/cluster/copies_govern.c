@@ -176,7 +176,7 @@ void copies_doubt(struct cluster *c)
                 a->current = 0;
                 a->serial++; /* no request of before is taken any more */
                 note(c, NOTE_COPIES, CODE_DATA_IN_DOUBT, c->settings->group[g].name,
-                     "it is unknown which node has the latest data, because other nodes might have accepted writes while this node was offline");
+                     "it is unknown which node has the latest data, because other nodes might have accepted writes while this node was offline; 'haven status' shows what the group is waiting for");
         }
 }
 

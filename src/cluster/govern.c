@@ -307,7 +307,8 @@ static bool turn_back(struct cluster *c, uint8_t g, uint8_t to)
         a->epoch = a->from_epoch;
         a->from = NODE_NONE;
         note(c, NOTE_GROUP_MOVED, CODE_MOVE_CANCELED, c->settings->group[g].name,
-             "stays on %s, because %s could not take over the group", node_name(c, to), target);
+             "stays on %s, because %s could not take over the group; 'haven events --all' shows why",
+             node_name(c, to), target);
         return true;
 }
 

@@ -126,7 +126,8 @@ static void tell_objection(struct cluster *c, const char *why, uint8_t node, con
             (c->timing_objection == why && c->timing_objector == node))
                 return;
         note(c, NOTE_CONFIG, CODE_CONFIG_CHANGE_DEFERRED, node_name(c, node),
-             "cannot change %s yet, because the node %s", what, why);
+             "cannot change %s yet, because the node %s; haven makes the change automatically once this is resolved",
+             what, why);
         c->timing_objection = why;
         c->timing_objector = node;
 }
@@ -216,7 +217,8 @@ void membership_join(struct cluster *c, const struct document *d, uint8_t from)
         if (!names_us(c, d))
                 return;
         note(c, NOTE_MEMBER, CODE_CLUSTER_JOINED, node_name(c, from),
-             "has this node in the configuration of its existing cluster, so this node is joining that cluster");
+             "%s belongs to an existing cluster whose configuration includes this node, so this node is joining that cluster",
+             node_name(c, from));
         document_adopt(c, d, from);
 }
 

@@ -11,8 +11,9 @@
 
 const char *disk_error_remedy(uint8_t error)
 {
-        return error == ENOSPC || error == EDQUOT ? "you free space on the file system of its state directory"
-                                                  : "its state directory is writable again";
+        return error == ENOSPC || error == EDQUOT
+                       ? "you free space on the file system of its state directory (by default /var/lib/haven)"
+                       : "its state directory (by default /var/lib/haven) is writable again";
 }
 
 const char *disk_error_text(uint8_t error)
@@ -118,11 +119,12 @@ static void tell(struct cluster *c, uint8_t node)
         told->failed = error != 0;
         if (error)
                 note(c, NOTE_DISK_DOWN, CODE_STATE_UNWRITABLE, node_name(c, node),
-                     "cannot write its state: %s; it cannot vote until %s", disk_error_text(error),
-                     disk_error_remedy(error));
+                     "node %s cannot write its state: %s; it cannot vote in leader elections until %s",
+                     node_name(c, node), disk_error_text(error), disk_error_remedy(error));
         else
                 note(c, NOTE_DISK_UP, CODE_STATE_WRITABLE, node_name(c, node),
-                     "can write its state again, so the node can vote in leader elections again");
+                     "node %s can write its state again, and therefore votes in leader elections again",
+                     node_name(c, node));
 }
 
 void memory_settle(struct cluster *c)

@@ -404,7 +404,7 @@ static void settle_group(struct cluster *c, uint8_t g)
                 else if (owes_itself(c, a))
                         tenure_stop(
                                 c, g,
-                                "haven undid its preparations for moving the group here, and tries again once the cluster leader has confirmed the group's earlier stop on this node");
+                                "haven undid its preparations for moving the group here, and tries again once the cluster leader has confirmed the group's earlier stop on this node; no action is needed");
                 else if (declines(c, g))
                         tenure_stop(
                                 c, g,
@@ -524,10 +524,14 @@ static void on_fit(struct cluster *c, uint8_t g, const struct cluster_event *eve
         t->unable = unable;
         c->changed = true;
         note(c, NOTE_LINK, unfit ? CODE_GROUP_INELIGIBLE : CODE_GROUP_ELIGIBLE, name_of(c, g),
-             "%s; this node %s", text,
-             unable  ? "cannot run the group yet"
-             : unfit ? "runs the group only if no other node can"
-                     : "can run the group");
+             "%s; this node %s the group %s%s", text,
+             unable  ? "cannot run"
+             : unfit ? "runs"
+                     : "can run",
+             name_of(c, g),
+             unable  ? " until this changes"
+             : unfit ? " only if no other node can"
+                     : " now");
 }
 
 /* K5: what the engine has left is over, and for nobody a reason to keep the group from this node. */
@@ -685,7 +689,7 @@ void tenure_adopt(struct cluster *c)
                 case HOLD_STOPPING:
                 case HOLD_STUCK:
                         t->hold = HOLD_STARTING;
-                        tenure_stop(c, (uint8_t)g, "it was stopping when haven-core exited");
+                        tenure_stop(c, (uint8_t)g, "the stop had begun before haven-core was restarted");
                         break;
                 }
         }

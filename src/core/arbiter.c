@@ -26,7 +26,7 @@ const char *core_arbiter_result(enum arbiter_ask ask, bool yes, bool lost, bool 
         if (ask == ARBITER_WATCH)
                 return "";
         return yes ? " and votes for this node"
-                   : ", but has not voted for this node (haven asks again automatically)";
+                   : ", but has not voted for this node; haven keeps asking, and needs this vote only if half of the nodes are unavailable";
 }
 
 static void answer(struct core *core, bool yes, instant asked, const char *text)

@@ -138,7 +138,7 @@ void core_arbiter_disk_diagnose(const struct core *core, struct arbiter_diagnosi
         case DISK_FAULT_ACCESS:
                 ret->fault = ARBITER_FAULT_UNREACHABLE;
                 ret->remedy =
-                        "check that the node can reach the arbiter disk; 'haven disk show DEVICE' tests whether the disk is readable";
+                        "follow the advice in the cause; if it gives none, check that the node can reach the arbiter disk ('haven disk show DEVICE' tests whether the disk is readable); haven keeps retrying";
                 break;
         case DISK_FAULT_KEY:
                 ret->fault = ARBITER_FAULT_KEY;
@@ -162,8 +162,8 @@ void core_arbiter_disk_diagnose(const struct core *core, struct arbiter_diagnosi
 
 void core_arbiter_disk_view(const struct core *core, char *text, size_t size)
 {
-        char disk[96];
+        char disk[PROBLEM_TEXT_SIZE];
 
-        snprintf(text, size, "%s; %s", core->arbiter_text[0] ? core->arbiter_text : "not needed yet",
-                 disk_describe(core->disk, disk, sizeof(disk)));
+        text_format(text, size, "%s; %s", core->arbiter_text[0] ? core->arbiter_text : "not needed yet",
+                    disk_describe(core->disk, disk, sizeof(disk)));
 }

@@ -218,7 +218,8 @@ static void tell(struct etcd_way *w)
 static void tell_unwritten(struct etcd_way *w)
 {
         log_trouble(w, w->reply.text);
-        core_arbiter_said(w->core, "granted its vote, but does not accept writes: %.100s", w->reply.text);
+        core_arbiter_said(w->core, "granted its vote, but does not accept writes: %.100s; see 'haven health'",
+                          w->reply.text);
         tell_brain(w);
 }
 
@@ -313,7 +314,7 @@ void core_arbiter_etcd_diagnose(const struct core *core, bool responds, struct a
 {
         static const char *const remedies[] = {
                 [ARBITER_FAULT_UNREACHABLE] =
-                        "check that etcd runs, has a quorum ('etcdctl endpoint health'), and accepts the node's requests",
+                        "check that etcd runs, has a quorum ('etcdctl endpoint health'), and accepts the node's requests; if the cause is the helper process haven-etcd, look for its error in havend's log instead",
                 [ARBITER_FAULT_INVALID] =
                         "if no other program needs the key, delete the key with 'etcdctl del'; otherwise change the setting 'key-prefix', so that haven uses another key",
                 [ARBITER_FAULT_UNWRITABLE] =

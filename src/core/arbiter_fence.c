@@ -39,8 +39,8 @@ void core_arbiter_fence_ask(struct core *core, const struct arbiter_question *q)
 
         core->fence_asked = now;
         if (q->ask != ARBITER_WATCH)
-                snprintf(core->arbiter_text, sizeof(core->arbiter_text), "vote %s: %s %s",
-                         core->fence_answer.yes ? "granted" : "refused", name, text);
+                core_arbiter_said(core, "the deciding vote %s this node: %s %s",
+                                  core->fence_answer.yes ? "goes to" : "does not go to", name, text);
         uv_timer_start(&core->fence_timer, on_timer, 0, 0);
         if (begin) {
                 core_tell(

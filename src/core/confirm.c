@@ -67,7 +67,7 @@ static void go_back(uv_timer_t *timer)
                 core_tell(
                         core, "config", CODE_REVERT_FAILED, "", ALERT_BLOCKED,
                         fits ? "no operator confirmed the reload in time, but the new configuration stays in effect, because groups that it added are running; to revert it, stop those groups, restore the previous file and run 'haven reload'"
-                             : "the reload was not confirmed, but cannot be reverted, because the previous configuration's groups plus the cluster locks now in use would exceed the limit for groups and locks");
+                             : "no operator confirmed the reload in time, but it cannot be reverted, because the previous groups plus the locks now in use would exceed the limit for both; to revert it, release some locks, restore the previous file and run 'haven reload'");
                 config_free(before);
                 return;
         }

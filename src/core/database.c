@@ -98,7 +98,8 @@ static json_t *serve(const struct core *core, const struct call *call)
         if (!view || !view->process)
                 return refusal("the node has no copy of the group's database");
         if (call->data.operation == DATA_OPERATIONS)
-                return refusal("the release of haven on that node does not support this operation");
+                return refusal(
+                        "the release of haven on that node does not support this operation; upgrade haven there");
         if (!view->heard || instant_reached(instant_now(), instant_add(view->heard_at, STALE_AFTER)))
                 return refusal(
                         "the process that manages the database server (haven-data) does not respond; see 'haven health'");
@@ -164,7 +165,7 @@ static int validate(const struct core *core, const struct request *r, char *text
         else if (data_operation_find(r->operation) == DATA_OPERATIONS)
                 text_format(text, size, "there is no database operation '%s'", r->operation);
         else if (r->lasts.us / 1000000 >= UINT32_MAX)
-                text_format(text, size, "the duration is too long");
+                text_format(text, size, "the duration is too long; specify a shorter one");
         else if (node != core->self && cluster_node(core->brain, (uint8_t)node, instant_now(), detail,
                                                     sizeof(detail)) == NODE_OFFLINE)
                 text_format(text, size, "%s is offline", name);

@@ -203,7 +203,8 @@ static void look_anew(struct core *core, const struct config_check *check)
         checker_stop(core->checker, check->id);
         int error = checker_start(core->checker, check->id, check);
         if (error)
-                log_error("check %s cannot be started: %s", check->name, strerror(-error));
+                log_error("check %s cannot be started: %s; this check will not detect any failure",
+                          check->name, strerror(-error));
 }
 
 /* One that fails again after its group was started anew is no news, and neither is one that was never missed. */
@@ -293,8 +294,9 @@ static void checks_start(struct core *core, int group)
         for (size_t i = 0; core->checker && i < g->check_count; i++) {
                 int error = checker_start(core->checker, g->check[i].id, &g->check[i]);
                 if (error)
-                        log_error("group %s: check %s cannot be started: %s", g->name, g->check[i].name,
-                                  strerror(-error));
+                        log_error(
+                                "group %s: check %s cannot be started: %s; this check will not detect any failure",
+                                g->name, g->check[i].name, strerror(-error));
                 else if (checker_result(core->checker, g->check[i].id, &result, text) &&
                          result.state == VERDICT_UP) /* it went on through a reload */
                         core->started[group].served |= (uint8_t)(1U << i);
@@ -475,7 +477,7 @@ void core_clear_leftovers(struct core *core)
                         int error = removal_do(&removal, &r->ip, r->prefix, 0);
                         if (error)
                                 log_warning(
-                                        "cannot remove address %s, which an earlier run of havend left on this node: %s",
+                                        "cannot remove address %s, which an earlier run of havend left on this node: %s; remove it with 'ip address del'",
                                         r->name, strerror(-error));
                 }
         removal_end(&removal);

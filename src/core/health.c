@@ -168,7 +168,7 @@ void core_health_turn(struct core *core)
                         text, sizeof(text),
                         p ? p->cause
                         : holds_unit(core, g)
-                                ? "this node runs the group despite a problem that 'haven health' reports for the node"
+                                ? "the group is already running here, so haven no longer avoids this node because of a problem in 'haven health'"
                                 : "the problem that made this node unsuitable for the group has been resolved");
                 core_health_tell(core, g, text);
         }
@@ -273,11 +273,12 @@ void core_health_open(struct core *core, const struct config *old)
         for (size_t i = 0; core->checker && i < n->check_count; i++) {
                 int error = checker_start(core->checker, n->check[i].id, &n->check[i]);
                 if (error)
-                        log_error("node %s: check %s cannot be started: %s", n->name, n->check[i].name,
-                                  strerror(-error));
+                        log_error(
+                                "node %s: check %s cannot be started: %s; this check will not detect any failure",
+                                n->name, n->check[i].name, strerror(-error));
         }
         core_reading_look(core);
         judge(core, "the configuration of this node's health checks was reloaded");
         if (core->unwell) /* the brain takes a group that has just come for fit */
-                tell_all(core, "a health check of this node is failing");
+                tell_all(core, "a health check of this node is failing ('haven checks' shows which one)");
 }

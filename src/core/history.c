@@ -48,8 +48,9 @@ static void publish(struct core *core, struct journal_entry entry, unsigned aler
         entry.wall_us = wall_now_us();
         bool lost = journal_append(core->journal, &entry, &e) < 0;
         if (lost && !core->journal_lost)
-                log_warning("cannot write the event journal in %s; events are recorded only in this log",
-                            core->options.state_dir);
+                log_warning(
+                        "cannot write the event journal in %s; events are recorded only in this log; check that the directory is writable and has free space",
+                        core->options.state_dir);
         core->journal_lost = lost;
         if (core->api)
                 api_event(core->api, &e);

@@ -52,8 +52,9 @@ static void written(struct keeper *k)
         free(k->bytes);
         k->bytes = NULL;
         if (k->error != k->error_told && k->error != 0)
-                log_error("cannot write %s: %s; its contents are kept in memory only", k->path,
-                          strerror(-k->error));
+                log_error(
+                        "cannot write %s: %s; its contents are kept in memory only; check that the directory is writable and has free space",
+                        k->path, strerror(-k->error));
         k->error_told = k->error;
 }
 

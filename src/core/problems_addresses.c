@@ -311,6 +311,11 @@ static void examine_neighbor(struct core *core, const struct problem_sink *to, s
                                   n->ip.family == AF_INET ? "ARP requests" : "neighbor solicitations",
                                   to->node, n->device,
                                   n->cut_off ? ", although it replied to another node" : "");
+        if (n->error)
+                problem_set_remedy(
+                        p,
+                        "on that node, check that %s is up and that havend may use packet sockets (CAP_NET_RAW)",
+                        n->device);
         p->confirmed = n->cut_off || n->misses >= MISSES_TO_CONFIRM;
         /* If no node reaches the gateway, no node is better than another. */
         p->disqualifies = n->cut_off && can_disqualify(core, n->groups);

@@ -34,7 +34,7 @@ static const struct problem_type filter_incomplete = {
         .severity = SEVERITY_WARNING,
         .delay_s = 10,
         .remedy =
-                "remove the conflicting qdisc or eBPF program from the interface, and run 'haven restart'; the filter is needed to block virtual IP traffic at once if haven hangs",
+                "remove the conflicting qdisc, tc filter or eBPF program, or provide the missing kernel module or capability; then run 'haven restart'. Until then, the node might keep its virtual IPs up to 2 s too long if haven hangs",
 };
 
 static const struct problem_type filter_required = {

@@ -40,7 +40,8 @@ static const struct problem_type group_check_down = {
         .code = "group-check-down",
         .severity = SEVERITY_SERVICE_DOWN,
         .delay_s = 3,
-        .remedy = "repair the service that the check tests; 'haven events' shows what haven has tried",
+        .remedy =
+                "repair the service that the check tests, or correct the check's settings if the service works; 'haven events' shows what haven has tried",
 };
 
 static const struct problem_type resource_failed = {
@@ -62,7 +63,7 @@ static const struct problem_type replica_not_synchronous = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .delay_s = 30,
         .remedy =
-                "wait until the replica has caught up, or run 'haven status' on the replica's node and fix the error that it reports",
+                "if the replica is copying data or catching up, wait until it has finished; otherwise run 'haven status' on the replica's node and fix the error that it reports",
 };
 
 static const struct problem_type replica_outdated = {
@@ -136,7 +137,9 @@ static struct problem *raise_state(const struct core *core, int group, enum grou
                                   to->node[0] ? " on " : "", to->node, reason->text[0] ? ": " : "",
                                   reason->text);
         if (failed)
-                problem_set_remedy(p, "fix the cause, then run 'haven clear %s'", to->group);
+                problem_set_remedy(
+                        p, "fix the cause ('haven events --all %s' shows it), then run 'haven clear %s'",
+                        to->group, to->group);
         else
                 problem_set_remedy(
                         p,
@@ -313,6 +316,20 @@ static void examine_resources(const struct core *core, int group, const struct p
         }
 }
 
+/* NULL if the general remedy applies. */
+static const char *check_remedy(enum reason reason)
+{
+        if (reason == REASON_BAD_STATUS || reason == REASON_MISMATCH || reason == REASON_BAD_ANSWER)
+                return "the service responds, but not as the check expects: repair the service, or adapt the check in haven.conf and run 'haven reload'";
+        if (reason == REASON_DENIED)
+                return "correct the check's account on the server, or the check's login settings in haven.conf; after a change to the file, run 'haven reload'";
+        if (reason == REASON_CERTIFICATE || reason == REASON_TLS)
+                return "renew or correct the server's certificate and TLS configuration, or correct the check's TLS settings in haven.conf and run 'haven reload'";
+        if (reason == REASON_NAME_NOT_FOUND || reason == REASON_NO_LOOKUP)
+                return "repair the name servers or the DNS record, or correct the name in the check's settings and run 'haven reload'";
+        return NULL;
+}
+
 static void examine_checks(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
@@ -326,8 +343,11 @@ static void examine_checks(const struct core *core, int group, const struct prob
                     result.state != VERDICT_DOWN)
                         continue;
                 text_format(object, sizeof(object), "check %s", g->check[i].name);
-                problem_raise(&about, &group_check_down, "check %s of %s is down: %s", g->check[i].name,
-                              g->name, text);
+                struct problem *p = problem_raise(&about, &group_check_down, "check %s of %s is down: %s",
+                                                  g->check[i].name, g->name, text);
+                const char *remedy = check_remedy(result.reason);
+                if (remedy)
+                        problem_set_remedy(p, "%s", remedy);
         }
 }
 

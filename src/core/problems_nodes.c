@@ -93,7 +93,7 @@ static void raise_offline(const struct core *core, int node, struct state_reason
         else if (reason->code == CODE_NODE_OFF)
                 problem_set_remedy(
                         p,
-                        "when %s is fit to run again, make sure that it is powered on and that havend is running there",
+                        "find out why %s failed; after the repair, make sure that it is powered on and that havend is running there",
                         to->node);
         else if (reason->code == CODE_FENCE_FAILED)
                 problem_set_remedy(
@@ -199,11 +199,15 @@ static void examine_quorum(const struct core *core, int online, const struct pro
                 problem_raise(to, &no_quorum, "no quorum: no cluster leader has been elected%s%s",
                               core->arbiter_text[0] ? "; arbiter: " : "", core->arbiter_text);
         } else {
-                problem_raise(
+                struct problem *p = problem_raise(
                         &own, &no_quorum,
                         "%s cannot run groups, because the cluster leader has not renewed its time-limited permission to do so (lease)",
-                        self)
-                        ->severity = SEVERITY_REDUNDANCY_LOST;
+                        self);
+                p->severity = SEVERITY_REDUNDANCY_LOST;
+                problem_set_remedy(
+                        p,
+                        "check the network between %s and the cluster leader ('haven status --links'), and the load of both nodes",
+                        self);
         }
 }
 

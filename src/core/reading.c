@@ -25,7 +25,7 @@ static void look(struct core *core, int group)
         int read = g->reads[0] ? config_find_group(core->config, g->reads) : -1;
         const struct copy_view *v = read < 0 ? NULL : engine_copy(core->engine, read);
         enum health_reading was = core_health_reading(core, group);
-        char text[NAME_SIZE + 64];
+        char text[NAME_SIZE + 96];
 
         if (read < 0) {
                 core_health_read(core, group, READS_WELL,
@@ -33,17 +33,20 @@ static void look(struct core *core, int group)
         } else if (!v || !v->heard) {
                 /* a core that was started anew keeps what runs until its database has been asked */
                 if (!cluster_holds(core->brain, g->id))
-                        core_health_read(core, group, READS_NOT,
-                                         "it is not yet known whether the local replica is readable");
+                        core_health_read(
+                                core, group, READS_NOT,
+                                "it is not yet known whether this node's database replica, which the group needs (setting 'reads'), is readable");
         } else if (v->is.role == DATA_ROLE_LEADER) {
                 snprintf(text, sizeof(text),
-                         "this node is the primary of %s, and the group prefers a replica", g->reads);
+                         "this node is the primary of %s, and the group prefers a replica (setting 'reads')",
+                         g->reads);
                 core_health_read(core, group, READS_OWNER, text);
         } else if (is_near(core, g, read, &v->is, was == READS_NOT)) {
                 snprintf(text, sizeof(text), "the local replica of %s is readable", g->reads);
                 core_health_read(core, group, READS_WELL, text);
         } else {
-                snprintf(text, sizeof(text), "the local replica of %s lags too far behind", g->reads);
+                snprintf(text, sizeof(text),
+                         "the local replica of %s lags too far behind the primary (setting 'lag')", g->reads);
                 core_health_read(core, group, READS_NOT, text);
         }
 }

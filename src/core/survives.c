@@ -223,7 +223,8 @@ static void apply_dependencies(const struct core *core, struct forecast f[static
                                 conclude(&f[g], SURVIVES_NO, core->config->group[first].node_count > 1,
                                          "the group depends on %s, which would stop",
                                          core->config->group[first].name);
-                                f[g].remedy = "add another node to the group that this group depends on";
+                                f[g].remedy =
+                                        "add another node to the setting 'nodes' of the group that this group depends on";
                                 changed = true;
                         }
         }

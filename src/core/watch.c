@@ -451,9 +451,10 @@ static void run_checks(struct watching *w, int watch, bool here)
                 int error =
                         checker_start(core->checker, w->id[i].id, s->check[w->id[i].check].check[t->host]);
                 if (error)
-                        log_error("watch %s: check %s of %s cannot be started: %s",
-                                  core->config->watch[watch].name, s->check[w->id[i].check].name,
-                                  core->config->watch[watch].host[t->host], strerror(-error));
+                        log_error(
+                                "watch %s: check %s of %s cannot be started: %s; this check will not detect any failure",
+                                core->config->watch[watch].name, s->check[w->id[i].check].name,
+                                core->config->watch[watch].host[t->host], strerror(-error));
                 checker_count(core->checker, w->id[i].id, watches_counted(w->watches, w->id[i].watched));
                 watching_remember(w, &w->id[i]);
         }

@@ -79,7 +79,8 @@ static void restart_later(struct web_way *w, const char *what, const char *why)
         forget(w);
         w->retry = span_min(span_max(span_times(w->retry, 2), RETRY_FIRST), RETRY_MAX);
         w->due = instant_add(instant_now(), w->retry);
-        log_warning("web: %s; restarting it in %s", w->failure, duration_readable(w->retry, delay));
+        log_warning("web: the dashboard server %s; restarting it in %s", w->failure,
+                    duration_readable(w->retry, delay));
 }
 
 static void on_exit_of(void *user, int status)

@@ -32,7 +32,7 @@ static int measure(struct area *a, char why[static AREA_TEXT])
                 return -errno;
         a->block_device = S_ISBLK(is.st_mode);
         if (!a->block_device && !S_ISREG(is.st_mode)) {
-                snprintf(why, AREA_TEXT, "is neither a block device nor a file");
+                snprintf(why, AREA_TEXT, "is neither a block device nor a file; check the path");
                 return -EINVAL;
         }
         a->bytes = (uint64_t)is.st_size;

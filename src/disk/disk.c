@@ -102,15 +102,16 @@ static void wait_ms(struct disk *d, uint64_t ms)
 static void on_exit_of(void *user, int status)
 {
         struct disk *d = user;
-        char how[CHILD_STATUS_TEXT], text[CHILD_STATUS_TEXT + 64];
+        char how[CHILD_STATUS_TEXT], text[CHILD_STATUS_TEXT + 96];
 
         d->child = NULL;
         bool refused = d->phase == DISK_STARTING && d->x->why[0];
         process_forget(d);
         if (!refused) {
-                snprintf(text, sizeof(text),
-                         "is unavailable, because haven's disk helper process exited (%s)",
-                         child_status_format(status, how));
+                snprintf(
+                        text, sizeof(text),
+                        "is unavailable, because haven's disk helper process exited (%s); havend's log shows why",
+                        child_status_format(status, how));
                 set_state(d, DISK_FAULT_ACCESS, text);
         }
         wait_ms(d, RETRY_MS);
@@ -161,10 +162,11 @@ static void process_start(struct disk *d)
         if (!error)
                 return;
         process_forget(d);
-        char text[160];
-        snprintf(text, sizeof(text),
-                 "is unavailable, because haven cannot start its helper process haven-disk: %s",
-                 strerror(-error));
+        char text[AREA_TEXT];
+        snprintf(
+                text, sizeof(text),
+                "is unavailable, because haven cannot start its helper process haven-disk: %s; check haven's installation and the free memory",
+                strerror(-error));
         set_state(d, DISK_FAULT_ACCESS, text);
         wait_ms(d, RETRY_MS);
 }
@@ -381,7 +383,7 @@ static void on_word(struct disk *d, const struct exchange_word *word)
         case EXCHANGE_WAITING:
                 set_state(
                         d, DISK_FAULT_ACCESS,
-                        "cannot be used yet, because a write that was started before haven's disk helper restarted has not finished");
+                        "cannot be used yet, because a write that was started before haven's disk helper restarted has not finished; check whether the disk is hung");
                 break;
         case EXCHANGE_REFUSED: set_state(d, DISK_FAULT_ACCESS, d->x->why); break;
         case EXCHANGE_OPEN:

@@ -141,16 +141,20 @@ static int run(struct disk *d, char **argv)
                 return refuse(d->x, why);
         error = lock_wait(argv[2]);
         if (error) {
-                snprintf(why, sizeof(why), "is unavailable, because haven-disk cannot lock %.120s: %s",
-                         argv[2], strerror(-error));
+                snprintf(
+                        why, sizeof(why),
+                        "is unavailable, because haven-disk cannot lock %.120s: %s; make that file's directory writable",
+                        argv[2], strerror(-error));
                 return refuse(d->x, why);
         }
         error = sandbox_enter();
         if (error) {
                 char cause[PRIVILEGE_TEXT];
 
-                snprintf(why, sizeof(why), "is unavailable, because haven-disk cannot drop privileges: %s",
-                         privilege_explain_user_switch(error, cause));
+                snprintf(
+                        why, sizeof(why),
+                        "is unavailable, because haven-disk cannot drop privileges: %s; check havend's capabilities and sandboxing",
+                        privilege_explain_user_switch(error, cause));
                 return refuse(d->x, why);
         }
         error = area_identify(&d->area, argv[3], d->node_count, &d->x->header, why);

@@ -334,7 +334,9 @@ static int load(const char *path, struct file *f)
         if (from)
                 fclose(from);
         if (n == 0 || n == FILE_MAX) {
-                log_error("etcd: cannot read %s", path);
+                log_error(
+                        "etcd: cannot read %s, a TLS certificate or key file of the arbiter; check that the file exists, is readable and is not empty",
+                        path);
                 free(bytes);
                 return -EIO;
         }

@@ -235,7 +235,7 @@ static const char *preparation_remedy(int error)
         case -ENOSYS:
                 return "check that haven-fence-disk is installed, and look for an error about the key in the log of havend";
         default:
-                return "on that node, install or correct the program, password file or user account that is named in the cause";
+                return "install or correct the program, password file or user account that is named in the cause";
         }
 }
 

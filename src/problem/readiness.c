@@ -88,9 +88,15 @@ struct problem *readiness_report(const struct readiness *c, const struct problem
                 p->confirmed &= c->failures >= FAILURES_TO_CONFIRM;
                 return p;
         }
-        if (!c->has_result || instant_reached(to->now, instant_add(expected, OVERDUE_AFTER)))
-                problem_raise(to, &readiness_unknown, "the self-test of %s has %s", c->what,
-                              hangs ? "returned no result for more than 30 s" : "not returned a result yet")
-                        ->confirmed = hangs;
+        if (!c->has_result || instant_reached(to->now, instant_add(expected, OVERDUE_AFTER))) {
+                struct problem *p = problem_raise(
+                        to, &readiness_unknown, "the self-test of %s has %s", c->what,
+                        hangs ? "returned no result for more than 30 s" : "not returned a result yet");
+                p->confirmed = hangs;
+                if (!hangs)
+                        problem_set_remedy(
+                                p,
+                                "no action is needed yet; haven waits 30 s for the result before it reports a problem");
+        }
         return NULL;
 }

@@ -366,7 +366,7 @@ static void abandon(struct database *c)
         c->view.is.role = DATA_ROLE_FAILED;
         c->view.is.epoch = (struct epoch){0};
         text_copy(c->view.is.text, sizeof(c->view.is.text), "the server or its disk does not respond");
-        resource_say(&c->r, RESOURCE_EV_STOPPED, "had to be killed");
+        resource_say(&c->r, RESOURCE_EV_STOPPED, "had to be killed, because it did not stop normally");
 }
 
 static void on_tick(void *user)
@@ -449,7 +449,8 @@ static void on_killed(void *user)
 
         forget_kill(c);
         if (c->r.state == RESOURCE_STOPPING)
-                resource_say(&c->r, RESOURCE_EV_STOPPED, "had to be killed");
+                resource_say(&c->r, RESOURCE_EV_STOPPED,
+                             "had to be killed, because it did not stop normally");
 }
 
 static bool expired(struct resource *r)

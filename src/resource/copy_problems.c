@@ -52,8 +52,8 @@ static const struct problem_type tables_unprotected = {
 static const struct problem_type changes_filtered = {
         .code = "data-changes-filtered",
         .severity = SEVERITY_REDUNDANCY_LOST,
-        .remedy = "remove the option that filters replication from the database server's "
-                  "configuration, and restart the group",
+        .remedy =
+                "delete binlog_do_db and binlog_ignore_db from the MariaDB option files; then restart the group with 'haven stop GROUP' and 'haven start GROUP'",
 };
 
 static const struct problem_type indexes_invalid = {
@@ -114,7 +114,8 @@ static const struct problem_type slot_stale = {
         .code = "data-slot-stale",
         .severity = SEVERITY_WARNING,
         .delay_s = 30,
-        .remedy = "restart the slot's consumer, or run SELECT pg_drop_replication_slot('NAME') on that node",
+        .remedy =
+                "restart the slot's consumer; if the slot is invalid or no longer needed, run SELECT pg_drop_replication_slot('NAME') on that node",
 };
 
 static const struct problem_type slot_missing = {

@@ -233,8 +233,8 @@ static void make_cgroup(struct copy_process *p)
         mkdir(root, 0755);
         int error = resource_cgroup_make(p->cgroup);
         if (error) {
-                log_warning("%s %s: cannot create cgroup %s: %s", p->engine, p->settings.resource, p->cgroup,
-                            strerror(-error));
+                log_warning("%s %s: cannot create cgroup %s: %s; haven starts the server without a cgroup",
+                            p->engine, p->settings.resource, p->cgroup, strerror(-error));
                 p->cgroup[0] = '\0';
         }
 }

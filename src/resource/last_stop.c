@@ -41,7 +41,8 @@ void last_stop_begin(struct resource_world *w, const struct action_want *want, c
         int error = s ? action_run(w->setup.loop, want, on_done, s, &s->action) : -1;
 
         if (error) {
-                log_warning("ocf %s: cannot be stopped: %s", name, strerror(-error));
+                log_warning("ocf %s: cannot be stopped: %s; stop the resource manually", name,
+                            strerror(-error));
                 free(s);
                 return;
         }

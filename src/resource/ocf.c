@@ -434,7 +434,8 @@ static void agent_readiness(struct ocf *o, const struct problem_sink *to)
         static const struct problem_type resource_degraded = {
                 .code = "resource-degraded",
                 .severity = SEVERITY_WARNING,
-                .remedy = "correct the fault that the OCF agent reports, or the resource might fail",
+                .remedy =
+                        "on that node, repair the fault that the OCF agent reports; haven keeps the resource running meanwhile, but it might fail",
         };
         const struct resource *r = &o->p.r;
 

@@ -366,7 +366,9 @@ static void start_found(struct process *p)
         int error = p->cgroup[0] ? resource_cgroup_make(p->cgroup) : 0;
 
         if (error) {
-                resource_say(r, RESOURCE_EV_NOTE, "cannot create cgroup %s: %s", p->cgroup, strerror(-error));
+                resource_say(r, RESOURCE_EV_NOTE,
+                             "cannot create cgroup %s: %s; haven starts the process without a cgroup",
+                             p->cgroup, strerror(-error));
                 p->cgroup[0] = '\0';
         }
         if (!cgroup_populated(p->cgroup)) {
@@ -377,8 +379,10 @@ static void start_found(struct process *p)
         p->phase = CLEARING;
         p->emptied = resource_cgroup_await_new(r->world->setup.loop, p->cgroup, on_cleared, p);
         if (!p->emptied)
-                resource_say(r, RESOURCE_EV_START_FAILED,
-                             "cannot watch the cgroup %s to detect when the process exits", p->cgroup);
+                resource_say(
+                        r, RESOURCE_EV_START_FAILED,
+                        "cannot watch the cgroup %s to detect when the process exits; check whether havend has run out of file descriptors or memory",
+                        p->cgroup);
 }
 
 static void seek_to_start(struct process *p);
@@ -450,7 +454,8 @@ static void stopped(struct process *p)
         p->phase = ABSENT;
         unlink(p->record);
         resource_cgroup_remove(p->cgroup);
-        resource_say(&p->r, RESOURCE_EV_STOPPED, "%s", p->killed ? "had to be killed" : "");
+        resource_say(&p->r, RESOURCE_EV_STOPPED, "%s",
+                     p->killed ? "had to be killed, because it did not stop normally" : "");
 }
 
 static void on_swept(void *user)
@@ -470,8 +475,10 @@ static void sweep(struct process *p)
         kill_all(p);
         p->emptied = resource_cgroup_await_new(p->r.world->setup.loop, p->cgroup, on_swept, p);
         if (!p->emptied)
-                resource_say(&p->r, RESOURCE_EV_STOP_FAILED,
-                             "cannot watch the cgroup %s to detect when the process exits", p->cgroup);
+                resource_say(
+                        &p->r, RESOURCE_EV_STOP_FAILED,
+                        "cannot watch the cgroup %s to detect when the process exits; check whether havend has run out of file descriptors or memory",
+                        p->cgroup);
         else if (!p->killed)
                 resource_timer(&p->r, KILL_GRACE);
         p->killed = true;

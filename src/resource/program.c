@@ -277,7 +277,7 @@ static void on_drained(void *user)
 {
         struct program *p = user;
 
-        program_stopped(p, p->killed ? "had to be killed" : "");
+        program_stopped(p, p->killed ? "had to be killed, because it did not stop normally" : "");
 }
 
 /* It says that it is gone; what it started may not have ended yet. */

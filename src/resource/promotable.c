@@ -384,7 +384,8 @@ static void settle(struct promotable *p)
         } else if (r->state == RESOURCE_STOPPING && (p->role == ROLE_STOPPED || p->role == ROLE_FOLLOWS)) {
                 bool killed = p->killed;
                 p->killed = false;
-                resource_say(r, RESOURCE_EV_STOPPED, "%s", killed ? "had to be killed" : "");
+                resource_say(r, RESOURCE_EV_STOPPED, "%s",
+                             killed ? "had to be killed, because it did not stop normally" : "");
         }
 }
 

@@ -217,7 +217,9 @@ static void judge_stop(struct service *s, const struct bus_unit_state *state)
 
         if (is_down(state))
                 resource_say(r, RESOURCE_EV_STOPPED, "%s",
-                             s->ordered && s->order == BUS_KILL ? "had to be killed" : "");
+                             s->ordered && s->order == BUS_KILL
+                                     ? "had to be killed, because it did not stop normally"
+                                     : "");
         else if (!s->ordered)
                 order(s, BUS_STOP);
         else if (s->order == BUS_STOP && s->taken && !state->job[0] && is_up(state))
@@ -348,7 +350,9 @@ static void on_look_failed(void *user, enum bus_error error, const char *text)
         else if (r->state == RESOURCE_LOOKING)
                 resource_say(r, error == BUS_NEVER ? RESOURCE_EV_ABSENT : RESOURCE_EV_UNCLEAR, "%s", text);
         else if (r->state == RESOURCE_STARTED) /* looked at again when something changes */
-                resource_say(r, RESOURCE_EV_NOTE, "cannot query the state of %s: %s", r->config.unit, text);
+                resource_say(r, RESOURCE_EV_NOTE,
+                             "cannot query the state of %s: %s; haven assumes that the unit is still running",
+                             r->config.unit, text);
 }
 
 static void on_changed(void *user)

@@ -75,7 +75,9 @@ static int look(const struct gate_ahead *g, unsigned ifindex, enum gate_way way,
         if (r == 0 || r == -ENODEV)
                 return 0;
         tcx_program_name(list.id[0], name);
-        snprintf(text, GATE_AHEAD_TEXT, "TCX program '%s' runs first: %s", name, strerror(-r));
+        snprintf(text, GATE_AHEAD_TEXT,
+                 "another eBPF program ('%s') runs first, and haven cannot reorder them: %s", name,
+                 strerror(-r));
         return r == -EINVAL ? -EIO : r;
 }
 

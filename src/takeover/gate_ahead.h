@@ -18,5 +18,5 @@ void gate_ahead_free(struct gate_ahead *g);
 void gate_ahead_watch(struct gate_ahead *g, const unsigned *ifindex, size_t count);
 
 /* Some interface where a program of others is still first, as of the last look. False if there is none. */
-#define GATE_AHEAD_TEXT 80
+#define GATE_AHEAD_TEXT 128
 bool gate_ahead_beaten(struct gate_ahead *g, unsigned *ret_ifindex, char text[static GATE_AHEAD_TEXT]);

@@ -144,8 +144,9 @@ static void remove_left(void *user, const struct ip *ip, uint8_t prefix)
         int r = removal_do(user, ip, prefix, 0);
 
         if (r < 0)
-                log_warning("address %s: cannot remove this address, which a previous havend left behind: %s",
-                            ip_format(ip, text), strerror(-r));
+                log_warning(
+                        "address %s: cannot remove this address, which a previous havend left behind: %s; remove it with 'ip address del'",
+                        ip_format(ip, text), strerror(-r));
 }
 
 void takeover_gate_clear_left(struct takeover *t, uint32_t instance)

@@ -116,6 +116,6 @@ void own_first(struct address *a)
                 r = lease_write(a, now);
         if (r < 0) /* the watch tells, and it is restored */
                 log_warning(
-                        "%s: cannot reorder the addresses of this interface so that the node's own address comes before the virtual IP: %s",
+                        "%s: cannot reorder the addresses of this interface so that the node's own address comes before the virtual IP: %s; outgoing connections might use the virtual IP as their source address",
                         a->device, strerror(-r));
 }

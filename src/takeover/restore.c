@@ -90,7 +90,7 @@ void restore_removed(struct address *a)
         } else if (put_back(a, now)) {
                 address_emit(
                         a, ADDRESS_EV_REMOVED,
-                        "the kernel removed the address from %s because haven renewed its lifetime (valid_lft) too late; haven restored it",
+                        "the kernel removed the address from %s because haven renewed its lifetime (valid_lft) too late; haven restored it; check whether this node is overloaded",
                         a->device);
         }
 }

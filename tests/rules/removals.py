@@ -201,7 +201,7 @@ REMOVALS = [
     ("a node told to release what it never held says nothing", 17, T,
      "        if (a->from != NODE_NONE && is_self(c, a->from))\n                seal(t, a->from_epoch);\n", "", "released-then-rebooted-same-epoch"),
     ("a restarted core revives what was being let go", 18, T,
-     "                        tenure_stop(c, (uint8_t)g, \"it was stopping when haven-core exited\");",
+     "                        tenure_stop(c, (uint8_t)g, \"the stop had begun before haven-core was restarted\");",
      "                        act(c, ACTION_ADOPT, (uint8_t)g, t->epoch, false);", "core-killed-while-it-stops"),
     ("the loop's cached time", 19, "sim/world_machine.c",
      "        instant now = machine_clock(w, m);\n\n        for (uint8_t to = 0; to_mask;",

@@ -53,7 +53,9 @@ int probe_kind_find_other(const struct config_check *check, const char *object_d
         if (*ret_kind != NULL)
                 return 0;
         if (!complained[kind])
-                log_error("checker: cannot run %s checks: %s", check_kind_name(kind), dlerror());
+                log_error(
+                        "checker: cannot run %s checks: %s; install the missing library, or reinstall haven",
+                        check_kind_name(kind), dlerror());
         complained[kind] = true;
         return -ELIBACC;
 }
@@ -81,7 +83,9 @@ int lookup_kind_find(const char *object_dir, const struct lookup_kind **ret_kind
         if (*ret_kind != NULL)
                 return 0;
         if (!complained)
-                log_error("checker: cannot resolve host names: %s", dlerror());
+                log_error(
+                        "checker: cannot resolve host names: %s; install the missing library, or reinstall haven",
+                        dlerror());
         complained = true;
         return -ELIBACC;
 }

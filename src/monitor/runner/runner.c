@@ -127,7 +127,7 @@ static bool receive_packet(struct runner *r, bool *ret_more)
         if (checker_packet_decode(bytes, (size_t)n, &p) != 0 ||
             (p.type == PACKET_START && !runner_start(r, &p))) {
                 log_error(
-                        "checker: the health check process received an invalid request from havend and is exiting");
+                        "checker: the health check process received an invalid request from havend and is exiting; haven restarts it automatically");
                 return false;
         }
         if (p.type == PACKET_STOP)

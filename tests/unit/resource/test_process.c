@@ -134,7 +134,8 @@ static void a_deaf_process_is_killed_with_all_it_forked(void **state)
         engine_stop(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_true(daemon_is_dead(&s));
-        assert_string_equal(engine_resource(s.engine, 0, 0).text, "had to be killed");
+        assert_string_equal(engine_resource(s.engine, 0, 0).text,
+                            "had to be killed, because it did not stop normally");
         stage_done(&s);
 }
 

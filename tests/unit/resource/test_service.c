@@ -257,7 +257,8 @@ static void a_unit_that_does_not_stop_in_time_is_killed(void **state)
         stage_await(&s, ENGINE_STARTED);
         engine_stop(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
-        assert_string_equal(engine_resource(s.engine, 0, 0).text, "had to be killed");
+        assert_string_equal(engine_resource(s.engine, 0, 0).text,
+                            "had to be killed, because it did not stop normally");
         stage_done(&s);
 }
 
