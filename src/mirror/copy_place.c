@@ -441,8 +441,25 @@ static int exchange(struct copy *c, int fd, const struct wanted *w, uint64_t num
         return 0;
 }
 
+/* A log that no scan has seen. The next scan merges it into the old database or records it, and the new file waits until then. */
+static int await_scan_of_log(struct copy *c, int fd, const struct wanted *w, size_t suffix, const char *name)
+{
+        struct row r;
+
+        if (!sqlitedb_has_log(fd, w->name, suffix))
+                return 0;
+        if (manifest_get(c->manifest, w->dir, name, &r)) {
+                bool recorded = r.is.kind != ITEM_GONE;
+                row_done(&r);
+                if (recorded)
+                        return 0;
+        }
+        c->ahead = true;
+        return -EBUSY;
+}
+
 /* An old SQLite journal or WAL would corrupt the new database, so it does not wait for the other deletions (M15). */
-static int remove_sidecars(struct copy *c, const struct wanted *w, uint64_t told)
+static int remove_sidecars(struct copy *c, int fd, const struct wanted *w, uint64_t told)
 {
         struct wanted sidecar = {.is.kind = ITEM_GONE};
         int error = 0;
@@ -451,9 +468,11 @@ static int remove_sidecars(struct copy *c, const struct wanted *w, uint64_t told
                 return 0;
         text_copy(sidecar.dir, sizeof(sidecar.dir), w->dir);
         for (size_t i = 0; !error && i < SQLITEDB_SIDECARS; i++)
-                if (sqlitedb_sidecar_name(w->name, i, sidecar.name) &&
-                    wanted_is_removed(c->manifest, w->dir, sidecar.name))
-                        error = copy_remove(c, &sidecar, told);
+                if (sqlitedb_sidecar_name(w->name, i, sidecar.name)) {
+                        if (wanted_is_removed(c->manifest, w->dir, sidecar.name))
+                                error = copy_remove(c, &sidecar, told);
+                        error = error ? error : await_scan_of_log(c, fd, w, i, sidecar.name);
+                }
         return error;
 }
 
@@ -467,7 +486,7 @@ int copy_place(struct copy *c, const struct wanted *w, uint64_t number, int file
         if (fd < 0)
                 return fd;
         marks_add(&c->touched, w->dir);
-        int error = remove_sidecars(c, w, told);
+        int error = remove_sidecars(c, fd, w, told);
         if (!error)
                 error = name_new(c, number, file, fd, w->name);
         if (error == -EEXIST) {

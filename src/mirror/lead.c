@@ -439,11 +439,11 @@ void lead_end(struct lead *l)
         struct mirror *m = l->m;
 
         serve_end(m->serve, "has stopped sending files");
+        snapshot_forget_all(&l->look);
         marks_move(&l->look.again, &m->marks); /* for whoever looks next */
         marks_move(&l->look.resting, &m->marks);
         pending_clear(&l->look.pending);
         growth_forget();
-        snapshots_clear(l->look.snapshots);
         busy_problem_clear(&l->busy_until);
         m->looked = l->begun && m->watch && l->whole_at != 0;
 }

@@ -441,3 +441,19 @@ void snapshot_sweep(struct look *l)
 {
         snapshots_each(l->snapshots, sweep_file, l);
 }
+
+static void mark_file(void *user, struct snapshot_file *f)
+{
+        struct look *l = user;
+        char dir[ITEM_PATH];
+        const char *name = item_split(f->path, dir);
+
+        marks_add_name(&l->again, dir, name);
+}
+
+void snapshot_forget_all(struct look *l)
+{
+        snapshots_each(l->snapshots, mark_file, l);
+        snapshots_clear(l->snapshots);
+        busy_wake(l->busy);
+}

@@ -25,3 +25,5 @@ bool snapshot_absorbs(struct look *l, int dir_fd, const char *dir, const char *n
 bool snapshot_is_intact(struct look *l, int dir_fd, const struct row *r);
 /* Frees the snapshots of files that have come to rest or have disappeared. Outside of a scan. */
 void snapshot_sweep(struct look *l);
+/* Frees all snapshots, and adds their files to `l->again`: only a scan can compare these files with the manifest now. */
+void snapshot_forget_all(struct look *l);

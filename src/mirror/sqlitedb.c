@@ -217,6 +217,17 @@ static int open_log(int dir, const char *database, size_t sidecar, struct stat *
         return got < 0 ? got : -ENOENT;
 }
 
+bool sqlitedb_has_log(int dir, const char *database, size_t suffix)
+{
+        uint8_t header[WAL_HEADER];
+        struct stat st;
+        int fd = suffix <= SIDECAR_WAL ? open_log(dir, database, suffix, &st, header) : -ENOENT;
+
+        if (fd >= 0)
+                close(fd);
+        return fd != -ENOENT;
+}
+
 bool sqlitedb_is_database(int dir, const char *name, int fd)
 {
         uint8_t header[WAL_HEADER];

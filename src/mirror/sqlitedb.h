@@ -30,6 +30,9 @@ bool sqlitedb_is_sidecar(int dir, const char *name, char ret_database[static ITE
 /* False: the name would be too long. */
 bool sqlitedb_sidecar_name(const char *database, size_t suffix, char ret_name[static ITEM_NAME]);
 
+/* Whether that sidecar file is a journal or WAL that SQLite would apply to the database, or cannot be read. */
+bool sqlitedb_has_log(int dir, const char *database, size_t suffix);
+
 /* Examines the database without locking it. 0 or a negative errno; sqlitedb_done() is needed in both cases. */
 int sqlitedb_examine(int dir, const char *name, int fd, struct sqlitedb *ret_db);
 void sqlitedb_done(struct sqlitedb *db);

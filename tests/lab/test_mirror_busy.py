@@ -73,6 +73,20 @@ def test_busy_files_arrive_consistent_and_fail_over(cluster, fs):
     assert sorted(os.listdir(s.c.machine("alpha").path(WWW))) == sorted(FILES + ["index.html"])
 
 
+def test_a_switchover_leaves_no_log_and_quarantines_nothing(cluster):
+    """The writer ends without closing its databases, and haven-mirror keeps running on the former primary."""
+    s = Site(cluster, ("alpha", "beta"), "ext4", "loss = %ds" % LOSS, 'process writer { command = "%s -B %s 0.2 %s" }' % (
+        sys.executable, mirror_busy_writer.__file__, " ".join(WWW + "/" + name for name in FILES)))
+    for old, new in [("alpha", "beta"), ("beta", "alpha")]:
+        watch_updates(s, new, 3)
+        s.c.haven("move", "site", new)
+        s.c.wait_group("site", new, timeout=PATIENCE)
+        s.wait_replicated(new, time.monotonic())
+        watch_updates(s, old, 2)
+        assert sorted(os.listdir(s.c.machine(old).path(WWW))) == sorted(FILES + ["index.html"])
+        assert not s.quarantined(old)
+
+
 def test_a_file_that_cannot_be_copied_is_named(cluster):
     s = Site(cluster, settings="loss = 2s")
     alpha = s.c.machine("alpha")

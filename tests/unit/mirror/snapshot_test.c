@@ -268,6 +268,25 @@ static void a_log_that_is_in_use_on_a_replica_is_quarantined_with_its_database(v
         sh(0, "cd ../.haven/tree/aside/*/a; test -s shop.db; test -s shop.db-wal");
 }
 
+static void a_database_is_not_placed_beside_a_log_that_no_scan_has_seen(void **state)
+{
+        char path[300];
+
+        app_start(0);
+        app_run("PRAGMA journal_mode = WAL\n" FILL);
+        replicate();
+        sh(1, "cp ../../0/tree/a/shop.db-wal a/");
+        app_run("PRAGMA wal_checkpoint(TRUNCATE)\nUPDATE t SET n = 2\n");
+        publish();
+        assert_int_equal(follow_turn(&p.node[1].follow), 0);
+        assert_false(p.node[1].m.looked);
+        text_format(path, sizeof(path), "%s/a/shop.db", p.node[1].path);
+        assert_int_equal(sum_in(path), 300);
+        replicate();
+        sh(1, "test ! -e a/shop.db-wal");
+        assert_int_equal(sum_on(1), 600);
+}
+
 static void an_excluded_database_keeps_its_log_on_a_replica(void **state)
 {
         static const struct exclude databases = {.own = "*.db\n"};
@@ -371,6 +390,7 @@ int main(int argc, char **argv)
                 CASE(a_database_that_is_being_uploaded_is_not_published),
                 CASE(a_former_primary_keeps_only_unpublished_commits),
                 CASE(a_log_that_is_in_use_on_a_replica_is_quarantined_with_its_database),
+                CASE(a_database_is_not_placed_beside_a_log_that_no_scan_has_seen),
                 CASE(an_excluded_database_keeps_its_log_on_a_replica),
                 CASE(other_files_with_such_names_are_replicated),
                 CASE(a_wal_that_has_survived_a_reboot_is_no_loss),
