@@ -1,7 +1,7 @@
 /* register.c - a service that must never have two masters, and a client that can tell.
  *
- *     register serve PORT               for a `process` resource: takes its node and epoch from what haven
- * tells it register write ADDRESS PORT INTERVAL_US
+ *     register serve PORT RECORD        for a `process` resource; haven passes the node and the epoch
+ *     register write ADDRESS PORT INTERVAL_US
  *
  * A write is a numbered datagram; the service accepts it by answering "NUMBER NODE EPOCH". The client writes
  * one each interval and prints each answer as it arrives, with CLOCK_BOOTTIME in microseconds of sending and
@@ -9,11 +9,14 @@
  *
  *     ack SENT ARRIVED NUMBER NODE EPOCH
  *
- * Arrival is the kernel's stamp, so that a client without CPU does not blur the order. */
+ * Arrival is the kernel's stamp, so that a client without CPU does not blur the order.
+ *
+ * After the kernel has taken an answer, the service appends "TIME NUMBER NODE EPOCH" to the file RECORD. */
 #include "tool.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <stdbool.h>
@@ -35,7 +38,7 @@ static int fail(const char *what)
 /* --- the service --- */
 
 /* The answer leaves from the address that was asked: the control data received says which. */
-static void accept_write(int fd, const char *node, const char *epoch)
+static void accept_write(int fd, int record, const char *node, const char *epoch)
 {
         char text[128], control[CMSG_SPACE(sizeof(struct in_pktinfo))];
         struct sockaddr_in from;
@@ -61,10 +64,11 @@ static void accept_write(int fd, const char *node, const char *epoch)
                 info.ipi_spec_dst = info.ipi_addr;
                 memcpy(CMSG_DATA(c), &info, sizeof info);
         }
-        sendmsg(fd, &message, 0);
+        if (sendmsg(fd, &message, 0) != -1)
+                dprintf(record, "%lld %s\n", (long long)now_us(), text);
 }
 
-static int serve(uint16_t port)
+static int serve(uint16_t port, const char *record_path)
 {
         const char *node = getenv("HAVEN_NODE"), *epoch = getenv("HAVEN_EPOCH");
         struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(port)};
@@ -75,11 +79,14 @@ static int serve(uint16_t port)
                       stderr);
                 return 2;
         }
+        int record = open(record_path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
+        if (record == -1)
+                return fail(record_path);
         if (fd == -1 || setsockopt(fd, IPPROTO_IP, IP_PKTINFO, &on, sizeof on) == -1 ||
             bind(fd, (struct sockaddr *)&any, sizeof any) == -1)
                 return fail("register");
         while (!stopping)
-                accept_write(fd, node, epoch);
+                accept_write(fd, record, node, epoch);
         return 0;
 }
 
@@ -136,10 +143,10 @@ int main(int argc, char **argv)
 {
 
         stop_on_signals();
-        if (argc == 3 && strcmp(argv[1], "serve") == 0)
-                return serve((uint16_t)atoi(argv[2]));
+        if (argc == 4 && strcmp(argv[1], "serve") == 0)
+                return serve((uint16_t)atoi(argv[2]), argv[3]);
         if (argc == 5 && strcmp(argv[1], "write") == 0 && atoll(argv[4]) >= 100 && atoll(argv[4]) < 1000000)
                 return write_for_ever(argv[2], (uint16_t)atoi(argv[3]), atoll(argv[4]));
-        fputs("usage: register serve PORT | register write ADDRESS PORT INTERVAL_US\n", stderr);
+        fputs("usage: register serve PORT RECORD | register write ADDRESS PORT INTERVAL_US\n", stderr);
         return 2;
 }

@@ -8,9 +8,12 @@ it was started. What must hold, whatever was done to the cluster:
   - after each fault is over, writes are accepted again, within a bound;
   - if the cluster was healthy before one node failed, writes are accepted again without a repair or a command (health_rule.py).
 
-Truth is what reached the client, by its kernel's stamps: what a frozen machine believes of itself harms nobody."""
+Truth is what reached the client, by its kernel's stamps: what a frozen machine believes of itself harms nobody.
+An answer can wait for seconds in the kernel's ARP queue while the network is down. Therefore a late answer is no violation if the
+register had handed it to the kernel before any write was accepted under a later epoch."""
 import collections
 import functools
+import os
 import random
 import signal
 import threading
@@ -29,8 +32,12 @@ Ack = collections.namedtuple("Ack", "sent arrived number node epoch")
 Fault = collections.namedtuple("Fault", "name target start end back gap")
 
 
-def register_text():
-    return 'process register { command = "%s serve %d"  ready-after = 20ms }' % (tool("register"), PORT)
+def record_path(lab):
+    return os.path.join(lab.directory, "register-answers")
+
+
+def register_text(lab):
+    return 'process register { command = "%s serve %d %s"  ready-after = 20ms }' % (tool("register"), PORT, record_path(lab))
 
 
 class Writer:
@@ -39,6 +46,7 @@ class Writer:
     def __init__(self, client, address):
         self.lock = threading.Lock()
         self.acks = []
+        self.record = record_path(client.lab)
         self.process = client.start("writer", tool("register"), "write", address, PORT, round(INTERVAL * 1e6), pipe=True)
         self.thread = threading.Thread(target=self.read, daemon=True)
         self.thread.start()
@@ -69,6 +77,14 @@ class Writer:
             at = [start] + sorted(a.arrived for a in self.acks if start < a.arrived < end) + [end]
         return max(b - a for a, b in zip(at, at[1:]))
 
+    def was_only_delayed(self, ack, acks):
+        """Whether the answer had left the register before any answer of a later epoch did."""
+        with open(self.record, encoding="ascii") as f:
+            rows = [line.split() for line in f if line.endswith("\n")]
+        answers = [(int(at) / 1e6, int(number), tuple(int(n) for n in epoch.split("."))) for at, number, _, epoch in rows]
+        superseded = min([at for at, _, epoch in answers if epoch > ack.epoch] + [a.arrived for a in acks if a.epoch > ack.epoch])
+        return any(at < superseded for at, number, epoch in answers if (number, epoch) == (ack.number, ack.epoch))
+
     def violations(self):
         """[text] of every write accepted by two, or under an epoch that a later one had ended."""
         with self.lock:
@@ -79,7 +95,7 @@ class Writer:
             if (first.node, first.epoch) != (a.node, a.epoch):
                 found.append("write %d accepted by %s (%s) and by %s (%s)" % (
                     a.number, first.node, first.epoch, a.node, a.epoch))
-            if newest and a.epoch < newest.epoch:
+            if newest and a.epoch < newest.epoch and not self.was_only_delayed(a, acks):
                 found.append("write %d accepted at %.6f by %s under epoch %s, after %s had accepted write %d under %s at"
                              " %.6f" % (a.number, a.arrived, a.node, a.epoch, newest.node, newest.number, newest.epoch,
                                         newest.arrived))
@@ -107,7 +123,7 @@ class Storm:
         self.address, self.faults, self.writer = address, [], None
 
     def make_cluster(self, names, address, **named):
-        named.setdefault("groups", [group_text("register", names, address, first=register_text())])
+        named.setdefault("groups", [group_text("register", names, address, first=register_text(self.lab))])
         return Cluster(self.lab, nodes=3, arbiter="none", service=None, watch=False, **named)
 
     def start(self):
@@ -275,7 +291,7 @@ class OrdinaryDays(Storm):
 
     def make_cluster(self, names, address, **named):
         body = 'restart = "3 in 1m"\nforgive = 20s'
-        first = "\n".join("service %s { }" % unit for unit in self.UNITS) + "\n" + register_text()
+        first = "\n".join("service %s { }" % unit for unit in self.UNITS) + "\n" + register_text(self.lab)
         return Servers(self.lab, nodes=3, units={unit: SLEEP for unit in self.UNITS}, var="64M", arbiter="none", watch=False,
                        groups=[group_text("register", names, address, body=body, first=first)], **named)
 
