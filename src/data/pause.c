@@ -144,7 +144,7 @@ void data_pause_after_step(struct data *d, enum data_step step)
         state.steady = state.runs && step == DATA_DONE && data_has_primary(d);
         if (!state.holds)
                 return;
-        if (state.until != 0)
+        if (state.until != 0 && (time_t)state.until == state.until) /* a 32-bit time_t ends in 2038 */
                 strftime(limit, sizeof(limit), " until %Y-%m-%d %H:%M:%S UTC",
                          gmtime_r(&(time_t){(time_t)state.until}, &(struct tm){0}));
         text_format(text, sizeof(text), "replay is paused%s; to continue, run 'haven database resume %s %s'",

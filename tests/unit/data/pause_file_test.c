@@ -67,7 +67,8 @@ static void test_a_recorded_pause_continues_until_the_primary_changes(void **sta
         data_pause_look(&d, DATA_REPLAY_PAUSED);
         data_pause_after_step(&d, DATA_DONE);
         assert_true(data_pause_holds());
-        assert_non_null(strstr(d.is.text, "until 2100-01-01 00:00:00 UTC"));
+        assert_non_null(strstr(d.is.text,
+                               sizeof(time_t) > 4 ? "until 2100-01-01 00:00:00 UTC" : "replay is paused;"));
 
         assert_int_equal(data_epoch_parse("3.8", &d.want.epoch), 0);
         data_pause_look(&d, DATA_REPLAY_OTHER);
