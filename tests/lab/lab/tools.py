@@ -25,7 +25,9 @@ def built(name, *places):
         path = os.path.join(place, name)
         if os.access(path, os.X_OK):
             return path
-    for place, _, files in os.walk(build()):
+    for place, below, files in os.walk(build()):
+        # Other builds, such as the sanitized one, may be inside this one.
+        below[:] = [sub for sub in below if not os.path.exists(os.path.join(place, sub, "build.ninja"))]
         path = os.path.join(place, name)
         if name in files and os.access(path, os.X_OK):
             return path
