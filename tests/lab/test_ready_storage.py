@@ -192,6 +192,12 @@ def test_faults_of_a_gluster_volume(servers):
     def gluster(command):
         wait_for(lambda: c["alpha"].sh("gluster --mode=script volume " + command, check=False).returncode == 0, PATIENCE, command, 1)
 
+    def write_reaches_gamma():
+        """The mount reconnects to a restarted brick a few seconds after glusterd lists it."""
+        file = c["alpha"].sh("mktemp -p " + PLACE).stdout.strip()
+        return os.path.exists(gamma.path(os.path.join(BRICK, os.path.basename(file))))
+
+    wait_for(write_reaches_gamma, PATIENCE, "alpha writes to gamma's brick again", 0.5)
     gluster("heal pictures disable")
     c["alpha"].sh("echo 1 >{0}/pending; echo 2 >{0}/split".format(PLACE))
     mark_pending("alpha", "pending", "1")
