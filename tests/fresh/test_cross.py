@@ -7,7 +7,7 @@ from lab.tools import ROOT, run
 from root import CLONE, make_root, typed
 
 TOOLS = ["clang", "meson", "ninja-build", "python3-pytest", "ca-certificates", "e2fsprogs", "iproute2", "iputils-arping", "iputils-ping",
-         "nftables", "openssl", "procps"]
+         "nftables", "openssl", "procps", "rsync"]
 ARCHITECTURES = {"arm64": ["gcc-aarch64-linux-gnu", "qemu-user"], "i386": ["gcc-i686-linux-gnu"]}
 
 # The tests start other programs of the build, so the kernel must hand those to qemu. The registration is private to a user
@@ -17,7 +17,7 @@ EMULATED = """unshare --map-users=all --map-groups=all --net --pid --fork --kill
 NOT_EMULATED = {
     "socket options and netlink families that qemu-user does not translate":
         ["heartbeat-transport", "takeover-asking", "takeover-kernel", "director-kernel", "director-nft"],
-    "fanotify": ["mirror-program", "mirror-random"],
+    "fanotify": ["mirror-program", "mirror-random", "mirror-random-writers", "mirror-screen"],
     "loop devices": ["mount"],
     "clone(2) with the flags that the core uses":
         ["alert-desk", "child", "fence-agent", "monitor-checker", "monitor-commands", "monitor-kinds", "monitor-still", "resource-process"],
