@@ -51,10 +51,12 @@ bool pg_capture(char *const argv[], char *to, size_t size, uint32_t ms)
         while (pid > 0) {
                 struct pollfd p = {.fd = out[0], .events = POLLIN};
                 uint64_t now = data_now_ms();
+                int ready = now < until ? poll(&p, 1, (int)(until - now)) : 0;
                 ssize_t r = -1;
 
-                if (now >= until || poll(&p, 1, (int)(until - now)) <= 0 ||
-                    (r = read(out[0], to + n, size - 1 - n)) <= 0) {
+                if (ready == -1 && errno == EINTR)
+                        continue;
+                if (ready <= 0 || (r = read(out[0], to + n, size - 1 - n)) <= 0) {
                         if (r != 0)
                                 kill(pid, SIGKILL);
                         break;
@@ -123,27 +125,40 @@ static int version_of_programs(const char *directory)
         return number == NULL ? 0 : atoi(number);
 }
 
-/* Those of `version`, or with 0 the newest. */
+/* The directory that really contains the server of `directory`. /usr/local/bin often has links to only some of the programs. */
+static bool server_directory(const char *directory, char ret_path[static PATH_MAX])
+{
+        char server[DATA_PATH];
+
+        text_format(server, sizeof(server), "%s/postgres", directory);
+        if (access(server, X_OK) == -1 || realpath(server, ret_path) == NULL)
+                return false;
+        *strrchr(ret_path, '/') = '\0';
+        return true;
+}
+
+/* Finds the programs of `version`, or with 0 the newest. A package's directory has the version in its name, so a server that is slow
+ * to report its version does not make haven choose other programs. */
 static void find_programs(struct pg_place *p, int version)
 {
         static const char *const single[] = {"/usr/bin", "/usr/local/pgsql/bin", "/usr/local/bin"};
-        char path[64];
+        char path[64], real[PATH_MAX];
 
         for (int v = version == 0 ? 40 : version; v >= (version == 0 ? PG_VERSION_LEAST : version); v--)
                 for (int i = 0; i < 2; i++) {
                         text_format(path, sizeof(path),
                                     i == 0 ? "/usr/lib/postgresql/%d/bin" : "/usr/pgsql-%d/bin", v);
-                        if (access(path, X_OK) == 0 && version_of_programs(path) == v) {
+                        if (server_directory(path, real)) {
                                 text_copy(p->programs, sizeof(p->programs), path);
                                 p->version = v;
                                 return;
                         }
                 }
         for (size_t i = 0; i < COUNT(single); i++) {
-                int v = version_of_programs(single[i]);
+                int v = server_directory(single[i], real) ? version_of_programs(real) : 0;
 
                 if (v != 0 && (version == 0 || v == version)) {
-                        text_copy(p->programs, sizeof(p->programs), single[i]);
+                        text_copy(p->programs, sizeof(p->programs), real);
                         p->version = v;
                         return;
                 }

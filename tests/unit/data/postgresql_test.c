@@ -4,6 +4,7 @@
 #include "base/text.h"
 
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -175,12 +176,36 @@ static void test_long_lists_are_counted(void **state)
         assert_string_equal(strstr(pg_names_text(&names, text), " and"), " and 20 more");
 }
 
+static void on_signal(int number)
+{
+}
+
+static void test_a_signal_does_not_end_the_wait_for_a_program(void **state)
+{
+        char *argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"},
+                        (char[]){"for i in 1 2 3 4 5; do kill -USR1 $PPID; sleep 0.01; done; echo 15"}, NULL};
+        struct sigaction before;
+        char output[16];
+
+        assert_int_equal(sigaction(SIGUSR1,
+                                   &(struct sigaction){.sa_handler = on_signal, .sa_flags = SA_RESTART},
+                                   &before),
+                         0);
+        assert_true(pg_capture(argv, output, sizeof(output), 60000));
+        assert_string_equal(output, "15\n");
+        assert_int_equal(sigaction(SIGUSR1, &before, NULL), 0);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_lists_differ),    cmocka_unit_test(test_slot_names),
-                cmocka_unit_test(test_hba_lines),       cmocka_unit_test(test_history_fork),
-                cmocka_unit_test(test_archive_command), cmocka_unit_test(test_long_lists_are_counted)};
+                cmocka_unit_test(test_a_signal_does_not_end_the_wait_for_a_program),
+                cmocka_unit_test(test_lists_differ),
+                cmocka_unit_test(test_slot_names),
+                cmocka_unit_test(test_hba_lines),
+                cmocka_unit_test(test_history_fork),
+                cmocka_unit_test(test_archive_command),
+                cmocka_unit_test(test_long_lists_are_counted)};
 
         return cmocka_run_group_tests(tests, NULL, NULL);
 }
