@@ -112,6 +112,7 @@ struct check_command {
         int warning;        /* enum command_warning; nagios: what exit status 1 says */
         char **hosts;       /* mon: appended to the arguments; NULL: none */
         char **environment; /* NAME=VALUE */
+        char *user;         /* USER or USER:GROUP that runs the command; NULL: the checker's account */
         bool weight;        /* its first line is the weight of the server, in percent of its own */
 };
 
