@@ -14,7 +14,7 @@ check KIND { setting = value }
 ```
 
 The checks of a node run in one unprivileged process, _haven-checker_ (the _checker_). Each director (load balancer) has its own additional
-checker process. Checks run concurrently, so a slow check does not delay the others. Only the checker parses the responses of the checked
+checker process, and so do commands with a *user* setting. Checks run concurrently, so a slow check does not delay the others. Only the checker parses the responses of the checked
 services. A response is limited to 64 KiB of headers and 1 MiB of body, and must arrive within the check's *timeout*.
 
 ## States
@@ -256,9 +256,9 @@ the query is repeated over TCP.
 
 ## check command
 
-Runs a Nagios plugin, a *mon*(8) monitor, or any other program that reports its result by exit status. The command runs as the unprivileged
-user _haven_ or _nobody_ (the checker user), in the directory _/_, with standard input from _/dev/null_. The command cannot gain any
-privilege except CAP_NET_RAW, so *sudo*(8) does not work. Programs whose executable file grants CAP_NET_RAW, such as *fping*(8) and
+Runs a Nagios plugin, a *mon*(8) monitor, or any other program that reports its result by exit status. The command runs in the directory
+_/_, with standard input from _/dev/null_. Unless *user* is set, the command runs as _haven_ or _nobody_ (the checker user), and cannot gain
+any privilege except CAP_NET_RAW, so *sudo*(8) does not work. Programs whose executable file grants CAP_NET_RAW, such as *fping*(8) and
 check_icmp, can still send pings. Every process that runs as the same user can read the command's arguments and environment, so put
 passwords in a file that the command reads.
 
@@ -316,6 +316,19 @@ finishes within the default *timeout* of one second, so set a longer timeout.
 	the server three quarters of its configured weight. Any text after the percentage does not affect the weight. At 0%, the server receives
 	no new connections, but the check does not fail. If several checks report a weight for one server, the lowest weight applies. If the
 	output does not begin with a number, or if this setting is *no*, the server has its full configured weight. Default: no.
+
+*user* = _USER_[:_GROUP_]
+	Runs the command as this user, such as *root* or *mysql*, with the user's supplementary groups. _GROUP_ replaces the user's primary
+	group. Both are names, not numbers. The command also receives HOME, USER and LOGNAME, unless *environment* sets them. The command can
+	use *sudo*(8) and setuid programs. haven does not test who can modify the program, so make sure that no less privileged user can write to
+	the program or its directories.
+
+	Checks with this setting run in a separate checker process, which probes no network service. Only the helper that starts the commands
+	of that checker remains root, and only while such checks exist. havend must run as root to switch to another user.
+
+	haven looks the user up for each probe. If the user or group does not exist, or the lookup does not finish within the *timeout*, the
+	probe is a local error (see *States*). Every node that might run the check also looks the user up every 20 s, and *haven health*
+	reports a failure as the problem *user-missing*. Default: the checker user.
 
 ## check file
 

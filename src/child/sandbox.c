@@ -68,7 +68,7 @@ static int drop_capabilities(void)
         return syscall(SYS_capset, &header, none) == -1 ? -errno : 0;
 }
 
-static void set_limits(void)
+void sandbox_set_limits(void)
 {
         struct rlimit no_core = {0, 0};
         struct rlimit files;
@@ -86,7 +86,7 @@ static int become_ordinary(unsigned long left)
         int r;
 
         sched_setscheduler(0, SCHED_OTHER, &ordinary);
-        set_limits();
+        sandbox_set_limits();
         if (geteuid() == 0 || getuid() == 0) {
                 r = drop_root(left);
                 if (r != 0)

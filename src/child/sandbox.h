@@ -13,6 +13,9 @@ int sandbox_enter(void);
  */
 int sandbox_enter_for_commands(void);
 
+/* Only the resource limits of the two functions above: no core dumps, and many descriptors. */
+void sandbox_set_limits(void);
+
 /* Whom sandbox_enter() will become, so that root can give away what that one needs. 0, or a negative errno.
  */
 int sandbox_user(uid_t *ret_uid, gid_t *ret_gid);

@@ -58,7 +58,7 @@ static int find_checker(char path[static PATH_SIZE])
         return error;
 }
 
-static pid_t start_checker(const char *program, int *ret_fd)
+static pid_t start_checker(const char *program, bool as_users, int *ret_fd)
 {
         int fd[2];
         pid_t pid;
@@ -72,7 +72,7 @@ static pid_t start_checker(const char *program, int *ret_fd)
                 dup2(other, CHECKER_FD);
                 close(other);
                 setenv("HAVEN_RELEASE", HAVEN_VERSION, 1); /* whose it is: child/helper.c */
-                execl(program, program, (char *)NULL);
+                execl(program, program, as_users ? CHECKER_AS_USERS : NULL, (char *)NULL);
                 _exit(127);
         }
         close(fd[1]);
@@ -171,7 +171,7 @@ enum cli_status command_try(const char *text, bool as_json)
         struct config_check *check = &c->group[0].check[0];
         enum cli_status status = CLI_NOT_DONE;
         error = find_checker(program);
-        pid = error ? -1 : start_checker(program, &fd);
+        pid = error ? -1 : start_checker(program, check_names_user(check), &fd);
         if (error || pid == -1) {
                 cli_fail("cannot run haven-checker: %s", strerror(error ? -error : errno));
                 config_free(c);

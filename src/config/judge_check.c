@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "config/strict.h"
 
+#include <ctype.h>
 #include <string.h>
 
 static const char *client_library(enum check_kind kind)
@@ -161,6 +162,29 @@ static void judge_plugin(struct tree *t, const struct config_check *k)
                           k->name, c->hosts[0]);
 }
 
+static bool is_account_name(const char *name, size_t length)
+{
+        if (length == 0 || name[0] == '-' || strspn(name, "0123456789") == length)
+                return false;
+        for (size_t i = 0; i < length; i++)
+                if (!isascii(name[i]) || !(isalnum((unsigned char)name[i]) || strchr("_-.@$\\", name[i])))
+                        return false;
+        return true;
+}
+
+static void judge_user(struct tree *t, const struct config_check *k)
+{
+        const char *user = k->command.user, *group = strchr(user, ':');
+
+        if (!is_account_name(user, strcspn(user, ":")) ||
+            (group && !is_account_name(group + 1, strlen(group + 1))))
+                tree_mistake(
+                        t, k->place,
+                        "check %s: '%s' is not a valid value for 'user'; write USER or USER:GROUP with names "
+                        "rather than numbers, such as root or mysql:adm",
+                        k->name, user);
+}
+
 /* Against senders of spam, who do not wait: postscreen of Postfix 6 s, sendmail 5 s. */
 #define GREETING_LATE span_s(6)
 
@@ -224,6 +248,8 @@ static void judge_words(struct tree *t, const struct config_check *k)
                         k->name);
         if (k->kind == CHECK_COMMAND)
                 judge_plugin(t, k);
+        if (k->kind == CHECK_COMMAND && k->command.user)
+                judge_user(t, k);
         if (k->kind == CHECK_SMTP && k->timeout.us < GREETING_LATE.us)
                 tree_note(t, k->place,
                           "check %s fails if the mail server's greeting takes longer than %s, and some "

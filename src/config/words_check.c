@@ -120,6 +120,8 @@ const struct word check_words[] = {
          .help = "NAME=VALUE environment variables"},
         {"check command", "weight", &type_bool, .offset = CHECK(command.weight), .fallback = "no",
          .help = "whether the first output line scales the real server's weight, in percent"},
+        {"check command", "user", &type_line, .offset = CHECK(command.user), .most = 128, .fallback = "",
+         .help = "USER or USER:GROUP that runs the command; default: the checker user", .at_first = ""},
 
         {"check file", "path", &type_file, .required = true, .offset = CHECK(file.path), .most = 512,
          .help = "the file that must exist"},

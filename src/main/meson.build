@@ -60,7 +60,7 @@ checker_sources = files('../monitor/kinds/command.c', '../monitor/kinds/command_
                         '../monitor/runner/command_host.c', '../monitor/runner/kinds.c', '../monitor/runner/main.c',
                         '../monitor/runner/due.c', '../monitor/runner/look.c', '../monitor/runner/poller.c',
                         '../monitor/runner/report.c',
-                        '../monitor/runner/runner.c')
+                        '../monitor/runner/runner.c', '../child/account.c')
 checker_sources += files('../monitor/kinds/http_judge.c', '../monitor/kinds/http_response.c', '../monitor/kinds/http_url.c',
                          '../monitor/kinds/web.c')
 haven_checker = executable('haven-checker', checker_sources,

@@ -222,7 +222,7 @@ static int link_open(struct checker *c, int *ret_child_fd)
 
 static void process_start(struct checker *c)
 {
-        char *argv[] = {c->program, NULL};
+        char *argv[] = {c->program, c->owner != NULL ? CHECKER_AS_USERS : NULL, NULL};
         char *environment[] = {"PATH=/usr/bin:/bin", NULL};
         struct child_setup setup = {.loop = c->loop,
                                     .argv = argv,
@@ -453,6 +453,7 @@ void checker_free(struct checker *c)
                 return;
         if (uv_is_active((uv_handle_t *)c->keep_timer))
                 checker_save(c, c->keep_path);
+        checker_free(c->as_users);
         for (uint32_t id = 0; (w = table_next(&c->wanted, &id)) != NULL;)
                 wanted_free(table_take(&c->wanted, id));
         if (c->child != NULL)
@@ -559,7 +560,7 @@ static void tell_again(struct checker *c, struct wanted *w)
         checker_settle(c);
 }
 
-int checker_start(struct checker *c, uint32_t id, const struct config_check *check)
+static int start_in(struct checker *c, uint32_t id, const struct config_check *check)
 {
         struct wanted *w = NULL;
         const struct wanted *old = table_find(&c->wanted, id);
@@ -580,6 +581,33 @@ int checker_start(struct checker *c, uint32_t id, const struct config_check *che
         return 0;
 }
 
+static void stop_in(struct checker *c, uint32_t id)
+{
+        struct wanted *w = c == NULL ? NULL : table_take(&c->wanted, id);
+
+        if (w == NULL)
+                return;
+        saved_due(c); /* who looks at it next, elsewhere perhaps, knows better from now on */
+        /* Never started there, or no room to remember: the process's reports of it are dropped anyway. */
+        if (c->child == NULL || !w->there || table_put(&c->stopping, id, w) != 0)
+                wanted_free(w);
+        checker_settle(c);
+}
+
+int checker_start(struct checker *c, uint32_t id, const struct config_check *check)
+{
+        bool as_user = check_names_user(check);
+
+        if (as_user && c->as_users == NULL) {
+                int r = checker_new(c->loop, c->program, c->on_result, c->user, &c->as_users);
+                if (r != 0)
+                        return r;
+                c->as_users->owner = c;
+        }
+        stop_in(as_user ? c : c->as_users, id); /* a reload has added or removed the setting */
+        return start_in(as_user ? c->as_users : c, id, check);
+}
+
 void checker_remember(struct checker *c, uint32_t id, instant told, int detail, const char *said)
 {
         struct wanted *w = table_find(&c->wanted, id);
@@ -592,6 +620,8 @@ void checker_count(struct checker *c, uint32_t id, int failures)
 {
         struct wanted *w = table_find(&c->wanted, id);
 
+        if (w == NULL && c->as_users != NULL)
+                checker_count(c->as_users, id, failures);
         if (w == NULL || w->count == failures)
                 return;
         w->count = failures;
@@ -601,15 +631,8 @@ void checker_count(struct checker *c, uint32_t id, int failures)
 
 void checker_stop(struct checker *c, uint32_t id)
 {
-        struct wanted *w = table_take(&c->wanted, id);
-
-        if (w == NULL)
-                return;
-        saved_due(c); /* who looks at it next, elsewhere perhaps, knows better from now on */
-        /* Never started there, or no room to remember: the process's reports of it are dropped anyway. */
-        if (c->child == NULL || !w->there || table_put(&c->stopping, id, w) != 0)
-                wanted_free(w);
-        checker_settle(c);
+        stop_in(c, id);
+        stop_in(c->as_users, id);
 }
 
 bool checker_result(const struct checker *c, uint32_t id, struct check_result *ret_result,
@@ -618,7 +641,7 @@ bool checker_result(const struct checker *c, uint32_t id, struct check_result *r
         const struct wanted *w = table_find(&c->wanted, id);
 
         if (w == NULL)
-                return false;
+                return c->as_users != NULL && checker_result(c->as_users, id, ret_result, text);
         fill_result(w, false, ret_result, text);
         return true;
 }

@@ -3,7 +3,7 @@
  * The checker process (haven-checker) is started with the first check and ended after the last. When it dies,
  * or is silent for 20 s, every check becomes unknown, never down, and it is started again, later each time.
  * The core never waits for it: what it shall run and what it has been told are two sets, and the difference
- * is sent when the socket takes it. */
+ * is sent when the socket takes it. Command checks with a `user` setting run in a second process of the same kind. */
 #pragma once
 
 #include "base/instant.h"

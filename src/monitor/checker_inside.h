@@ -44,6 +44,10 @@ struct checker {
         uint32_t generations;
         uint32_t untold; /* START is owed from this number on; UINT32_MAX: to none */
 
+        /* Checks with a `user` setting belong to a second checker, which has its own process. */
+        struct checker *as_users; /* NULL: not needed so far */
+        struct checker *owner; /* in that second checker: the first one, which saves the verdicts of both */
+
         /* the process; NULL: none */
         struct child *child;
         struct link *link;

@@ -36,9 +36,15 @@ static int read_boot_id(char id[static BOOT_ID_SIZE + 1])
         return n < 0 ? (int)n : n < BOOT_ID_SIZE ? -EIO : 0; /* a newline follows */
 }
 
+static struct checker *keeper_of(struct checker *c)
+{
+        return c->owner != NULL ? c->owner : c;
+}
+
 static int write_all(const struct checker *c, const char *path)
 {
-        size_t size = HEAD_SIZE + c->wanted.count * ENTRY_SIZE;
+        size_t count = c->wanted.count + (c->as_users != NULL ? c->as_users->wanted.count : 0);
+        size_t size = HEAD_SIZE + count * ENTRY_SIZE;
         char boot[BOOT_ID_SIZE + 1];
         struct wanted *w;
         struct writer to;
@@ -54,12 +60,13 @@ static int write_all(const struct checker *c, const char *path)
         put_u32(&to, SAVED_MAGIC);
         put_bytes(&to, boot, BOOT_ID_SIZE);
         put_u64(&to, (uint64_t)instant_now().us);
-        put_u32(&to, (uint32_t)c->wanted.count);
-        for (uint32_t id = 0; (w = table_next(&c->wanted, &id)) != NULL; id++) {
-                put_u32(&to, w->id);
-                put_u64(&to, wanted_identity(w));
-                put_verdict(&to, &w->verdict);
-        }
+        put_u32(&to, (uint32_t)count);
+        for (const struct checker *each = c; each != NULL; each = each->as_users)
+                for (uint32_t id = 0; (w = table_next(&each->wanted, &id)) != NULL; id++) {
+                        put_u32(&to, w->id);
+                        put_u64(&to, wanted_identity(w));
+                        put_verdict(&to, &w->verdict);
+                }
         r = file_replace(path, bytes, (size_t)(to.at - bytes), 0600);
         free(bytes);
         return r;
@@ -82,6 +89,7 @@ void saved_renew(struct checker *c)
         struct writer to;
         int fd;
 
+        c = keeper_of(c);
         if (c->saved_path[0] == '\0')
                 return;
         if (c->saved_others) {
@@ -111,6 +119,7 @@ void checker_keep(struct checker *c, const char *path)
 
 void saved_due(struct checker *c)
 {
+        c = keeper_of(c);
         c->saved_others = true;
         if (c->keep_path[0] != '\0' && !uv_is_active((uv_handle_t *)c->keep_timer))
                 uv_timer_start(c->keep_timer, on_keep, KEEP_MS, 0);
@@ -125,12 +134,12 @@ void saved_free(struct checker *c)
 
 struct verdict saved_take(struct checker *c, const struct wanted *w, span interval)
 {
-        struct saved *saved = table_take(&c->saved, w->id);
+        struct saved *saved = table_take(&keeper_of(c)->saved, w->id);
         instant now = instant_now();
         struct verdict verdict = verdict_new(now);
 
         if (saved != NULL && saved->identity == wanted_identity(w) &&
-            instant_before(now, instant_add(c->saved_at, span_max(good_for, interval))))
+            instant_before(now, instant_add(keeper_of(c)->saved_at, span_max(good_for, interval))))
                 verdict = saved->verdict;
         free(saved);
         return verdict;

@@ -6,6 +6,11 @@
 #include <errno.h>
 #include <string.h>
 
+bool check_names_user(const struct config_check *check)
+{
+        return check->kind == CHECK_COMMAND && check->command.user != NULL;
+}
+
 void put_verdict(struct writer *w, const struct verdict *v)
 {
         put_u8(w, (uint8_t)v->state);

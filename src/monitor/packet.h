@@ -16,6 +16,12 @@
 
 #define PACKET_MAX (CHECK_BYTES_MAX + SAID_TEXT + 96)
 
+/* The argument of a haven-checker that runs the command checks with a `user` setting, and no other checks. */
+#define CHECKER_AS_USERS "--as-users"
+
+/* Whether the check needs such a process. */
+bool check_names_user(const struct config_check *check);
+
 enum packet_type { PACKET_START = 1, PACKET_STOP, PACKET_REPORT, PACKET_BEAT, PACKET_STEADY };
 
 /* A check was looked at again, and all but the time is as its last report says. */

@@ -21,6 +21,7 @@ struct probe_house {
         int icmp4, icmp6;      /* sockets opened while that was allowed, or a negative errno */
         int commands;          /* socket of who runs them (command_host.h), or a negative errno */
         const char *directory; /* of this program, its objects, and haven-look */
+        bool as_users;         /* CHECKER_AS_USERS (packet.h) */
 };
 
 /* How a look ended. */

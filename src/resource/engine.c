@@ -8,6 +8,7 @@
 #include "resource/copy_process.h"
 #include "resource/group.h"
 #include "resource/last_stop.h"
+#include "resource/prerequisites.h"
 #include "resource/tools.h"
 
 #include <assert.h>
@@ -24,6 +25,7 @@ struct engine {
         bool making;                         /* groups are being made: nothing can be reported yet */
         struct loop_timer *made;             /* what was found out while making them is reported from here */
         instant notes_due;                   /* for group_run_refresh_note() */
+        struct prerequisites *check_users;
 };
 
 static int index_of(const struct engine *e, const struct group_run *g)
@@ -97,6 +99,7 @@ void engine_free(struct engine *e)
                 return;
         for (size_t i = 0; i < e->group_count; i++)
                 group_run_free(e->group[i]);
+        prerequisites_free(e->check_users);
         last_stops_free(&e->world);
         tools_free(e->world.tools);
         while (e->world.ending) {
@@ -419,6 +422,7 @@ bool engine_lacks_files(const struct engine *e, int group)
 
 void engine_problems(struct engine *e, const struct problem_sink *to)
 {
+        prerequisites_check_users(&e->check_users, &e->world, to);
         for (size_t g = 0; g < e->group_count; g++) {
                 const struct config_group *group = &e->world.setup.config->group[g];
                 if (memchr(group->node, e->world.setup.self, group->node_count))

@@ -12,8 +12,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define INTERVAL    span_s(20)
-#define THREADS_MAX 8 /* a hung disk or name service cannot hold more threads than this */
+#define INTERVAL        span_s(20)
+#define CHECK_USERS_MAX 64
+#define THREADS_MAX     8 /* a hung disk or name service cannot hold more threads than this */
 
 struct job {
         struct job *next;            /* in the queue */
@@ -291,32 +292,99 @@ struct problem *prerequisites_check(struct prerequisites **check, const struct r
         return readiness_report(&p->readiness, to);
 }
 
-void prerequisites_check_group(struct prerequisites **check, struct resource_world *world,
-                               const struct config_group *group, const struct problem_sink *to)
+/* Raises a warning, because the list does not keep a group from running. It counts as a resource that starts last. */
+static void check_as_warning(struct prerequisites **check, struct resource_world *world, const char *group,
+                             const struct prerequisite *list, size_t count, const struct problem_sink *to)
 {
-        struct prerequisite list[CHECKS_MAX + 1];
-        size_t count = 0;
-
-        if (group->notify)
-                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, group->notify[0]};
-        for (size_t i = 0; i < group->check_count; i++)
-                if (group->check[i].kind == CHECK_COMMAND && !strchr(group->check[i].command.argv[0], '%'))
-                        list[count++] =
-                                (struct prerequisite){PREREQUISITE_PROGRAM, group->check[i].command.argv[0]};
         if (count == 0) {
                 prerequisites_free(*check);
                 *check = NULL;
                 return;
         }
-        /* The programs count as a resource that starts after all others. */
         struct resource last = {.world = world,
                                 .config = {.kind = RESOURCE_KINDS, .environment = (char *[]){NULL}}};
-        text_copy(last.group, sizeof(last.group), group->name);
+        text_copy(last.group, sizeof(last.group), group);
         struct problem *p = prerequisites_check(check, &last, list, count, to);
         if (p) {
                 p->severity = SEVERITY_WARNING;
                 p->disqualifies = false;
         }
+}
+
+void prerequisites_check_group(struct prerequisites **check, struct resource_world *world,
+                               const struct config_group *group, const struct problem_sink *to)
+{
+        struct prerequisite list[2 * CHECKS_MAX + 1];
+        size_t count = 0;
+
+        if (group->notify)
+                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, group->notify[0]};
+        /* A user applies to the rest of the list, so the checks without one come first. */
+        for (int with_user = 0; with_user <= 1; with_user++)
+                for (size_t i = 0; i < group->check_count; i++) {
+                        const struct check_command *c = &group->check[i].command;
+                        if (group->check[i].kind != CHECK_COMMAND || (c->user != NULL) != with_user)
+                                continue;
+                        if (c->user)
+                                list[count++] = (struct prerequisite){PREREQUISITE_RUN_AS, c->user};
+                        if (!strchr(c->argv[0], '%'))
+                                list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, c->argv[0]};
+                }
+        check_as_warning(check, world, group->name, list, count, to);
+}
+
+struct user_list {
+        struct prerequisite item[CHECK_USERS_MAX];
+        size_t count;
+};
+
+static void add_user(struct user_list *users, const struct config_check *c)
+{
+        if (c->kind != CHECK_COMMAND || !c->command.user || users->count == CHECK_USERS_MAX)
+                return;
+        for (size_t i = 0; i < users->count; i++)
+                if (strcmp(users->item[i].name, c->command.user) == 0)
+                        return;
+        users->item[users->count++] = (struct prerequisite){PREREQUISITE_USER, c->command.user};
+}
+
+static void add_pool_users(struct user_list *users, const struct config_director *d)
+{
+        for (size_t p = 0; d && p < d->pool_count; p++)
+                for (size_t i = 0; d->pool[p].server_count > 0 && i < d->pool[p].check_count; i++)
+                        add_user(users, d->pool[p].check[i].check[0]);
+}
+
+static void add_watch_users(struct user_list *users, const struct config_watch *w)
+{
+        for (size_t s = 0; w->host_count > 0 && s < w->service_count; s++)
+                for (size_t i = 0; i < w->service[s].check_count; i++)
+                        add_user(users, w->service[s].check[i].check[0]);
+}
+
+static bool may_run(const struct config *config, int group, int node)
+{
+        return group < 0 || memchr(config->group[group].node, node, config->group[group].node_count);
+}
+
+void prerequisites_check_users(struct prerequisites **check, struct resource_world *world,
+                               const struct problem_sink *to)
+{
+        const struct config *config = world->setup.config;
+        int self = world->setup.self;
+        struct problem_sink about = *to;
+        struct user_list users = {0};
+
+        for (size_t i = 0; (size_t)self < config->node_count && i < config->node[self].check_count; i++)
+                add_user(&users, &config->node[self].check[i]);
+        for (int g = 0; g < (int)config->group_count; g++)
+                for (size_t i = 0; may_run(config, g, self) && i < config->group[g].resource_count; i++)
+                        add_pool_users(&users, config->group[g].resource[i].director);
+        for (size_t w = 0; w < config->watch_count; w++)
+                if (may_run(config, config_find_group(config, config->watch[w].group), self))
+                        add_watch_users(&users, &config->watch[w]);
+        about.object = "health checks";
+        check_as_warning(check, world, "", users.item, users.count, &about);
 }
 
 bool prerequisites_are_met(const struct prerequisites *check)

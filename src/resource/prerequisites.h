@@ -36,6 +36,9 @@ struct problem *prerequisites_check(struct prerequisites **check, const struct r
  * problem is a warning. */
 void prerequisites_check_group(struct prerequisites **check, struct resource_world *world,
                                const struct config_group *group, const struct problem_sink *to);
+/* The same for the users of all other command checks that this node may run: those of the node, of pools and of watches. */
+void prerequisites_check_users(struct prerequisites **check, struct resource_world *world,
+                               const struct problem_sink *to);
 /* Whether the last probe found all prerequisites. False for NULL. */
 bool prerequisites_are_met(const struct prerequisites *check);
 /* Does not wait for a running probe. Accepts NULL. */

@@ -2,13 +2,13 @@
 #include "resource/prerequisites_probe.h"
 
 #include "base/text.h"
+#include "child/account.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
 #include <limits.h>
-#include <pwd.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,12 +18,11 @@
 
 #define SYMLINKS_MAX    40  /* the kernel's limit */
 #define SCRIPT_HEAD     256 /* how much of the first line the kernel reads */
-#define USER_ENTRY_SIZE 16384
 #define USER_GROUPS_MAX 256
 
 /* The user who runs the resource. */
 struct account {
-        const char *name; /* NULL: the user of havend */
+        const char *name; /* USER or USER:GROUP; NULL: the user of havend */
         uid_t uid;
         gid_t gid;
         bool has_unknown_path; /* the PATH is not that of the probe's environment */
@@ -74,8 +73,10 @@ static bool is_member(const struct account *a, gid_t group)
 {
         gid_t groups[USER_GROUPS_MAX];
         int count = USER_GROUPS_MAX;
+        char user[ACCOUNT_NAME_SIZE];
 
-        if (getgrouplist(a->name, a->gid, groups, &count) == -1)
+        text_format(user, sizeof(user), "%.*s", (int)strcspn(a->name, ":"), a->name);
+        if (getgrouplist(user, a->gid, groups, &count) == -1)
                 return true; /* too many groups to rule it out */
         for (int i = 0; i < count; i++)
                 if (groups[i] == group)
@@ -321,15 +322,12 @@ static bool check_file(struct prerequisites_probe *p, const struct prerequisite 
 
 static bool check_user(struct prerequisites_probe *p, const char *name, struct account *ret_account)
 {
-        char buffer[USER_ENTRY_SIZE];
-        struct passwd entry, *found;
-        int error = getpwnam_r(name, &entry, buffer, sizeof(buffer), &found);
+        char error[ACCOUNT_ERROR];
+        struct named_account found;
 
-        if (error)
-                return fail(p, "cannot look up user %s: %s", name, strerror(error));
-        if (!found)
-                return fail(p, "user %s does not exist", name);
-        *ret_account = (struct account){.name = name, .uid = entry.pw_uid, .gid = entry.pw_gid};
+        if (!account_find(name, &found, error))
+                return fail(p, "%s", error);
+        *ret_account = (struct account){.name = name, .uid = found.uid, .gid = found.gid};
         return true;
 }
 

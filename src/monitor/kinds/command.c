@@ -5,6 +5,7 @@
 #include "monitor/kinds/command_past.h"
 #include "monitor/kinds/command_words.h"
 #include "monitor/look/sql.h"
+#include "monitor/packet.h"
 #include "monitor/probe.h"
 #include "monitor/runner/command_host.h"
 
@@ -38,8 +39,9 @@ struct probe {
         int telling;             /* to it, what to look at; -1: it knows */
         int socket;
         uv_poll_t waiting;
-        int handles;  /* open ones; free with the last */
-        size_t bytes; /* of output altogether */
+        bool awaits_user; /* the name service has not answered yet */
+        int handles;      /* open ones; free with the last */
+        size_t bytes;     /* of output altogether */
         probe_done_fn *on_done;
         void *user;
 };
@@ -287,6 +289,14 @@ static void on_status(uv_poll_t *poll, int poll_status, int events)
                 e.reason = REASON_UNFINISHED;
                 ending_say(&e, "the previous run of the check command is still running and cannot be killed");
                 break;
+        case COMMAND_USER_ENTERED: p->awaits_user = false; return;
+        case COMMAND_NO_USER:
+                read_rest(p, &p->answer);
+                read_rest(p, &p->complaint);
+                e.reason = REASON_LOCAL;
+                if (p->answer.n + p->complaint.n > 0)
+                        say_line(p->complaint.n > 0 ? p->complaint.text : p->answer.text, &e);
+                break;
         case COMMAND_NOT_RUN:
                 e.reason = REASON_LOCAL;
                 e.detail = status.value;
@@ -298,6 +308,14 @@ static void on_status(uv_poll_t *poll, int poll_status, int events)
 
 static void cut(struct probe *p, struct ending *ret_ending)
 {
+        if (p->awaits_user) {
+                ret_ending->reason = REASON_LOCAL;
+                ending_say(ret_ending,
+                           "the lookup of user %s did not finish within the timeout; check the name service",
+                           p->check->command.user);
+                probe_free(p);
+                return;
+        }
         ret_ending->reason = !is_sql(p)        ? REASON_UNFINISHED
                              : is_connected(p) ? REASON_NO_ANSWER
                                                : REASON_NO_CONNECTION;
@@ -416,6 +434,7 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         if (p == NULL)
                 return -ENOMEM;
         p->check = check;
+        p->awaits_user = check_names_user(check);
         p->on_done = on_done;
         p->user = user;
         if (check->kind == CHECK_COMMAND && check->command.style == COMMAND_MON)

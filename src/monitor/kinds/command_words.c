@@ -78,6 +78,8 @@ static void put_command(struct command_words *r, const struct config_check *c,
         const struct check_command *k = &c->command;
         size_t settings;
 
+        if (k->user != NULL)
+                put(r, &r->head.users, k->user);
         for (char **a = k->argv; *a != NULL; a++)
                 put(r, &r->head.arguments, *a);
         for (char **h = k->hosts; h != NULL && *h != NULL; h++)

@@ -2,6 +2,8 @@
 
 #include "base/log.h"
 #include "base/privilege.h"
+#include "base/text.h"
+#include "child/account.h"
 #include "child/sandbox.h"
 
 #include <errno.h>
@@ -19,12 +21,13 @@
 #include <unistd.h>
 #include <uv.h>
 
-#define CORE_FD         3
-#define RUNS_MAX        512  /* at one moment; more are refused as this node's own trouble */
-#define GRACE_MS        1000 /* from SIGTERM to SIGKILL */
-#define WORDS_MAX       256
-#define FILES_SOFT      1024 /* what programs expect; some close every descriptor below the limit */
-#define REQUESTS_A_TURN 16
+#define CORE_FD          3
+#define RUNS_MAX         512  /* at one moment; more are refused as this node's own trouble */
+#define GRACE_MS         1000 /* from SIGTERM to SIGKILL */
+#define WORDS_MAX        256
+#define FILES_SOFT       1024 /* what programs expect; some close every descriptor below the limit */
+#define REQUESTS_A_TURN  16
+#define ACCOUNT_SETTINGS 3 /* HOME, USER and LOGNAME */
 
 /* One command that runs, or will not die. */
 struct run {
@@ -39,9 +42,18 @@ struct run {
         int handles; /* open ones of the three above; free with the last */
 };
 
+/* The texts of a request; each list is NULL-terminated. */
+struct command {
+        char *user[2];
+        char *arguments[WORDS_MAX];
+        char *settings[WORDS_MAX + ACCOUNT_SETTINGS];
+};
+
 static struct {
         uv_loop_t loop;
         int fd;
+        bool as_users;
+        pid_t pid;
         uv_poll_t poll;
         uv_signal_t orphans;
         struct run *runs;
@@ -57,7 +69,46 @@ static void tell(int socket, enum command_end end, int value)
 
 /* --- in the child --- */
 
-static _Noreturn void become_command(char **arguments, char **settings, const int fd[static COMMAND_FDS])
+static void add_default(char **settings, const char *name, const char *value)
+{
+        size_t n = strlen(name);
+
+        for (; *settings != NULL; settings++)
+                if (strncmp(*settings, name, n) == 0)
+                        return;
+        if (asprintf(settings, "%s%s", name, value) == -1)
+                *settings = NULL;
+        else
+                settings[1] = NULL;
+}
+
+/* The lookup happens here, in the child, so that a name service that hangs delays only this command. */
+static void become_user(struct command *c, const int fd[static COMMAND_FDS])
+{
+        char error[ACCOUNT_ERROR], cause[PRIVILEGE_TEXT];
+        struct named_account account;
+        bool found = account_find(c->user[0], &account, error);
+        int r = found ? account_enter(&account) : -ENOENT;
+
+        if (found && r != 0)
+                text_format(error, sizeof(error), "cannot switch to user %s: %s", c->user[0],
+                            geteuid() != 0 ? "only root can run a check as another user"
+                                           : privilege_explain_user_switch(r, cause));
+        if (r != 0) {
+                dprintf(STDERR_FILENO, "%s\n", error);
+                tell(fd[COMMAND_STATUS], COMMAND_NO_USER, 0);
+                _exit(127);
+        }
+        prctl(PR_SET_PDEATHSIG, SIGKILL); /* a change of user clears it */
+        if (getppid() != host.pid)
+                _exit(127);
+        add_default(c->settings, "HOME=", account.home);
+        add_default(c->settings, "USER=", account.user);
+        add_default(c->settings, "LOGNAME=", account.user);
+        tell(fd[COMMAND_STATUS], COMMAND_USER_ENTERED, 0);
+}
+
+static _Noreturn void become_command(struct command *c, const int fd[static COMMAND_FDS])
 {
         struct rlimit files;
         struct sigaction normal = {.sa_handler = SIG_DFL};
@@ -80,7 +131,9 @@ static _Noreturn void become_command(char **arguments, char **settings, const in
                 tell(fd[COMMAND_STATUS], COMMAND_NOT_RUN, errno);
                 _exit(127);
         }
-        execve(arguments[0], arguments, settings);
+        if (c->user[0] != NULL)
+                become_user(c, fd);
+        execve(c->arguments[0], c->arguments, c->settings);
         tell(fd[COMMAND_STATUS], COMMAND_NOT_RUN, errno);
         _exit(127);
 }
@@ -219,7 +272,7 @@ static bool is_there(uint64_t key)
 }
 
 /* Takes the socket for the status, and none of the others. */
-static void run_start(uint64_t key, char **arguments, char **settings, const int fd[static COMMAND_FDS])
+static void run_start(uint64_t key, struct command *c, const int fd[static COMMAND_FDS])
 {
         int socket = fd[COMMAND_STATUS];
         pid_t pid = -1;
@@ -237,7 +290,7 @@ static void run_start(uint64_t key, char **arguments, char **settings, const int
                 error = pid == -1 ? errno : 0;
         }
         if (pid == 0)
-                become_command(arguments, settings, fd);
+                become_command(c, fd);
         if (error == 0)
                 error = -run_watch(pid, key, socket);
         if (error == 0)
@@ -268,20 +321,23 @@ static char *take_texts(char *at, const char *end, size_t count, char **list)
 
 static bool serve(char *bytes, size_t n, const int fd[static COMMAND_FDS])
 {
-        char *arguments[WORDS_MAX], *settings[WORDS_MAX], *at;
+        struct command c;
         struct command_request request;
 
         if (n < sizeof(request))
                 return false;
         memcpy(&request, bytes, sizeof(request));
-        if (request.arguments == 0 || request.arguments >= WORDS_MAX || request.settings >= WORDS_MAX)
+        if (request.arguments == 0 || request.arguments >= WORDS_MAX || request.settings >= WORDS_MAX ||
+            request.users != host.as_users)
                 return false;
-        at = take_texts(bytes + sizeof(request), bytes + n, request.arguments, arguments);
+        char *at = take_texts(bytes + sizeof(request), bytes + n, request.users, c.user);
         if (at != NULL)
-                at = take_texts(at, bytes + n, request.settings, settings);
+                at = take_texts(at, bytes + n, request.arguments, c.arguments);
+        if (at != NULL)
+                at = take_texts(at, bytes + n, request.settings, c.settings);
         if (at == NULL)
                 return false;
-        run_start(request.key, arguments, settings, fd);
+        run_start(request.key, &c, fd);
         return true;
 }
 
@@ -348,12 +404,16 @@ static void on_request(uv_poll_t *poll, int status, int events)
 
 static _Noreturn void host_run(int fd)
 {
-        int r;
+        int r = 0;
 
         prctl(PR_SET_NAME, "haven-commands");
         prctl(PR_SET_CHILD_SUBREAPER, 1);
         setsid(); /* who kills the checker's group must leave someone to end the commands */
-        r = sandbox_enter_for_commands();
+        host.pid = getpid();
+        if (host.as_users && geteuid() == 0)
+                sandbox_set_limits();
+        else
+                r = sandbox_enter_for_commands();
         if (r == 0)
                 r = uv_loop_init(&host.loop);
         host.fd = fd;
@@ -372,10 +432,11 @@ static _Noreturn void host_run(int fd)
         _exit(0);
 }
 
-int command_host_start(void)
+int command_host_start(bool as_users)
 {
         int fd[2];
 
+        host.as_users = as_users;
         if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fd) == -1)
                 return -errno;
         pid_t pid = fork();

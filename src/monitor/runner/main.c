@@ -5,6 +5,7 @@
 #include "base/privilege.h"
 #include "child/sandbox.h"
 #include "monitor/icmp_socket.h"
+#include "monitor/packet.h"
 #include "monitor/runner/command_host.h"
 #include "monitor/runner/runner.h"
 
@@ -12,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -33,12 +35,13 @@ static int own_directory(char *path, size_t size)
         return 0;
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
         char directory[512];
         struct runner *runner;
         uv_loop_t loop;
-        struct probe_house house = {.loop = &loop};
+        struct probe_house house = {.loop = &loop,
+                                    .as_users = argc > 1 && strcmp(argv[1], CHECKER_AS_USERS) == 0};
         int type = 0, r;
         socklen_t size = sizeof(type);
 
@@ -48,13 +51,16 @@ int main(void)
                 return 2;
         }
         close_range(CORE_FD + 1, ~0U, 0);
-        house.commands = command_host_start();
-        house.icmp4 = icmp_socket_open(AF_INET);
-        house.icmp6 = icmp_socket_open(AF_INET6);
+        house.commands = command_host_start(house.as_users);
+        house.icmp4 = house.as_users ? -EPERM : icmp_socket_open(AF_INET);
+        house.icmp6 = house.as_users ? -EPERM : icmp_socket_open(AF_INET6);
         house.directory = directory;
         r = own_directory(directory, sizeof(directory));
         if (r == 0)
                 r = sandbox_enter();
+        /* Other processes of the checker user must not reach the socket to a command host that is root. */
+        if (r == 0 && house.as_users && prctl(PR_SET_DUMPABLE, 0) == -1)
+                r = -errno;
         if (r != 0) {
                 char cause[PRIVILEGE_TEXT];
 

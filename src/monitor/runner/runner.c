@@ -104,7 +104,8 @@ static bool runner_start(struct runner *r, const struct packet *p)
         l->outcome.reason = REASON_NOT_YET; /* differs from all that come, so the first is reported */
         l->place = old == NULL ? look_place(r->started++) : old->place;
         look_free(old);
-        if (check_decode(p->check, p->check_size, &l->check) != 0)
+        if (check_decode(p->check, p->check_size, &l->check) != 0 ||
+            check_names_user(&l->check) != r->house.as_users)
                 return false;
         if (look_add(l) != 0)
                 abort_without_memory(p->id);

@@ -387,6 +387,58 @@ static void test_what_runs_here_is_seen(void **state)
         look(9, &c, REASON_MISSING);
 }
 
+static void test_a_command_runs_as_its_user(void **state)
+{
+        char *argv[] = {"/bin/sh", "-c", "echo $(id -un):$(id -gn) $USER $HOME; false", NULL};
+        struct config_check c = command_check(COMMAND_EXIT, argv);
+
+        if (geteuid() != 0)
+                skip();
+        c.command.user = "root";
+        look(1, &c, REASON_FAILED);
+        assert_non_null(strstr(stage.text[1], "root:root root /root"));
+        c.command.user = "nobody:daemon";
+        c.command.environment = (char *[]){"HOME=/srv", NULL};
+        look(2, &c, REASON_FAILED);
+        assert_non_null(strstr(stage.text[2], "nobody:daemon nobody /srv"));
+        c.command.user = "haven-absent";
+        look(3, &c, REASON_LOCAL);
+        assert_non_null(strstr(stage.text[3], "user haven-absent does not exist"));
+        c.command.user = "root:haven-absent";
+        look(4, &c, REASON_LOCAL);
+        assert_non_null(strstr(stage.text[4], "user group haven-absent does not exist"));
+
+        c.command.argv = (char *[]){"/bin/sleep", "600", NULL};
+        c.command.user = "daemon";
+        c.timeout = span_ms(500);
+        look(5, &c, REASON_UNFINISHED);
+}
+
+static void test_the_user_of_a_check_can_change_and_its_state_is_saved(void **state)
+{
+        struct config_check c =
+                command_check(COMMAND_EXIT, (char *[]){"/bin/sh", "-c", "test $(id -u) = 0", NULL});
+        char *path = stage_text("%s/saved", directory), text[REASON_TEXT];
+        struct check_result result;
+        struct checker *next;
+
+        if (geteuid() != 0)
+                skip();
+        for (int i = 0; i < 4; i++) {
+                c.command.user = i % 2 ? "root" : NULL;
+                look(1, &c, i % 2 ? REASON_WORKS : REASON_FAILED);
+        }
+        stage_until_state(&stage, 1, VERDICT_UP);
+        assert_int_equal(checker_pid(stage.checker), 0);
+        assert_int_equal(checker_save(stage.checker, path), 0);
+        assert_int_equal(checker_new(&stage.loop, checker_path, NULL, NULL, &next), 0);
+        assert_int_equal(checker_load(next, path), 0);
+        assert_int_equal(checker_start(next, 1, &c), 0);
+        assert_true(checker_result(next, 1, &result, text));
+        assert_int_equal(result.state, VERDICT_UP);
+        checker_free(next);
+}
+
 #define STAGED(f) cmocka_unit_test_setup_teardown(f, open_stage, close_stage)
 
 int main(int argc, char **argv)
@@ -401,6 +453,8 @@ int main(int argc, char **argv)
                 STAGED(test_a_command_that_cannot_be_ended_is_waited_for_by_nobody),
                 STAGED(test_commands_end_with_the_checker),
                 STAGED(test_what_runs_here_is_seen),
+                STAGED(test_a_command_runs_as_its_user),
+                STAGED(test_the_user_of_a_check_can_change_and_its_state_is_saved),
         };
 
         if (argc != 3)
