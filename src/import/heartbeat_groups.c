@@ -112,11 +112,9 @@ static void draft_script(struct line *l, const char *name, char *const *part, in
         struct import *im = l->h->im;
         struct growing command = {.arena = &im->arena};
 
-        grow_text(&command, "/etc/ha.d/resource.d/%s", name);
-        for (int i = 1; i < parts; i++) {
-                bool plain = !part[i][strcspn(part[i], " '\"\\$`&|;<>()*?[]{}~#")];
-                grow_text(&command, " %s", plain && *part[i] ? part[i] : shell_quote(im, part[i]));
-        }
+        import_argument(im, &command, arena_format(&im->arena, "/etc/ha.d/resource.d/%s", name));
+        for (int i = 1; i < parts; i++)
+                import_argument(im, &command, part[i]);
         struct item *s = item_section(im, l->group, "script", import_name(im, "script", name));
         item_set(im, s, "command", "%s", command.text);
         item_set(im, s, "style", "heartbeat");

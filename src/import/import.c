@@ -109,6 +109,11 @@ static void add_value(struct import *im, struct item *i, const char *text)
         struct item_value *v = arena_new(&im->arena, sizeof(*v));
 
         v->text = text_clean(arena_text(&im->arena, text, strlen(text)));
+        if (strcmp(v->text, text) != 0)
+                remark(im, REMARK_WRITE, (struct place){"", 0}, i,
+                       "correct the value of '%.50s': the original contains a control character or an invalid "
+                       "character, which the importer has replaced",
+                       i->word);
         *i->value_end = v;
         i->value_end = &v->next;
 }
@@ -234,6 +239,24 @@ const char *shell_quote(struct import *im, const char *text)
         }
         *to = '\'';
         return result;
+}
+
+void import_argument(struct import *im, struct growing *command, const char *word)
+{
+        bool plain = *word && !strpbrk(word, SHELL_SPECIAL " \t\n\\'\"");
+
+        for (const char *c = word; *c; c++)
+                plain = plain &&
+                        isascii(*c); /* haven refuses some characters outside of quotes as misleading */
+        grow_text(command, "%s%s", command->text ? " " : "", plain ? word : shell_quote(im, word));
+}
+
+void import_report_placeholders(struct import *im, const char *text, struct place at)
+{
+        if (strstr(text, "%h") || strstr(text, "%p"))
+                remark(im, REMARK_WRITE, at, NULL,
+                       "this check contains %%h or %%p, which the old product used literally and haven replaces with "
+                       "the host and port; move the command into a script, or remove these characters");
 }
 
 /* Whether a shell would do something with it that haven's own splitting does not. */

@@ -120,6 +120,11 @@ const char *import_label(const char *text);
 const char *import_for_any_server(struct import *im, const char *text, const char *address, const char *port);
 /* A shell's word for `text`. */
 const char *shell_quote(struct import *im, const char *text);
+#define SHELL_SPECIAL "|&;<>()$`*?[]{}~#"
+/* Appends `word` to a command line, quoted so that both haven and a shell pass it to the program unchanged. */
+void import_argument(struct import *im, struct growing *command, const char *word);
+/* Reports %h and %p in the text of a check of a pool or watch, where haven replaces them and cannot be kept from it. */
+void import_report_placeholders(struct import *im, const char *text, struct place at);
 /* A command line of a program that has a shell run it, or splits it by itself, as haven takes it. */
 const char *import_command(struct import *im, const char *text);
 /* A node section with its address: `known`, or what this machine knows; else there is a place to write it. */

@@ -1,5 +1,6 @@
 #include "import/keepalived.h"
 
+#include "base/text.h"
 #include "import/keepalived_inside.h"
 #include "import/keepalived_read.h"
 
@@ -43,7 +44,7 @@ int64_t ka_interval(struct ka *k, int64_t interval, const struct directive *time
         if (!timeout || least <= interval)
                 return interval;
         remark(k->im, REMARK_OTHER, timeout->at, NULL,
-               "%s: the check interval was raised to %s, because in haven a check's timeout cannot exceed its interval",
+               "%s: the check interval was raised to %s, because in haven a check's timeout cannot exceed its interval; a failure is therefore detected later, unless you decrease both settings",
                directive_word(timeout, 0), ka_time_text(k->im, least));
         return least;
 }
@@ -87,6 +88,8 @@ static void read_node(struct ka *k, const char *word)
                 }
         n->name = import_node_name(im, n->name, (struct place){n->path, 0});
         n->conf = keepalived_read(im, n->path, n->name);
+        if (n->conf)
+                ka_drop_ignored(im, n->conf);
         n->global = directive_use(n->conf, "global_defs");
         k->node_count++;
 }
@@ -177,6 +180,34 @@ static bool is_sample(const char *address)
         return strcmp(address, "acassen") == 0 || (n > 13 && strcmp(address + n - 13, "@firewall.loc") == 0);
 }
 
+/* Whether any part of the block sends mail. A real server does so by default. */
+static bool sends_mail(const struct directive *in, bool servers_do)
+{
+        for (const struct directive *d = in->first; d; d = d->next)
+                if ((strncmp(directive_word(d, 0), "smtp_alert", 10) == 0 &&
+                     !text_has_word("no,off,false", directive_word(d, 1))) ||
+                    (servers_do && strcmp(directive_word(d, 0), "real_server") == 0) ||
+                    sends_mail(d, servers_do))
+                        return true;
+        return false;
+}
+
+/* The recipients of a node's mail; NULL if keepalived sends none. */
+static struct directive *recipients(struct ka *k, const struct ka_node *n)
+{
+        struct directive *to = directive_use(n->global, "notification_email");
+        bool has_server = directive_use(n->global, "smtp_server");
+
+        if (!to || (has_server && sends_mail(n->conf, !directive_use(n->global, "no_checker_emails"))))
+                return to;
+        directive_use_all(to);
+        remark(k->im, REMARK_LEFT, to->at, NULL,
+               "notification_email: keepalived sends no mail with this file, because %s is not set, so haven sends "
+               "none either; to get mail, add an 'alert mail' section",
+               has_server ? "smtp_alert" : "smtp_server");
+        return NULL;
+}
+
 static void draft_mail(struct ka *k)
 {
         struct import *im = k->im;
@@ -184,8 +215,7 @@ static void draft_mail(struct ka *k)
         struct names told = {.arena = &im->arena};
 
         for (int n = 0; n < k->node_count; n++) {
-                struct directive *global = k->node[n].global,
-                                 *to = directive_use(global, "notification_email");
+                struct directive *global = k->node[n].global, *to = recipients(k, &k->node[n]);
                 struct directive *from = directive_use(global, "notification_email_from"),
                                  *server = directive_use(global, "smtp_server");
                 for (struct directive *d = to ? to->first : NULL; d; d = d->next) {
@@ -221,6 +251,11 @@ static void draft_mail(struct ka *k)
         }
 }
 
+#define NO_DIRECTOR                                                                                          \
+        "haven synchronizes IPVS connections only for its own load balancer, and the file has no virtual_server; no action is needed unless another program manages IPVS"
+#define NO_SERVER_SCRIPT                                                                                     \
+        "haven does not run this script when the state of a server changes; add an 'alert exec' section, whose program learns from environment variables what has failed or recovered"
+
 static const struct reason reasons[] = {
         {"smtp_connect_timeout", NULL},
         {"smtp_alert",
@@ -236,8 +271,8 @@ static const struct reason reasons[] = {
         {"virtual_router_id", NULL},
         {"state", NULL},
         {"script_user", NULL},
-        {"enable_script_security", "this option is not needed, because haven always refuses to run programs "
-                                   "that users other than root can modify"},
+        {"enable_script_security",
+         "keepalived refused to run a script as root if another user could modify it, but haven does not test this; make sure that only root can write to the scripts and their directories"},
         {"vrrp_skip_check_adv_addr", NULL},
         {"vrrp_strict", NULL},
         {"strict_mode", NULL},
@@ -266,9 +301,13 @@ static const struct reason reasons[] = {
         {"no_accept", "with haven, the active node always accepts packets addressed to the virtual IP; use "
                       "nftables to block them"},
         {"debug", NULL},
+        {"sync_group_tracking_weight", NULL},
+        {"global_tracking", NULL},
+        {"no_checker_emails",
+         "'alert mail' also reports real servers; to report only some events, list them in the 'on' setting of that section"},
         {"dont_track_primary", "haven always moves a virtual IP away from an interface that has no carrier"},
-        {"lvs_sync_daemon", "set 'sync-interface' in the 'director' section instead, to synchronize IPVS "
-                            "connections between the nodes"},
+        {"lvs_sync_daemon", NO_DIRECTOR},
+        {"lvs_sync_daemon_interface", NO_DIRECTOR},
         {"linkbeat_use_polling", NULL},
         {"preempt", NULL},
         {"nat_mask", NULL},
@@ -283,12 +322,10 @@ static const struct reason reasons[] = {
                   "health check fails"},
         {"omega", "haven keeps the IPVS table on the old node after a failover of the load "
                   "balancer, so that established connections are not interrupted"},
-        {"quorum_up", "to run a program on failure and on recovery, add an 'alert exec' section instead"},
-        {"quorum_down", "to run a program on failure and on recovery, add an 'alert exec' section instead"},
-        {"notify_up", "to run a program on failure and on recovery, add an 'alert exec' section instead"},
-        {"notify_down", "to run a program on failure and on recovery, add an 'alert exec' section instead"},
-        {"bindto",
-         "to choose the source address of a health check, set 'source' in the check section instead"},
+        {"quorum_up", NO_SERVER_SCRIPT},
+        {"quorum_down", NO_SERVER_SCRIPT},
+        {"notify_up", NO_SERVER_SCRIPT},
+        {"notify_down", NO_SERVER_SCRIPT},
         {"UDP_CHECK", "haven has no generic UDP check; use 'check dns', 'check sip' or 'check radius', or a "
                       "'check command' that runs your own UDP test"},
         {"BFD_CHECK", "haven does not support BFD; use a 'check icmp' with a short interval instead"},

@@ -2,25 +2,27 @@
 #include "import/keepalived_inside.h"
 
 #include "base/text.h"
+#include "import/keepalived_read.h"
 
+#include <pwd.h>
 #include <string.h>
-
-#define SHELL_SPECIAL "|&;<>()$`*?[]{}~#"
 
 /* The next word without its quotes; NULL at the end. */
 static const char *next_word(struct import *im, const char **at)
 {
-        const char *c = *at + strspn(*at, " \t");
+        const char *c = *at + strspn(*at, " \t\n");
         struct growing word = {.arena = &im->arena};
         char quote = 0;
 
         if (!*c)
                 return NULL;
-        for (; *c && (quote || !strchr(" \t", *c)); c++)
+        for (; *c && (quote || !strchr(" \t\n", *c)); c++)
                 if (quote ? *c == quote : *c == '"' || *c == '\'')
                         quote = quote ? 0 : *c;
+                else if (*c == '\\' && c[1])
+                        grow_text(&word, "%c", keepalived_unescape(&c));
                 else
-                        grow_text(&word, "%c", *c == '\\' && c[1] ? *++c : *c);
+                        grow_text(&word, "%c", *c);
         *at = c;
         return word.text ? word.text : "";
 }
@@ -28,8 +30,8 @@ static const char *next_word(struct import *im, const char **at)
 /* Whether the word can only be the beginning of a shell command. */
 static bool is_shell_syntax(const char *word)
 {
-        return strpbrk(word, SHELL_SPECIAL "=") ||
-               text_has_word("if,for,while,case,exit,exec,cd,!,:,.", word);
+        return word[0] != '/' && (strpbrk(word, SHELL_SPECIAL "=") ||
+                                  text_has_word("if,for,while,case,exit,exec,cd,!,:,.", word));
 }
 
 const char *ka_command(struct ka *k, const char *text, struct place at)
@@ -39,18 +41,65 @@ const char *ka_command(struct ka *k, const char *text, struct place at)
         const char *rest = text, *word = next_word(im, &rest);
         bool special = false;
 
+        if (word && word[0] != '<' && is_shell_syntax(word))
+                remark(im, REMARK_OTHER, at, NULL,
+                       "this command begins with shell syntax, which keepalived 1 ran and keepalived 2 disables; "
+                       "haven runs the command with a shell, so check that you want it to run");
         if (!word || is_shell_syntax(word))
                 return import_command(im, text);
         if (word[0] != '/')
                 grow_text(&command, "/usr/bin/env");
         for (; word; word = next_word(im, &rest)) {
-                bool plain = *word && !strpbrk(word, SHELL_SPECIAL " \t\n\\'\"");
                 special |= *word && strchr("|&;<>$`", *word);
-                grow_text(&command, "%s%s", command.text ? " " : "", plain ? word : shell_quote(im, word));
+                import_argument(im, &command, word);
         }
         if (special)
                 remark(im, REMARK_OTHER, at, NULL,
                        "shell operators in this command are passed as ordinary arguments, as in keepalived "
                        "2; if a shell should interpret the operators, run the command with /bin/sh -c '...'");
         return command.text;
+}
+
+/* Does not mark the line as used, so that the report mentions it. */
+static bool has_script_security(const struct ka *k, int node)
+{
+        const struct directive *d = k->node[node].global ? k->node[node].global->first : NULL;
+
+        while (d && strcmp(directive_word(d, 0), "enable_script_security") != 0)
+                d = d->next;
+        return d;
+}
+
+struct ka_account ka_account(struct ka *k, int node, const struct directive *d, size_t word)
+{
+        const struct directive *global = directive_use(k->node[node].global, "script_user");
+
+        if (d && word < d->count)
+                return (struct ka_account){d->word[word], directive_word(d, word + 1), true};
+        if (global && global->count > 1)
+                return (struct ka_account){global->word[1], directive_word(global, 2), true};
+        if (has_script_security(k, node)) /* keepalived then refuses to fall back to root */
+                return (struct ka_account){"keepalived_script", "", false};
+        return (struct ka_account){getpwnam("keepalived_script") ? "keepalived_script" : "root", "", false};
+}
+
+void ka_draft_user(struct ka *k, int node, struct directive *script, struct item *check)
+{
+        struct ka_account a = ka_account(k, node, directive_use(script, "user"), 1);
+
+        item_set(k->im, check, "user", "%s%s%s", a.user, *a.group ? ":" : "", a.group);
+        if (!a.is_named && has_script_security(k, node))
+                remark(k->im, REMARK_OTHER, script->at, check,
+                       "the script names no user, so with enable_script_security keepalived ran it as keepalived_script, "
+                       "and so does haven; create that user on every node, or change 'user' in the new check");
+        else if (!a.is_named)
+                remark(k->im, REMARK_OTHER, script->at, check,
+                       "the script names no user, so keepalived ran it as keepalived_script if that user exists, and "
+                       "otherwise as root; the new check has 'user = %s', so change that setting if the nodes need "
+                       "another user",
+                       a.user);
+        remark(k->im, REMARK_OTHER, script->at, check,
+               "haven uses only the exit status of the script, and kills the processes that it leaves behind; if the "
+               "script stops keepalived to cause a failover, make it exit with status 1 instead; if it starts a "
+               "daemon, make it use systemctl");
 }

@@ -7,6 +7,7 @@
 #include "import/directive.h"
 
 #define KA_NODES 16
+#define KA_OWNER 255 /* the priority of the node that owns the address in VRRP */
 
 struct ka_node {
         const char *name, *path;
@@ -59,8 +60,22 @@ struct directive *ka_setting(const struct ka *k, int node, struct directive *in,
 
 /* A script of keepalived as a command line with the same arguments, for haven or for a shell. */
 const char *ka_command(struct ka *k, const char *text, struct place at);
+/* The user and group of a script. */
+struct ka_account {
+        const char *user, *group; /* group "": the user's primary group */
+        bool is_named;            /* false: keepalived's default */
+};
+/* From the words of `d` that begin at index `word`, or else from script_user. `d` may be NULL. */
+struct ka_account ka_account(struct ka *k, int node, const struct directive *d, size_t word);
+/* Sets the user of the command check that was made from `script`, a vrrp_script or MISC_CHECK block. */
+void ka_draft_user(struct ka *k, int node, struct directive *script, struct item *check);
 /* The interval for a check with this timeout, which haven does not allow to exceed the interval. */
 int64_t ka_interval(struct ka *k, int64_t interval, const struct directive *timeout);
+
+/* Removes the lines that keepalived ignores, and joins repeated blocks. */
+void ka_drop_ignored(struct import *im, struct directive *in);
+/* Whether the instance is subject to vrrp_strict or strict_mode on that node. */
+bool ka_is_strict(struct ka *k, const struct ka_instance *i, int node);
 
 /* In this order, for in this order it is written. */
 void ka_vrrp(struct ka *k);   /* reads who may run what; drafts nothing */

@@ -8,7 +8,7 @@
 /* One virtual_server as it is being carried over. */
 struct lvs {
         struct ka *k;
-        struct directive *conf; /* of the node whose file says it */
+        int node; /* whose file defines it */
         struct directive *server;
         struct item *director;
         const struct directive *method; /* NULL: none is named */
@@ -66,22 +66,26 @@ static void draft_rhythm(struct lvs *l, struct item *check, struct directive *re
 {
         struct import *im = l->k->im;
         int64_t interval = ka_time(anywhere(l, real, checker, "delay_loop"), 60000000);
-        int64_t timeout = ka_time(anywhere(l, real, checker, "connect_timeout"), 5000000);
+        bool is_misc = strcmp(directive_word(checker, 0), "MISC_CHECK") == 0;
+        int64_t timeout = is_misc ? ka_time(directive_use(checker, "misc_timeout"), 0)
+                                  : ka_time(anywhere(l, real, checker, "connect_timeout"), 5000000);
         struct directive *get = directive_use(checker, "nb_get_retry"),
                          *retry = anywhere(l, real, checker, "retry");
 
         retries = ka_number(get ? get : retry, retries);
         again = ka_time(anywhere(l, real, checker, "delay_before_retry"), again);
-        interval = ka_interval(l->k, interval < 50000 ? 50000 : interval,
-                               anywhere(l, real, checker, "connect_timeout"));
-        if (timeout > interval)
-                timeout = interval;
+        interval = interval < 50000 ? 50000 : interval;
+        timeout = timeout ? timeout : interval; /* in a pool, it may exceed the interval */
         item_set(im, check, "interval", "%s", ka_time_text(im, interval));
         item_set(im, check, "timeout", "%s", ka_time_text(im, timeout < 10000 ? 10000 : timeout));
         item_set(im, check, "fall", "%d", (retries < 0 ? 0 : retries > 63 ? 63 : retries) + 1);
         item_set(im, check, "rise", "1");
         if (retries > 0 && again < interval)
                 item_set(im, check, "quick", "%s", ka_time_text(im, again < 50000 ? 50000 : again));
+        if (retries > 0 && again > interval)
+                remark(im, REMARK_OTHER, checker->at, check,
+                       "delay_before_retry is longer than delay_loop, but haven repeats a failed check after at most "
+                       "one interval; a server is therefore removed sooner, unless you increase 'fall'");
 }
 
 static struct item *new_check(struct lvs *l, struct item *in, struct directive *checker, const char *kind)
@@ -100,12 +104,19 @@ static struct item *new_check(struct lvs *l, struct item *in, struct directive *
 static void set_place(struct lvs *l, struct item *check, struct directive *checker, bool has_port)
 {
         const struct directive *ip = directive_use(checker, "connect_ip"),
-                               *port = directive_use(checker, "connect_port");
+                               *port = directive_use(checker, "connect_port"),
+                               *source = directive_use(checker, "bindto");
 
+        if (source)
+                item_set(l->k->im, check, "source", "%s", directive_word(source, 1));
+        if (source && l->k->node_count > 1)
+                remark(l->k->im, REMARK_OTHER, source->at, check,
+                       "bindto became 'source', which applies to all nodes; if only one node has this address, remove "
+                       "the setting, because the other nodes could not run the check");
         if (ip)
                 remark(l->k->im, REMARK_LEFT, ip->at, NULL,
                        "connect_ip: in haven, the health check of a real server always connects to the real "
-                       "server itself");
+                       "server itself; to test another address, use a 'check command' instead");
         if (port && has_port)
                 item_set(l->k->im, check, "port", "%s", directive_word(port, 1));
 }
@@ -122,6 +133,7 @@ static void draft_url(struct lvs *l, struct item *in, struct directive *real, st
                          *port = directive_use(checker, "connect_port");
 
         url->used = true;
+        import_report_placeholders(im, path ? directive_word(path, 1) : "", url->at);
         host = host ? host : anywhere(l, real, checker, "virtualhost");
         const char *known = *real_port(l, real) ? "%p" : "";
         const char *where = port ? directive_word(port, 1) : known;
@@ -129,8 +141,9 @@ static void draft_url(struct lvs *l, struct item *in, struct directive *real, st
                  path ? directive_word(path, 1) : "/");
         if (host)
                 item_set(im, check, "host", "%s", directive_word(host, 1));
-        for (size_t w = 1; status && w < status->count; w++)
-                item_add(im, check, "status", status->word[w]);
+        for (struct directive *d = status; d; d = directive_next(d, "status_code"))
+                for (size_t w = 1; w < d->count; w++)
+                        item_add(im, check, "status", d->word[w]);
         if (!status)
                 item_set(im, check, "status", "200-299");
         if (regex)
@@ -192,9 +205,9 @@ static void draft_misc(struct lvs *l, struct item *in, struct directive *real, s
         struct item *check = new_check(l, in, checker, "command");
         const struct directive *path = directive_use(checker, "misc_path"),
                                *dynamic = directive_use(checker, "misc_dynamic");
-        const char *command = path ? directive_text(im, path) : "";
-        struct directive *timeout = directive_use(checker, "misc_timeout");
+        const char *command = path ? directive_word(path, 1) : "";
 
+        import_report_placeholders(im, command, checker->at);
         item_set(im, check, "command", "%s",
                  ka_command(l->k,
                             import_for_any_server(im, command, directive_word(real, 1), real_port(l, real)),
@@ -202,12 +215,7 @@ static void draft_misc(struct lvs *l, struct item *in, struct directive *real, s
         if (!strstr(item_find(check, "command")->value->text, "%h"))
                 item_empty(im, check, "hosts");
         draft_rhythm(l, check, real, checker, 0, 1000000);
-        if (timeout)
-                item_set(im, check, "timeout", "%s", ka_time_text(im, ka_time(timeout, 5000000)));
-        directive_use(checker, "user");
-        remark(im, REMARK_OTHER, checker->at, check,
-               "MISC_CHECK: haven runs the command as the unprivileged user haven (or as the user nobody if "
-               "the user haven does not exist)");
+        ka_draft_user(l->k, l->node, checker, check);
         if (dynamic)
                 remark(im, REMARK_LEFT, dynamic->at, check,
                        "misc_dynamic: haven treats an exit status of 2 or more as a failure, not as a "
@@ -325,6 +333,21 @@ static void draft_scheduler(struct lvs *l, struct item *v)
         }
 }
 
+/* The same options as keywords of their own. */
+static void draft_flags(struct lvs *l, struct item *v)
+{
+        static const char *const flags[][2] = {{"sh-port", "port"},
+                                               {"sh-fallback", "fallback"},
+                                               {"mh-port", "port"},
+                                               {"mh-fallback", "fallback"}};
+
+        if (directive_use(l->server, "ops"))
+                item_set(l->k->im, v, "one-packet", "yes");
+        for (size_t i = 0; i < COUNT(flags); i++)
+                if (directive_use(l->server, flags[i][0]) && !item_has(v, "scheduler-flags", flags[i][1]))
+                        item_add(l->k->im, v, "scheduler-flags", flags[i][1]);
+}
+
 static void draft_persistence(struct lvs *l, struct item *v)
 {
         struct import *im = l->k->im;
@@ -389,6 +412,7 @@ static void draft_virtual(struct lvs *l, struct place at, const char *title, boo
         for (size_t i = 0; i < l->pool_count; i++)
                 item_add(im, v, "pool", l->pool[i]->title);
         draft_scheduler(l, v);
+        draft_flags(l, v);
         draft_persistence(l, v);
         draft_quorum(l, v);
         if (inhibit)
@@ -402,6 +426,11 @@ static void draft_sync(struct ka *k, struct item *director)
 
         for (int n = 1; n < k->node_count; n++)
                 directive_use(k->node[n].global, "lvs_sync_daemon");
+        for (const struct ka_instance *i = k->instance; i; i = i->next)
+                for (int n = 0; n < k->node_count; n++) {
+                        struct directive *old = directive_use(i->of[n], "lvs_sync_daemon_interface");
+                        d = d ? d : old;
+                }
         if (!d || d->count < 2)
                 return;
         item_set(k->im, director, "sync-interface", "%s", d->word[1]);
@@ -475,15 +504,16 @@ static void draft_server(struct lvs *l)
                                *kind = anywhere(l, NULL, NULL, "lb_kind");
         const char *first = directive_word(l->server, 1);
         struct directive *entries = NULL;
-        bool inhibit = directive_flag(l->server, "inhibit_on_failure");
+        bool all = directive_flag(l->server, "inhibit_on_failure"), inhibit = false, removes = false;
 
+        directive_use(l->server, "delay_loop"); /* it has no effect if there is no check */
         l->method = method ? method : kind;
         l->forward = l->method ? forward_word(directive_word(l->method, 1)) : "masq";
         l->port = directive_word(l->server, 2);
         if (strcmp(first, "fwmark") == 0)
                 l->port = NULL;
         if (strcmp(first, "group") == 0) {
-                struct directive *g = directive_use(l->conf, "virtual_server_group");
+                struct directive *g = directive_use(k->node[l->node].conf, "virtual_server_group");
                 while (g && strcmp(directive_word(g, 1), directive_word(l->server, 2)) != 0)
                         g = directive_next(g, "virtual_server_group");
                 entries = g ? g->first : NULL;
@@ -500,9 +530,16 @@ static void draft_server(struct lvs *l)
         l->director = director_of(k, l->server, entries ? directive_word(entries, 0) : first);
         for (struct directive *d = directive_use(l->server, "real_server"); d;
              d = directive_next(d, "real_server")) {
-                inhibit |= directive_flag(d, "inhibit_on_failure");
+                bool own = directive_use(d, "inhibit_on_failure") ? directive_flag(d, "inhibit_on_failure")
+                                                                  : all;
+                inhibit |= own;
+                removes |= !own;
                 draft_real(l, d);
         }
+        if (inhibit && removes)
+                remark(k->im, REMARK_OTHER, l->server->at, NULL,
+                       "inhibit_on_failure is set for only some real servers, but haven keeps all failed servers of this "
+                       "virtual server in the table with weight 0; to remove all of them instead, delete 'failed = quiesce'");
         for (struct directive *d = entries; d; d = d->next) {
                 d->used = true;
                 draft_entry(l, d, 0, inhibit);
@@ -549,8 +586,7 @@ void ka_lvs(struct ka *k)
                                 continue;
                         }
                         names_put(&seen, key, d);
-                        struct lvs l = {
-                                .k = k, .conf = k->node[n].conf, .server = d, .pools.arena = &k->im->arena};
+                        struct lvs l = {.k = k, .node = n, .server = d, .pools.arena = &k->im->arena};
                         draft_server(&l);
                 }
         for (int n = 1; n < k->node_count; n++)

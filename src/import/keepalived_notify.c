@@ -2,7 +2,6 @@
 
 #include "base/text.h"
 
-#include <pwd.h>
 #include <string.h>
 
 /* What is done when a node becomes master, and when it is none any more: lines of a shell's script. */
@@ -18,33 +17,23 @@ static struct steps no_steps(struct ka *k)
         return (struct steps){.start = nothing, .stop = nothing};
 }
 
-/* Who runs a program that names nobody. */
-static const char *script_user(struct ka *k, int node)
+static bool runs_as_root(struct ka *k, int node, const struct directive *d)
 {
-        const struct directive *d = directive_use(k->node[node].global, "script_user");
+        struct ka_account a = ka_account(k, node, d, 2);
 
-        return d ? directive_word(d, 1) : getpwnam("keepalived_script") ? "keepalived_script" : "root";
-}
-
-static bool names_user(const struct directive *d)
-{
-        return d->count > 2 && !strchr("/-", d->word[2][0]);
-}
-
-static const char *user_of(struct ka *k, int node, const struct directive *d)
-{
-        return names_user(d) ? d->word[2] : script_user(k, node);
+        return strcmp(a.user, "root") == 0 && (!*a.group || strcmp(a.group, "root") == 0);
 }
 
 /* "COMMAND [USER [GROUP]]", called with `arguments`, as a shell has it. */
 static const char *told_command(struct ka *k, int node, const struct directive *d, const char *arguments)
 {
-        const char *user = user_of(k, node, d);
-        const char *command = ka_command(k, names_user(d) ? d->word[1] : directive_text(k->im, d), d->at);
+        struct ka_account a = ka_account(k, node, d, 2);
+        const char *command = ka_command(k, directive_word(d, 1), d->at);
 
-        if (strcmp(user, "root") == 0)
+        if (runs_as_root(k, node, d))
                 return arena_format(&k->im->arena, "%s%s", command, arguments);
-        return arena_format(&k->im->arena, "runuser -u %s -- %s%s", shell_quote(k->im, user), command,
+        return arena_format(&k->im->arena, "runuser -u %s%s%s -- %s%s", shell_quote(k->im, a.user),
+                            *a.group ? " -g " : "", *a.group ? shell_quote(k->im, a.group) : "", command,
                             arguments);
 }
 
@@ -79,43 +68,63 @@ static void take_told(struct ka *k, int node, struct directive *in, const char *
         if (!always)
                 return;
         const char *arguments =
-                arena_format(&k->im->arena, " %s %s \"$3\" \"$4\"", kind, shell_quote(k->im, name));
-        bool as_root = strcmp(user_of(k, node, always), "root") == 0;
-        t->plain = alone && !t->text.text && as_root ? told_command(k, node, always, "") : NULL;
+                arena_format(&k->im->arena, " %s %s \"$3\" %s", kind, shell_quote(k->im, name),
+                             strcmp(kind, "GROUP") == 0 ? "0" : "\"$4\"");
+        t->plain = alone && !t->text.text && runs_as_root(k, node, always) ? told_command(k, node, always, "")
+                                                                           : NULL;
         t->at = always->at;
         grow_text(&t->text, "%s; ", told_command(k, node, always, arguments));
 }
 
-/* Routes and rules, by the words of ip(8), which are keepalived's as well. */
+/* A route or rule in the words of ip(8), which are keepalived's as well. */
+struct route_words {
+        struct growing text;
+        const char *verb, *family;
+        bool has_protocol;
+};
+
+static struct route_words read_route(struct ka *k, const struct directive *d, const char *verb)
+{
+        struct route_words r = {.text.arena = &k->im->arena, .verb = verb, .family = ""};
+
+        for (size_t w = 0; w < d->count; w++) {
+                const char *said = strcmp(d->word[w], "gw") == 0 ? "via" : d->word[w];
+                w += strcmp(said, "track_group") == 0;
+                if (text_has_word("no_track,no-track,track_group", said)) /* keepalived's own options */
+                        continue;
+                if (text_has_word("add,append,prepend,replace", said)) {
+                        r.verb = said;
+                        continue;
+                }
+                if (strcmp(said, "or") == 0)
+                        remark(k->im, REMARK_WRITE, d->at, NULL,
+                               "ip(8) does not accept 'or' in a route; rewrite the route in the group's "
+                               "script with 'nexthop via ADDRESS' for each gateway");
+                r.has_protocol |= text_has_word("proto,protocol", said);
+                r.family = strchr(said, ':') ? " -6" : r.family;
+                import_argument(k->im, &r.text, said);
+        }
+        return r;
+}
+
+/* As in keepalived, a route is added in front of the node's own route to the same destination, and has the protocol 18. The
+ * node's own route is therefore neither replaced nor deleted. */
 static void take_routes(struct ka *k, struct directive *in, const char *word, const char *object,
                         struct steps *s)
 {
         struct directive *block = directive_use(in, word);
+        bool is_rule = strcmp(object, "rule") == 0;
 
         for (struct directive *d = block ? block->first : NULL; d; d = d->next) {
-                struct growing text = {.arena = &k->im->arena};
-                const char *six = "", *verb = strcmp(object, "rule") == 0 ? "add" : "replace";
+                struct route_words r = read_route(k, d, is_rule ? "add" : "prepend");
                 d->used = true;
-                for (size_t w = 0; w < d->count; w++) {
-                        const char *said = strcmp(d->word[w], "gw") == 0 ? "via" : d->word[w];
-                        w += strcmp(said, "track_group") == 0;
-                        if (text_has_word("no_track,no-track,track_group",
-                                          said)) /* keepalived's own options */
-                                continue;
-                        if (strcmp(said, "or") == 0)
-                                remark(k->im, REMARK_WRITE, d->at, NULL,
-                                       "ip(8) does not accept 'or' in a route; rewrite the route in the group's "
-                                       "script with 'nexthop via ADDRESS' for each gateway");
-                        bool plain = !strpbrk(said, "|&;<>()$`*?[]{}~#'\"\\ ");
-                        six = strchr(said, ':') ? " -6" : six;
-                        grow_text(&text, " %s", plain ? said : shell_quote(k->im, said));
-                }
-                if (!text.text)
+                if (!r.text.text)
                         continue;
-                if (strcmp(object, "rule") == 0) /* a rule cannot be replaced */
-                        grow_text(&s->start, "ip%s rule del%s 2>/dev/null; ", six, text.text);
-                grow_text(&s->start, "ip%s %s %s%s || exit 1; ", six, object, verb, text.text);
-                grow_text(&s->stop, "ip%s %s del%s; ", six, object, text.text);
+                const char *text = arena_format(&k->im->arena, "%s%s",
+                                                is_rule || r.has_protocol ? "" : "proto 18 ", r.text.text);
+                grow_text(&s->start, "ip%s %s del %s 2>/dev/null; ", r.family, object, text);
+                grow_text(&s->start, "ip%s %s %s %s || exit 1; ", r.family, object, r.verb, text);
+                grow_text(&s->stop, "ip%s %s del %s; ", r.family, object, text);
                 s->at = d->at;
         }
 }
@@ -160,6 +169,7 @@ static void compare(struct ka *k, const struct steps *a, const struct steps *b, 
 static void draft_routes(struct ka *k, const struct ka_instance *i)
 {
         struct steps first = no_steps(k);
+        bool lacks = false;
 
         for (int at = 0; at < i->group->node_count; at++) {
                 int n = i->group->order[at];
@@ -169,7 +179,13 @@ static void draft_routes(struct ka *k, const struct ka_instance *i)
                 if (!first.at.file)
                         first = routes;
                 compare(k, &first, &routes, i->name);
+                lacks |= i->of[n] && !routes.at.file;
         }
+        if (lacks && first.at.file)
+                remark(k->im, REMARK_OTHER, first.at, NULL,
+                       "only some nodes have routes or rules for %.100s, but haven adds them on whichever node runs the "
+                       "group; check that they are valid on every node",
+                       i->name);
         draft_steps(k, i->group, &first, "routes", i->name);
 }
 
@@ -221,12 +237,14 @@ static void draft_work(struct ka *k, const struct ka_group *g, const struct told
 static void draft_told(struct ka *k, struct ka_group *g)
 {
         struct told first = {0};
+        bool lacks = false;
 
         for (int at = 0; at < g->node_count; at++) {
                 struct told t = told_on(k, g, g->order[at]);
                 if (!first.at.file)
                         first = t;
-                else if (t.at.file && strcmp(first.text.text, t.text.text) != 0)
+                lacks |= !t.at.file;
+                if (t.at.file && strcmp(first.text.text, t.text.text) != 0)
                         remark(k->im, REMARK_LEFT, t.at, NULL,
                                "the notify scripts of %.100s in this file are not imported, because they "
                                "differ from those of the first node; haven uses the first node's scripts on "
@@ -235,6 +253,11 @@ static void draft_told(struct ka *k, struct ka_group *g)
         }
         if (!first.at.file)
                 return;
+        if (lacks)
+                remark(k->im, REMARK_OTHER, first.at, NULL,
+                       "only some nodes have notify scripts for %.100s, but haven runs them on all nodes of the group; "
+                       "install the scripts on every node, or remove the group's 'notify' setting",
+                       g->name);
         if (!holds_something(g)) {
                 draft_work(k, g, &first);
                 return;

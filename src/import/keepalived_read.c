@@ -111,12 +111,31 @@ static bool take_parameter(struct reader *r, const char *line)
         return true;
 }
 
-static char unescape(char c)
+static char unescape_number(const char **at, size_t digits, int base)
+{
+        unsigned value = 0;
+
+        for (size_t i = 0; i < digits; i++)
+                value = value * (unsigned)base + (unsigned)strtol((char[]){(*at)[i], '\0'}, NULL, base);
+        *at += digits - 1;
+        return (char)value;
+}
+
+char keepalived_unescape(const char **at)
 {
         static const char from[] = "abEfnrtv", to[] = "\a\b\033\f\n\r\t\v";
-        const char *at = strchr(from, c);
+        const char *c = ++*at, *named = strchr(from, *c);
+        size_t octal = strspn(c, "01234567");
 
-        return at && *at ? to[at - from] : c;
+        if (*c == 'x' && isxdigit((unsigned char)c[1])) {
+                ++*at;
+                return unescape_number(at, strspn(*at, "0123456789abcdefABCDEF"), 16);
+        }
+        if (octal)
+                return unescape_number(at, octal < 3 ? octal : 3, 8);
+        if (*c == 'c' && c[1])
+                return (char)(*++*at & 0x1f);
+        return named ? to[named - from] : *c;
 }
 
 /* The next word, its quotes taken away; a brace that stands at a word's edge is one by itself. NULL: the end.
@@ -144,8 +163,8 @@ static char *next_word(struct reader *r, const char **at, bool *ret_quoted)
                 bool at_edge = !quote && (!c[1] || isspace((unsigned char)c[1]));
                 if (at_edge && (*c == '{' || (*c == '}' && !has_brace)))
                         break;
-                if (*c == '\\' && c[1] && !isspace((unsigned char)c[1])) {
-                        *to++ = unescape(*++c);
+                if (*c == '\\' && c[1]) {
+                        *to++ = keepalived_unescape(&c);
                 } else if ((quote && *c == quote) || (!quote && (*c == '"' || *c == '\''))) {
                         quote = quote ? 0 : *c;
                         *ret_quoted = true;

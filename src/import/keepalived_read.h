@@ -6,3 +6,6 @@
 
 /* The file and what it includes, as the node `id` reads it. NULL: it could not be read, which is remarked. */
 struct directive *keepalived_read(struct import *im, const char *path, const char *id);
+
+/* The character for the escape sequence whose backslash is at `*at`. Leaves `*at` at the last byte of the sequence. */
+char keepalived_unescape(const char **at);

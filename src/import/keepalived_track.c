@@ -1,5 +1,6 @@
 #include "import/keepalived_inside.h"
 
+#include "base/text.h"
 #include "config/config.h"
 
 #include <stdlib.h>
@@ -12,8 +13,7 @@ struct tracked {
         bool counts[KA_NODES];
         int groups[KA_NODES];  /* that go by it on that node */
         int penalty[KA_NODES]; /* 0: its failure is the node's */
-        const struct ka_group *group;
-        void (*draft)(struct ka *k, struct item *in, struct directive *d);
+        void (*draft)(struct ka *k, int node, struct directive *d);
         struct tracked *next;
 };
 
@@ -76,13 +76,13 @@ static void draft_rhythm(struct ka *k, struct item *check, struct directive *d)
         item_set(k->im, check, "rise", "%d", ka_number(directive_use(d, "rise"), 1));
 }
 
-static void draft_script(struct ka *k, struct item *in, struct directive *d)
+static void draft_script(struct ka *k, int node, struct directive *d)
 {
+        struct item *in = k->node[node].item;
         const struct directive *script = directive_use(d, "script"),
                                *init_fail = directive_use(d, "init_fail");
-        struct directive *user = directive_use(d, "user");
         bool pattern = false;
-        const char *command = script ? directive_text(k->im, script) : "",
+        const char *command = script ? directive_word(script, 1) : "",
                    *program = program_asked_for(k->im, command, &pattern);
 
         if (program && pattern) { /* unlike pkill -0, pgrep needs no privileges */
@@ -103,18 +103,17 @@ static void draft_script(struct ka *k, struct item *in, struct directive *d)
                 item_set(k->im, check, "command", "%s", ka_command(k, command, script ? script->at : d->at));
         draft_rhythm(k, check, d);
         if (!program && !is_port)
-                remark(k->im, REMARK_OTHER, script ? script->at : d->at, check,
-                       "script: haven runs checks as the unprivileged user haven (or as the user nobody if "
-                       "the user haven does not exist)%s%.50s; test this check with 'haven checks --try'",
-                       user ? ", not as " : "", user ? directive_word(user, 1) : "");
+                ka_draft_user(k, node, d, check);
+        directive_use(d, "user"); /* the other types need no privileges */
         if (init_fail)
                 remark(k->im, REMARK_LEFT, init_fail->at, NULL,
                        "init_fail: haven does not start a check in the failed state; a check has no effect "
                        "until it has produced its first result");
 }
 
-static void draft_process(struct ka *k, struct item *in, struct directive *d)
+static void draft_process(struct ka *k, int node, struct directive *d)
 {
+        struct item *in = k->node[node].item;
         const struct directive *process = directive_use(d, "process");
         struct item *check = item_section(k->im, in, "check", "process");
 
@@ -128,10 +127,14 @@ static void draft_process(struct ka *k, struct item *in, struct directive *d)
         int quorum = ka_number(directive_use(d, "quorum"), 1);
         if (quorum > 1)
                 item_set(k->im, check, "least", "%d", quorum);
+        item_set(k->im, check, "interval", "1s"); /* keepalived reacts at once */
+        item_set(k->im, check, "fall", "1");
+        item_set(k->im, check, "rise", "1");
 }
 
-static void draft_interface(struct ka *k, struct item *in, struct directive *d)
+static void draft_interface(struct ka *k, int node, struct directive *d)
 {
+        struct item *in = k->node[node].item;
         const char *device = directive_word(d, 0);
         struct item *check = item_section(k->im, in, "check", "interface");
 
@@ -194,41 +197,134 @@ static struct directive *definition(struct tracking *t, int node, const char *wo
 
 static const struct {
         const char *track, *define;
-        void (*draft)(struct ka *k, struct item *in, struct directive *d);
+        void (*draft)(struct ka *k, int node, struct directive *d);
 } kinds[] = {
         {"track_script", "vrrp_script", draft_script},
         {"track_process", "vrrp_track_process", draft_process},
         {"track_interface", NULL, draft_interface},
 };
 
-/* What one instance or sync group goes by on one node. */
-static void collect(struct tracking *t, struct ka_group *g, int node, struct directive *in,
-                    const char *own_device)
+#define TRACK_INTERFACE 2 /* index in `kinds` */
+
+/* Something in a track block. */
+struct entry {
+        size_t kind;
+        struct directive *line, *of; /* the entry, and its definition */
+        int weight;
+};
+
+static void add_tracked(struct tracking *t, struct ka_group *g, int node, const struct entry *e)
 {
-        for (size_t kind = 0; kind < sizeof(kinds) / sizeof(kinds[0]); kind++) {
+        struct import *im = t->k->im;
+        struct tracked *what = find_tracked(t, kinds[e->kind].track, directive_word(e->line, 0));
+        const char *key = arena_format(&im->arena, "%p %p %d", (void *)what, (void *)g, node);
+
+        if (what->counts[node] && what->penalty[node] != abs(e->weight))
+                remark(im, REMARK_OTHER, e->line->at, NULL,
+                       "%.100s is tracked with different weights on node %s, but a check in haven has one penalty for "
+                       "all groups; check the 'penalty' setting of the new check",
+                       what->name, t->k->node[node].name);
+        if (names_find(&t->by_name, key))
+                return;
+        names_put(&t->by_name, key, what);
+        what->draft = kinds[e->kind].draft;
+        what->of[node] = e->of;
+        what->groups[node]++;
+        what->counts[node] = true;
+        weigh(what, g, node, e->weight, e->line->at);
+}
+
+static bool is_reversed(const struct entry *e)
+{
+        const struct directive *d =
+                e->line->count > 1 || e->of == e->line ? e->line : directive_use(e->of, "weight");
+
+        return d && d->count > 1 && strcmp(d->word[d->count - 1], "reverse") == 0;
+}
+
+/* Applies keepalived's rules for weights. `i` is NULL for an entry of a sync group. False: the entry does not count. */
+static bool apply_weight_rules(struct ka *k, const struct ka_instance *i, int node, struct entry *e)
+{
+        struct directive *sync = i ? i->group->sync[node] : NULL;
+        bool in_sync = sync && !directive_use(sync, "sync_group_tracking_weight") &&
+                       !directive_use(sync, "global_tracking");
+
+        if (e->weight && in_sync && e->kind == TRACK_INTERFACE) {
+                remark(k->im, REMARK_LEFT, e->line->at, NULL,
+                       "keepalived ignores the weight of an interface in a sync group, and so does the new "
+                       "configuration; the group leaves a node on which this interface is down");
+                e->weight = 0;
+        }
+        if (e->weight && (in_sync || (i && i->priority[node] == KA_OWNER))) {
+                remark(k->im, REMARK_LEFT, e->line->at, NULL,
+                       "%.100s is not imported, because keepalived ignores an entry with a weight %s; its failure never "
+                       "caused a failover, so add a check to the node section if you want one",
+                       directive_word(e->line, 0),
+                       in_sync ? "in a sync group without sync_group_tracking_weight" : "at priority 255");
+                return false;
+        }
+        if (is_reversed(e)) {
+                remark(k->im, REMARK_UNSAFE, e->line->at, NULL,
+                       "%.100s is not imported, because haven has no 'reverse' option; add a 'check command' to the "
+                       "node section whose exit status is inverted",
+                       directive_word(e->line, 0));
+                return false;
+        }
+        return true;
+}
+
+/* What one instance, or the sync group if `i` is NULL, tracks on one node. */
+static void collect(struct tracking *t, struct ka_group *g, const struct ka_instance *i, int node)
+{
+        struct directive *in = i ? i->of[node] : g->sync[node],
+                         *own = i ? directive_use(in, "interface") : NULL;
+
+        for (size_t kind = 0; kind < COUNT(kinds); kind++) {
                 struct directive *block = directive_use(in, kinds[kind].track);
                 for (struct directive *line = block ? block->first : NULL; line; line = line->next) {
-                        const char *name = directive_word(line, 0);
-                        struct directive *of =
-                                kinds[kind].define ? definition(t, node, kinds[kind].define, name) : line;
+                        const char *name = directive_word(line, 0), *define = kinds[kind].define;
+                        struct entry e = {kind, line, define ? definition(t, node, define, name) : line, 0};
                         line->used = true;
-                        if (!kinds[kind].define && own_device && strcmp(own_device, name) == 0)
-                                continue; /* haven moves an address that has no carrier */
-                        if (!of) {
+                        if (!define && own && strcmp(directive_word(own, 1), name) == 0)
+                                continue; /* keepalived ignores it; see track_own_interface() */
+                        if (!e.of) {
                                 remark(t->k->im, REMARK_LEFT, line->at, NULL,
-                                       "%s: no %s named %.100s is defined, so this entry is not imported",
-                                       kinds[kind].track, kinds[kind].define, name);
+                                       "%s: no %s named %.100s is defined, so keepalived ignores this entry and it is not imported",
+                                       kinds[kind].track, define, name);
                                 continue;
                         }
-                        struct tracked *what = find_tracked(t, kinds[kind].track, name);
-                        what->draft = kinds[kind].draft;
-                        what->of[node] = of;
-                        what->groups[node] += what->group != g || !what->counts[node];
-                        what->counts[node] = true;
-                        weigh(what, g, node, weight_of(line, kinds[kind].define ? of : NULL), line->at);
-                        what->group = g;
+                        e.weight = weight_of(line, define ? e.of : NULL);
+                        if (apply_weight_rules(t->k, i, node, &e))
+                                add_tracked(t, g, node, &e);
                 }
         }
+}
+
+static bool has_address_on(struct directive *instance, const char *word, const char *device)
+{
+        const struct directive *block = directive_use(instance, word);
+
+        for (const struct directive *d = block ? block->first : NULL; d; d = d->next) {
+                size_t w = 1;
+                while (w < d->count && strcmp(d->word[w], "dev") != 0)
+                        w++;
+                if (w == d->count || strcmp(directive_word(d, w + 1), device) == 0)
+                        return true;
+        }
+        return false;
+}
+
+/* keepalived tracks the interface of an instance. haven does so by itself only for an interface that has a virtual IP. */
+static void track_own_interface(struct tracking *t, const struct ka_instance *i, int node)
+{
+        struct directive *own = directive_use(i->of[node], "interface");
+
+        if (!own || own->count < 2 || has_address_on(i->of[node], "virtual_ipaddress", own->word[1]) ||
+            has_address_on(i->of[node], "virtual_ipaddress_excluded", own->word[1]) ||
+            directive_use(i->of[node], "dont_track_primary"))
+                return;
+        struct directive *line = directive_new(t->k->im, NULL, own->at, 1, own->word + 1);
+        add_tracked(t, i->group, node, &(struct entry){TRACK_INTERFACE, line, line, 0});
 }
 
 /* A node's own check does what keepalived does: it is looked at everywhere, all the time, and the group comes
@@ -244,22 +340,26 @@ static void draft(struct ka *k, struct tracked *what)
                                what->name, CHECKS_MAX);
                         continue;
                 }
-                what->draft(k, k->node[n].item, what->of[n]);
+                what->draft(k, n, what->of[n]);
                 if (what->penalty[n])
                         item_set(k->im, k->node[n].item->last, "penalty", "%d", what->penalty[n]);
                 if (what->groups[n] < k->group_count[n])
                         remark(k->im, REMARK_OTHER, what->of[n]->at, NULL,
                                "%.100s is tracked by only some vrrp_instances on node %s, but in haven its "
-                               "failure affects all groups (the imported vrrp_instances) on that node",
+                               "failure affects all groups (the imported vrrp_instances) on that node; if that is not acceptable, move the check into the group that needs it, where it runs only on the active node",
                                what->name, k->node[n].name);
         }
 }
 
 /* What is defined, and nobody goes by. */
-static void report_idle(struct ka *k, int node, const char *word)
+static void report_idle(struct tracking *t, int node, const char *track, const char *word)
 {
+        struct ka *k = t->k;
+
         for (struct directive *d = directive_use(k->node[node].conf, word); d; d = directive_next(d, word)) {
-                if (!d->first || d->first->used)
+                const struct tracked *what = names_find(
+                        &t->by_name, arena_format(&k->im->arena, "%s %s", track, directive_word(d, 1)));
+                if (what && what->of[node] == d)
                         continue;
                 directive_use_all(d);
                 remark(k->im, REMARK_LEFT, d->at, NULL,
@@ -280,14 +380,14 @@ void ka_track(struct ka *k)
         }
         for (const struct ka_instance *i = k->instance; i; i = i->next)
                 for (int n = 0; n < k->node_count; n++) {
-                        const struct directive *device = directive_use(i->of[n], "interface");
-                        collect(&t, i->group, n, i->of[n], device ? directive_word(device, 1) : NULL);
-                        collect(&t, i->group, n, i->group->sync[n], NULL);
+                        collect(&t, i->group, i, n);
+                        collect(&t, i->group, NULL, n);
+                        track_own_interface(&t, i, n);
                 }
         for (struct tracked *what = t.first; what; what = what->next)
                 draft(k, what);
         for (int n = 0; n < k->node_count; n++) {
-                report_idle(k, n, "vrrp_script");
-                report_idle(k, n, "vrrp_track_process");
+                report_idle(&t, n, "track_script", "vrrp_script");
+                report_idle(&t, n, "track_process", "vrrp_track_process");
         }
 }

@@ -22,6 +22,23 @@ static const char *number_of(struct ka *k, struct directive *d)
         return number ? arena_format(&k->im->arena, "%s %d", directive_word(number, 1), six) : "";
 }
 
+/* A later "state BACKUP" does not override MASTER. */
+static bool is_master(const struct ka_instance *i, int node)
+{
+        bool master = false;
+
+        for (struct directive *d = directive_use(i->of[node], "state"); d; d = directive_next(d, "state"))
+                master |= strcmp(directive_word(d, 1), "MASTER") == 0;
+        return master;
+}
+
+bool ka_is_strict(struct ka *k, const struct ka_instance *i, int node)
+{
+        return directive_use(i->of[node], "strict_mode")
+                       ? directive_flag(i->of[node], "strict_mode")
+                       : directive_flag(k->node[node].global, "vrrp_strict");
+}
+
 static void collect_instances(struct ka *k)
 {
         struct names by_name = {.arena = &k->im->arena}, by_number = by_name;
@@ -38,8 +55,10 @@ static void collect_instances(struct ka *k)
                                                "vrrp_instance %.100s is defined twice; only the first definition is imported",
                                                name);
                                 i = strcmp(i->name, name) == 0 ? i : NULL;
-                                if (i)
+                                if (i) {
+                                        directive_use_all(d);
                                         continue;
+                                }
                         }
                         if (!i) {
                                 i = arena_new(&k->im->arena, sizeof(*i));
@@ -57,7 +76,8 @@ static void collect_instances(struct ka *k)
                                 names_put(&by_name, name, i);
                         }
                         i->of[n] = d;
-                        i->priority[n] = ka_number(directive_use(d, "priority"), 100);
+                        i->priority[n] =
+                                ka_number(directive_use(d, "priority"), is_master(i, n) ? KA_OWNER : 100);
                         directive_use(d, "interface");
                 }
 }
@@ -115,13 +135,6 @@ static void collect_groups(struct ka *k)
                         i->group = new_group(k, i->name);
 }
 
-static bool is_master(const struct ka_instance *i, int node)
-{
-        const struct directive *state = directive_use(i->of[node], "state");
-
-        return state && strcmp(directive_word(state, 1), "MASTER") == 0;
-}
-
 /* The best node first: by priority, then by who begins as master. */
 static void order_nodes(struct ka *k, const struct ka_instance *i)
 {
@@ -149,29 +162,52 @@ static void order_nodes(struct ka *k, const struct ka_instance *i)
                        i->name, k->node[g->order[0]].name, k->node[g->order[1]].name);
 }
 
-/* keepalived ignores nopreempt in an instance whose initial state is MASTER. */
+/* Why keepalived ignores nopreempt and preempt_delay in the instance; NULL if it does not. In strict mode, the priority alone
+ * determines the initial state. */
+static const char *always_preempts(struct ka *k, const struct ka_instance *i, int node)
+{
+        if (i->priority[node] == KA_OWNER)
+                return "priority 255";
+        return is_master(i, node) && !ka_is_strict(k, i, node) ? "state MASTER" : NULL;
+}
+
+static int64_t preempt_delay(struct ka *k, const struct ka_instance *i, int node)
+{
+        const struct directive *d = directive_use(i->of[node], "preempt_delay");
+        const char *reason = ka_is_strict(k, i, node) ? "vrrp_strict" : always_preempts(k, i, node);
+
+        if (!reason || ka_time(d, 0) == 0)
+                return ka_time(d, 0);
+        remark(k->im, REMARK_LEFT, d->at, NULL,
+               "preempt_delay: keepalived ignores this option with '%s', so the importer ignores it too; to delay "
+               "the return of the virtual IP, set 'failback = \"after %s\"' in the group",
+               reason, ka_time_text(k->im, ka_time(d, 0)));
+        return 0;
+}
+
 static const struct directive *find_nopreempt(struct ka *k, const struct ka_instance *i, int node)
 {
         const struct directive *d = directive_use(i->of[node], "nopreempt");
 
-        if (!d || !is_master(i, node))
+        if (!d || !always_preempts(k, i, node))
                 return d;
         remark(k->im, REMARK_LEFT, d->at, NULL,
-               "nopreempt: keepalived ignores this option with 'state MASTER', so the "
+               "nopreempt: keepalived ignores this option with '%s', so the "
                "importer ignores it too; to keep the virtual IP from moving back to a "
-               "recovered node, set 'failback = manual' in the group");
+               "recovered node, set 'failback = manual' in the group",
+               always_preempts(k, i, node));
         return NULL;
 }
 
 static void draft_failback(struct ka *k, const struct ka_instance *i, int best)
 {
-        const struct directive *delay = directive_use(i->of[best], "preempt_delay");
+        int64_t delay = preempt_delay(k, i, best);
         struct item *item = i->group->item;
 
         if (find_nopreempt(k, i, best))
                 item_set(k->im, item, "failback", "manual");
-        else if (delay && ka_time(delay, 0) > 0)
-                item_set(k->im, item, "failback", "after %s", ka_time_text(k->im, ka_time(delay, 0)));
+        else if (delay > 0)
+                item_set(k->im, item, "failback", "after %s", ka_time_text(k->im, delay));
         for (int n = 0; n < k->node_count; n++) {
                 const struct directive *d = find_nopreempt(k, i, n);
                 directive_use(i->of[n], "preempt_delay");
@@ -187,8 +223,19 @@ static void draft_failback(struct ka *k, const struct ka_instance *i, int best)
 static void join_failback(struct ka *k, const struct ka_instance *i)
 {
         const struct item *failback = item_find(i->group->item, "failback");
-        bool stays = failback && strcmp(failback->value->text, "manual") == 0;
+        const char *has = failback ? failback->value->text : "";
+        bool stays = strcmp(has, "manual") == 0;
+        int best = i->group->order[0];
+        int64_t delay = preempt_delay(k, i, best);
+        const char *wants = find_nopreempt(k, i, best) ? "manual"
+                            : delay ? arena_format(&k->im->arena, "after %s", ka_time_text(k->im, delay))
+                                    : "";
 
+        if (i->of[best] && strcmp(wants, has) != 0 && strcmp(wants, "manual") != 0)
+                remark(k->im, REMARK_OTHER, i->of[best]->at, NULL,
+                       "instance %.100s differs from the first instance of sync group %.100s in nopreempt or "
+                       "preempt_delay; the whole group fails back like the first instance, so check its 'failback' setting",
+                       i->name, i->group->name);
         for (int n = 0; n < k->node_count; n++) {
                 const struct directive *d = find_nopreempt(k, i, n);
                 directive_use(i->of[n], "preempt_delay");
@@ -205,8 +252,14 @@ void ka_vrrp(struct ka *k)
 {
         collect_instances(k);
         collect_groups(k);
-        for (struct ka_instance *i = k->instance; i; i = i->next)
+        for (struct ka_instance *i = k->instance; i; i = i->next) {
                 order_nodes(k, i);
+                for (int n = 0; n < k->node_count; n++)
+                        if (i->of[n] && ka_is_strict(k, i, n) && i->priority[n] != KA_OWNER)
+                                remark(k->im, REMARK_OTHER, i->of[n]->at, NULL,
+                                       "vrrp_strict: in strict mode, keepalived drops packets that are addressed to the "
+                                       "virtual IP, whereas haven accepts them; if they must be dropped, add a firewall rule");
+        }
 }
 
 /* So that what belongs to an address can come before it. */
@@ -262,6 +315,20 @@ static const char *device_of(struct ka *k, const struct ka_instance *i)
         return device;
 }
 
+static bool is_usual_broadcast(const char *address, const char *broadcast)
+{
+        struct ip ip, given;
+        uint8_t bits;
+
+        if (strcmp(broadcast, "+") == 0)
+                return true;
+        if (ip_parse_prefix(address, &ip, &bits) != 0 || ip_parse(broadcast, &given) != 0)
+                return false;
+        for (int bit = bits; bit < 32; bit++)
+                ip.bytes[bit / 8] |= (uint8_t)(0x80 >> bit % 8);
+        return ip_equal(&ip, &given);
+}
+
 /* What stands behind an address. Returns its own interface, or NULL. */
 static const char *take_address_words(struct ka *k, const struct directive *d, const char **ret_label)
 {
@@ -279,7 +346,13 @@ static const char *take_address_words(struct ka *k, const struct directive *d, c
                                        "scope %.50s is not imported, because haven always adds virtual IPs "
                                        "with global scope",
                                        value);
-                } else if (strcmp(word, "brd") != 0 && strcmp(word, "broadcast") != 0) {
+                } else if (strcmp(word, "brd") == 0 || strcmp(word, "broadcast") == 0) {
+                        if (!is_usual_broadcast(directive_word(d, 0), value))
+                                remark(k->im, REMARK_LEFT, d->at, NULL,
+                                       "broadcast address %.50s is not imported, because haven derives the broadcast address "
+                                       "from the prefix length; this matters only to programs that send broadcasts from the virtual IP",
+                                       value);
+                } else {
                         remark(k->im, REMARK_LEFT, d->at, NULL,
                                "address option %.50s is not imported, because haven has no equivalent", word);
                         continue;
@@ -321,8 +394,14 @@ static void draft_address(struct ka *k, const struct ka_instance *i, int node, s
         }
         name = arena_format(&k->im->arena, "%s", ip_format(&ip, text));
         device = device ? device : device_of(k, i);
-        if (is_drafted(k, drafted, name, node, device))
+        if (is_drafted(k, drafted, name, node, device)) {
+                if (names_find(drafted, name) == &k->node[node])
+                        remark(k->im, REMARK_LEFT, d->at, NULL,
+                               "virtual IP %s is listed twice for one interface, and only the first line is imported; "
+                               "check its group, prefix length and label in the new configuration",
+                               name);
                 return;
+        }
         title = arena_format(&k->im->arena, device || has_prefix ? "%s/%d" : "%s/PREFIX", name, bits);
         struct item *a = item_section(k->im, i->group->item, "address", title);
         a->comment = d->comment;

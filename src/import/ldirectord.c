@@ -92,6 +92,7 @@ static void draft_check(struct ld *l, struct item *in, const struct config_check
                         struct texts values = {0};
                         w->type->put(w, &(struct target){.object = (void *)c}, &values);
                         for (size_t v = 0; v < values.count; v++) {
+                                import_report_placeholders(im, values.text[v], (struct place){l->path, 0});
                                 const char *value = import_for_any_server(im, values.text[v], address, port);
                                 size_t bytes = strlen(PERL_MARK_BYTES);
                                 if (strncmp(value, PERL_MARK_BYTES, bytes) == 0) /* people mean letters */
@@ -106,6 +107,12 @@ static void draft_check(struct ld *l, struct item *in, const struct config_check
                 free(text);
         }
         check_done(&plain);
+        if (c->kind != CHECK_COMMAND)
+                return;
+        item_set(im, check, "user", "root");
+        remark(im, REMARK_OTHER, (struct place){l->path, 0}, check,
+               "checkcommand: the new check runs the command as root, as ldirectord did; if the command needs no "
+               "privileges, remove 'user = root' from the check");
 }
 
 static struct item *pool_of(struct ld *l, const struct ldirectord_server *s)

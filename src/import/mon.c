@@ -28,7 +28,7 @@ static void add_host(struct mon *m, struct item *watch, const char *host, struct
         else if (is_host(host))
                 item_add(m->im, watch, "hosts", host);
         if (host[0] != '*')
-                grow_text(&members->text, " %s", host);
+                import_argument(m->im, &members->text, host);
         members->odd |= host[0] != '*' && !is_host(host);
 }
 

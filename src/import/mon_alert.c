@@ -53,7 +53,7 @@ static struct item *find_alert(struct mon *m, const struct directive *d, const s
         grow_text(&key, "%u;%s;%s;%s", events, t->period ? t->period : "", t->after ? t->after : "",
                   t->every ? t->every : "");
         for (size_t w = from; w < d->count; w++)
-                grow_text(&key, ";%s", d->word[w]);
+                import_argument(m->im, &key, d->word[w]);
         struct item *alert = names_find(&m->alerts, key.text);
         if (alert)
                 return alert;
@@ -71,11 +71,11 @@ static struct item *find_alert(struct mon *m, const struct directive *d, const s
                                                  : arena_format(&m->im->arena, "%s@localhost", d->word[w]));
         if (!is_mail) {
                 struct growing command = {.arena = &m->im->arena};
-                grow_text(&command, "%s", mon_program(m, "alert.d", program));
+                import_argument(m->im, &command, mon_program(m, "alert.d", program));
                 for (size_t w = from + 1; w < d->count; w++)
                         if (strcmp(d->word[w], ";;") !=
                             0) /* a monitor's last word, which some give alerts too */
-                                grow_text(&command, " %s", d->word[w]);
+                                import_argument(m->im, &command, d->word[w]);
                 item_set(m->im, alert, "command", "%s", command.text);
         }
         if (t->period)

@@ -98,14 +98,16 @@ static void draft_command(struct mon *m, struct item *service, const struct dire
         struct growing command = {.arena = &im->arena};
         bool no_hosts = false;
 
-        grow_text(&command, "%s", mon_program(m, "mon.d", directive_word(d, 1)));
+        import_argument(im, &command, mon_program(m, "mon.d", directive_word(d, 1)));
         for (size_t w = 2; w < d->count; w++)
                 if (strcmp(d->word[w], ";;") == 0)
                         no_hosts = true;
                 else
-                        grow_text(&command, " %s", d->word[w]);
+                        import_argument(im, &command, d->word[w]);
+        if (strstr(command.text, "%h"))
+                import_report_placeholders(im, command.text, d->at);
         if (odd_hosts && !no_hosts)
-                grow_text(&command, "%s", odd_hosts);
+                grow_text(&command, " %s", odd_hosts);
         item_set(im, check, "command", "%s", command.text);
         item_set(im, check, "style", no_hosts || odd_hosts ? "exit" : "mon");
         if (no_hosts || odd_hosts)
@@ -120,8 +122,8 @@ static void draft_command(struct mon *m, struct item *service, const struct dire
                          arena_format(&im->arena, "%s%s%s", directive_word(v, 0), *rest ? " " : "", rest));
         }
         remark(im, REMARK_OTHER, d->at, check,
-               "haven uses mon's monitor programs unchanged, but runs them as the unprivileged user haven "
-               "(or as the user nobody if the user haven does not exist)");
+               "mon ran this monitor as the user of the mon daemon, whereas haven runs it as the unprivileged user "
+               "haven (or nobody); if the monitor needs mon's files or privileges, set 'user' in the check");
 }
 
 bool mon_is_local(const struct directive *watch)

@@ -52,6 +52,10 @@ static char *run_m4(struct import *im, const char *path)
                 refuse(im, at,
                        "m4 failed on this file, or exceeded its time or memory limit; expand the "
                        "macros with m4 yourself, and import the result");
+        if (!im->failed && text && strstr(text, "syscmd("))
+                remark(im, REMARK_WRITE, at, NULL,
+                       "the file runs a program with the m4 macro syscmd or esyscmd, which the importer does not do; "
+                       "if you trust the file, expand the macros with m4 yourself, and import the result");
         return im->failed ? NULL : text;
 }
 
@@ -92,13 +96,37 @@ struct parse {
         struct growing comment;
 };
 
+/* Like strtok_r(), but with the quoting of Perl's quotewords(), by which mon splits a command. */
+static char *next_argument(char **at)
+{
+        char *from = *at + strspn(*at, " \t"), *word = from, *to = from, quote = 0;
+
+        if (!*from)
+                return NULL;
+        for (; *from && (quote || !strchr(" \t", *from)); from++)
+                if (*from == '\\' && from[1]) {
+                        if (quote == '\'')
+                                *to++ = '\\';
+                        *to++ = *++from;
+                } else if (quote ? *from == quote : *from == '"' || *from == '\'') {
+                        quote = quote ? 0 : *from;
+                } else {
+                        *to++ = *from;
+                }
+        *at = from + (*from != '\0');
+        *to = '\0';
+        return word;
+}
+
 static struct directive *split(struct import *im, struct directive *in, char *line, struct place at)
 {
+        static const char *const commands[] = {"monitor", "alert", "upalert", "ackalert", NULL};
         const char **word = arena_new(&im->arena, (strlen(line) / 2 + 2) * sizeof(*word));
         size_t count = 0;
-        char *save = NULL;
+        char *rest = NULL;
 
-        for (char *w = strtok_r(line, " \t", &save); w; w = strtok_r(NULL, " \t", &save))
+        for (char *w = strtok_r(line, " \t", &rest); w;
+             w = is_in(word[0], commands) ? next_argument(&rest) : strtok_r(NULL, " \t", &rest))
                 word[count++] = w;
         return directive_new(im, in, at, count, word);
 }

@@ -79,7 +79,8 @@ static void print_comment(struct print *p, const char *text, int depth)
 
 static void print_value(const struct item *i, FILE *to)
 {
-        fprintf(to, "%s = ", i->word);
+        quoted_print(i->word, to); /* the name of an agent's parameter comes from the old file */
+        fputs(" = ", to);
         if (i->list)
                 fputc('{', to);
         for (const struct item_value *v = i->value; v; v = v->next) {
@@ -92,7 +93,7 @@ static void print_value(const struct item *i, FILE *to)
 
 static void print_head(const struct item *i, FILE *to)
 {
-        fputs(i->word, to);
+        quoted_print(i->word, to);
         if (i->title) {
                 fputc(' ', to);
                 quoted_print(i->title, to);

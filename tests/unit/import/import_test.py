@@ -49,7 +49,7 @@ def test_a_pair_of_keepalived(tmp_path):
     assert "heartbeat = 1s  dead = 3.7s" in text
     assert "forward = direct" in text and "url = \"http://%h:%p/health?a=1\"" in text
     assert "/usr/local/bin/look %h %p" in text and "fallback = 10.9.0.9:80" in text
-    assert "ip route replace 10.10.0.0/16 via 192.168.9.254 dev eth1" in text
+    assert "ip route prepend proto 18 10.10.0.0/16 via 192.168.9.254 dev eth1" in text
     assert "to = {ops@example.org}" in text and "firewall.loc" in report
     assert re.search(r"keepalived-1\.conf:\d+.*authentication", report)
 

@@ -312,7 +312,7 @@ def test_other_keepalived_settings_keep_their_meaning(keepalived):
                       " virtual_routes {\n 10.0.0.0/8 via 192.0.2.9 no_track\n }")
     group = sections(done, "group")["web"]
     assert "nodes = {b, a}" in group and "failback" not in group and "loadbalance" not in group
-    assert "ip route replace 10.0.0.0/8 via 192.0.2.9 || exit 1" in group
+    assert "ip route prepend proto 18 10.0.0.0/8 via 192.0.2.9 || exit 1" in group
 
 
 def test_mon_passes_all_members_of_a_mixed_hostgroup(run):

@@ -1,0 +1,177 @@
+/* Removes from a parsed file what keepalived 2 itself ignores, and joins what it joins, so that the rest of the import finds
+ * each setting once. */
+#include "import/keepalived_inside.h"
+
+#include "base/text.h"
+
+#include <string.h>
+
+#define LAST_WINS                                                                                            \
+        "priority,interface,virtual_router_id,advert_int,preempt_delay,version,down_timer_adverts,"          \
+        "unicast_src_ip,mcast_src_ip,script,interval,timeout,weight,rise,fall,user,process,quorum,"          \
+        "hysteresis,script_user,smtp_server,notification_email_from,delay_loop,lvs_sched,lvs_method,"        \
+        "protocol,persistence_timeout,persistence_granularity,sorry_server,virtualhost,connect_timeout,"     \
+        "connect_port,connect_ip,bindto,retry,delay_before_retry,misc_path,misc_timeout,path,uthreshold,"    \
+        "lthreshold,nopreempt"
+#define FIRST_WINS "notify,notify_master,notify_backup,notify_fault,notify_stop"
+#define JOINED                                                                                               \
+        "global_defs,notification_email,virtual_ipaddress,virtual_ipaddress_excluded,virtual_routes,"        \
+        "virtual_rules,track_script,track_interface,track_process"
+#define LISTS                                                                                                \
+        "notification_email,virtual_ipaddress,virtual_ipaddress_excluded,virtual_routes,virtual_rules,"      \
+        "track_script,track_interface,track_process,group,unicast_peer,virtual_server_group"
+
+static void ignore(struct directive *d)
+{
+        d->count = 0;
+        d->used = true;
+}
+
+static void unlink_ignored(struct directive *in)
+{
+        struct directive **at = &in->first;
+
+        in->last = NULL;
+        while (*at)
+                if ((*at)->count == 0 && (*at)->used) {
+                        *at = (*at)->next;
+                } else {
+                        in->last = *at;
+                        at = &(*at)->next;
+                }
+}
+
+static void join(struct directive *to, struct directive *from)
+{
+        for (struct directive *d = from->first; d; d = d->next)
+                d->in = to;
+        if (from->first) {
+                *(to->last ? &to->last->next : &to->first) = from->first;
+                to->last = from->last;
+        }
+        ignore(from);
+}
+
+/* Keywords that set the same value have the same key. */
+static const char *key_of(const struct directive *d)
+{
+        static const char *const aliases[][2] = {{"lb_algo", "lvs_sched"},
+                                                 {"lb_kind", "lvs_method"},
+                                                 {"nb_get_retry", "retry"},
+                                                 {"preempt", "nopreempt"}};
+
+        for (size_t i = 0; i < COUNT(aliases); i++)
+                if (strcmp(directive_word(d, 0), aliases[i][0]) == 0)
+                        return aliases[i][1];
+        return directive_word(d, 0);
+}
+
+static void drop_repeated(struct import *im, struct directive *in)
+{
+        struct names seen = {.arena = &im->arena};
+
+        for (struct directive *d = in->first; d; d = d->next) {
+                const char *key = key_of(d);
+                struct directive *before = names_find(&seen, key);
+                bool last_wins = before && text_has_word(LAST_WINS, key);
+                if (before && text_has_word(JOINED, key)) {
+                        join(before, d);
+                } else if (last_wins || (before && text_has_word(FIRST_WINS, key))) {
+                        struct directive *loser = last_wins ? before : d;
+                        remark(im, REMARK_LEFT, loser->at, NULL,
+                               "%s is set more than once; keepalived uses the %s value, and so does the new configuration",
+                               directive_word(loser, 0), last_wins ? "last" : "first");
+                        ignore(loser);
+                }
+                if (d->count > 0)
+                        names_put(&seen, key, d);
+        }
+}
+
+static void drop_other_family(struct import *im, struct directive *addresses)
+{
+        int family = 0;
+
+        for (struct directive *d = addresses->first; d; d = d->next) {
+                uint8_t bits;
+                struct ip ip;
+                if (ip_parse_prefix(directive_word(d, 0), &ip, &bits) != 0)
+                        continue;
+                family = family ? family : ip.family;
+                if (ip.family == family)
+                        continue;
+                remark(im, REMARK_LEFT, d->at, NULL,
+                       "keepalived 2 ignores this address, because one virtual_ipaddress block cannot mix IPv4 and "
+                       "IPv6; if you want the address, add an 'address' section for it to the group");
+                ignore(d);
+        }
+}
+
+/* Only the first word behind the keyword is the command line. Of a notify script, the next words are a user and a group. */
+static void drop_unquoted_arguments(struct import *im, struct directive *d)
+{
+        const char *keyword = directive_word(d, 0);
+
+        if (d->count > 2 && text_has_word("script,misc_path", keyword)) {
+                remark(im, REMARK_LEFT, d->at, NULL,
+                       "%s: keepalived passes no arguments that are outside the quotes, and neither does the new "
+                       "configuration; if the program needs these arguments, add them to the check's 'command'",
+                       keyword);
+                d->count = 2;
+        } else if (d->count > 2 && text_has_word(FIRST_WINS, keyword) && strchr("/-", d->word[2][0])) {
+                remark(im, REMARK_LEFT, d->at, NULL,
+                       "%s: keepalived never runs this script, because it takes the unquoted argument for a user name; "
+                       "to import the script, put quotes around the whole command and repeat the import",
+                       keyword);
+                ignore(d);
+        }
+}
+
+static void drop_invalid_routes(struct import *im, struct directive *routes)
+{
+        for (struct directive *d = routes->first; d; d = d->next)
+                for (size_t w = 0; w < d->count; w++) {
+                        uint8_t bits;
+                        struct ip ip;
+                        if (!strchr(d->word[w], '/') || !strpbrk(d->word[w], ".:") ||
+                            ip_parse_prefix(d->word[w], &ip, &bits) == 0)
+                                continue;
+                        remark(im, REMARK_LEFT, d->at, NULL,
+                               "keepalived ignores this line, because %.60s is not a valid network; to import the line, "
+                               "correct it and repeat the import",
+                               d->word[w]);
+                        ignore(d);
+                }
+}
+
+static void drop_empty_script(struct import *im, struct directive *d)
+{
+        if (strcmp(directive_word(d, 0), "vrrp_script") != 0)
+                return;
+        for (const struct directive *line = d->first; line; line = line->next)
+                if (strcmp(directive_word(line, 0), "script") == 0 && line->count > 1)
+                        return;
+        remark(im, REMARK_LEFT, d->at, NULL,
+               "vrrp_script %.100s has no 'script' line for this node, so keepalived ignores it and it is not imported",
+               directive_word(d, 1));
+        ignore(d);
+}
+
+void ka_drop_ignored(struct import *im, struct directive *in)
+{
+        if (strcmp(directive_word(in, 0), "virtual_ipaddress") == 0)
+                drop_other_family(im, in);
+        if (text_has_word("virtual_routes,virtual_rules", directive_word(in, 0)))
+                drop_invalid_routes(im, in);
+        if (!text_has_word(LISTS, directive_word(in, 0))) {
+                for (struct directive *d = in->first; d; d = d->next) {
+                        drop_unquoted_arguments(im, d);
+                        drop_empty_script(im, d);
+                }
+                drop_repeated(im, in);
+        }
+        unlink_ignored(in);
+        for (struct directive *d = in->first; d; d = d->next)
+                if (d->first)
+                        ka_drop_ignored(im, d);
+}

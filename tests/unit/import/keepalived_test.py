@@ -1,0 +1,146 @@
+"""`haven import` follows keepalived's own rules for reading a file, and text from any old file stays text."""
+import json
+import os
+import re
+import shlex
+import subprocess
+
+import pytest
+
+HAVEN = os.path.abspath(os.environ["HAVEN"])
+INSTANCE = "vrrp_instance web {\n interface eth0\n unicast_src_ip 192.0.2.N\n virtual_ipaddress { 192.0.2.100/24 }\n%s\n}\n"
+TRACK = "track_script {\n s\n}\n"
+MAIL = "global_defs {\n notification_email { ops@example.org }\n %s\n}\n"
+SERVER = "virtual_server 192.0.2.100 80 {\n delay_loop 2\n %s\n real_server 192.0.2.31 80 {\n %s\n }\n}\n"
+
+
+@pytest.fixture(name="run")
+def fixture_run(tmp_path):
+    def run(*words, **files):
+        for name, text in files.items():
+            (tmp_path / name).write_text(text, encoding="utf-8")
+        return subprocess.run([HAVEN, "import", *words], cwd=tmp_path, capture_output=True, text=True, timeout=200, check=False)
+    return run
+
+
+@pytest.fixture(name="pair")
+def fixture_pair(run):
+    """Imports two nodes, and returns the new file on one line, and the report."""
+    def pair(head="", body="", status=0):
+        one, two = ((head + INSTANCE % body).replace(".N", ".%d" % n) for n in (1, 2))
+        done = run("keepalived", "a=one", "b=two", one=one, two=two)
+        assert done.returncode == status, done.stderr + done.stdout
+        return " ".join(done.stdout.split()), done.stderr
+    return pair
+
+
+def script(*lines):
+    return "vrrp_script s {\n%s\n}\n" % "\n".join(lines)
+
+
+def command_of(text, word="command"):
+    value = re.search(word + r' = ("(?:\\.|[^"])*"|\S+)', text)[1]
+    return shlex.split(json.loads(value.replace("\\$", "$")) if value[0] == '"' else value)
+
+
+@pytest.mark.parametrize("defaults, own, user", [
+    ("script_user root", "", "root"),
+    ("script_user mysql adm", "", "mysql:adm"),
+    ("script_user mysql adm", "user redis", "redis"),
+    ("", "user redis staff", "redis:staff"),
+    ("enable_script_security", "", "keepalived_script"),
+])
+def test_a_script_keeps_its_user(pair, defaults, own, user):
+    head = "global_defs {\n%s\n}\n" % defaults
+    text, _ = pair(head + script("script /bin/probe", own) + SERVER % ("", "MISC_CHECK {\n misc_path /bin/probe\n %s\n }" % own), TRACK)
+    assert re.findall(r"user = (\S+)", text) == [user] * 3
+
+
+def test_a_notify_script_keeps_its_user_and_group(pair):
+    text, _ = pair(body='notify_master "/bin/tell a" redis staff')
+    assert "runuser -u 'redis' -g 'staff' -- /bin/tell a" in command_of(text, "notify")[2]
+
+
+@pytest.mark.parametrize("line, argv", [
+    (r'"/bin/probe \x41\102 \"c d\" é;"', ["/bin/probe", "AB", "c d", "é;"]),
+    ('"/opt/a(1)/probe x"', ["/opt/a(1)/probe", "x"]),
+    ("/bin/probe ignored", ["/bin/probe"]),
+])
+def test_a_script_gets_the_arguments_that_keepalived_passed(pair, line, argv):
+    assert command_of(pair(script("script " + line), TRACK)[0]) == argv
+
+
+@pytest.mark.parametrize("head, body, present, absent, reported", [
+    ("", "@a priority 200\n@a priority 50", "nodes = {b, a}", "", "more than once"),
+    ("", "@b state MASTER", "nodes = {b, a}", "", ""),
+    ("", "nopreempt\npreempt", "", "failback", "more than once"),
+    ("", "priority 255\nnopreempt", "", "failback", "priority 255"),
+    ("", "state MASTER\npreempt_delay 5", "", "failback", "preempt_delay: keepalived ignores"),
+    ("global_defs {\n vrrp_strict\n}\n", "state MASTER\npriority 9\nnopreempt", "failback = manual", "", "drops packets"),
+    ("", "virtual_ipaddress { 2001:db8::1/64 }", "", "2001:db8::1", "cannot mix"),
+    ("", "virtual_ipaddress { 192.0.2.101/32 brd 192.0.2.255 }", "192.0.2.101/32", "", "broadcast address"),
+    ("", "track_interface {\n eth1\n}\ntrack_interface {\n eth2\n}", "device = eth2", "", ""),
+    ("", "virtual_ipaddress { 192.0.2.100/32 }", "", "/32", "listed twice"),
+    ("", "virtual_routes {\n 10.0.0./8 dev eth0\n 0.0.0.0/0 via 192.0.2.9\n}", "0.0.0.0/0 via", "10.0.0./8", "not a valid network"),
+    (script("@b script /bin/probe"), TRACK, "/bin/probe", "/bin/sh", "no 'script' line"),
+    ("", "notify_master /bin/tell -x", "", "/bin/tell", "never runs"),
+    ("", "@a notify /bin/tell", "/bin/tell", "", "only some nodes"),
+    (script("script /bin/probe", "weight 5"), "priority 255\n" + TRACK, "", "/bin/probe", "at priority 255"),
+    (script("script /bin/probe", "weight 5") + "vrrp_sync_group g { group { web } }\n", TRACK, "", "/bin/probe", "in a sync group"),
+    (script('script "exit 0"'), TRACK, "/bin/sh -c", "", "keepalived 2 disables"),
+    (MAIL % "smtp_server 192.0.2.25", "", "", "alert", "smtp_alert is not set"),
+    (MAIL % "smtp_server 192.0.2.25", "smtp_alert", "ops@example.org", "", ""),
+    (MAIL % "", "smtp_alert", "", "alert", "smtp_server is not set"),
+    (SERVER % ("", "TCP_CHECK {\n }"), "", "interval = 2s timeout = 5s", "", ""),
+    (SERVER % ("lb_algo sh\n sh-port", ""), "lvs_sync_daemon_interface eth1", "scheduler-flags = {port}", "", ""),
+    (SERVER % ("", ""), "lvs_sync_daemon_interface eth1", "sync-interface = eth1", "", ""),
+])
+def test_what_keepalived_makes_of_a_setting(pair, head, body, present, absent, reported):
+    text, report = pair(head, body)
+    assert present in text and not (absent and absent in text) and reported in report, text + report
+    assert "does not know this keyword" not in report
+
+
+def test_the_interface_of_an_instance_is_tracked_if_it_has_no_virtual_ip(run):
+    text = run("keepalived", "a=one", one=(INSTANCE % "").replace("/24", "/24 dev eth1")).stdout
+    assert re.search(r"check interface \{[^}]*device = eth0", text), text
+
+
+def test_a_script_of_all_instances_is_not_reported_as_shared(pair):
+    second = (INSTANCE % TRACK).replace("web", "db").replace(".100", ".101")
+    assert "only some" not in pair(script("script /bin/probe") + second, TRACK)[1]
+
+
+@pytest.mark.parametrize("head, body, reported", [
+    (script("script /bin/probe", "weight -5 reverse"), TRACK, "'reverse'"),
+    (script(r'script "/bin/probe \"a\\033b\""'), TRACK, "control character"),
+    (SERVER % ("", 'MISC_CHECK {\n misc_path "/bin/date +%h"\n }'), "", "%h or %p"),
+])
+def test_what_would_change_its_meaning_fails(pair, head, body, reported):
+    assert reported in pair(head, body, status=1)[1]
+
+
+def test_mon_arguments_reach_the_program(run):
+    done = run("mon", "old", old='watch 192.0.2.9\n service s\n  monitor own.monitor -p a$b;c "two  words" \\"\n'
+                                 "  period wd {Sun-Sat}\n   alert own.alert 'x|y'\n")
+    assert done.returncode == 0, done.stderr
+    monitor, alert = done.stdout.split("\nalert mon")
+    assert command_of(monitor)[1:] == ["-p", "a$b;c", "two  words", '"'] and command_of(alert)[1:] == ["x|y"]
+
+
+def test_a_program_that_m4_would_run_is_reported(run):
+    done = run("mon", "old", old="define(H, esyscmd(`echo x'))\nwatch h\n service s\n  monitor own.monitor H\n")
+    assert done.returncode == 1 and "esyscmd" in done.stderr, done.stderr
+
+
+def test_a_name_cannot_add_a_section(run):
+    done = run("pacemaker", "old", old='<cib><node uname="a"/><primitive id="x" class="ocf" provider="heartbeat" type="Dummy">'
+               '<instance_attributes><nvpair name="fake = 1 } process extra { command" value="/bin/true"/></instance_attributes>'
+               "</primitive></cib>")
+    assert done.returncode == 1 and "process extra" not in re.sub(r'"[^"]*"', "", done.stdout), done.stdout
+
+
+def test_an_external_check_of_ldirectord_runs_as_root(run):
+    done = run("ldirectord", "old", old="virtual=192.0.2.100:80\n\treal=192.0.2.31:80 gate\n\tchecktype=external\n"
+                                        "\tcheckcommand=/bin/true\n\tprotocol=tcp\n")
+    assert "user = root" in done.stdout, done.stdout + done.stderr
