@@ -11,6 +11,7 @@
 
 struct report {
         const struct cluster_settings *settings;
+        const struct config *config;
         json_t *cases; /* NULL: a table for people */
         int first_width;
         unsigned lost_by_none, lost_by_one, lost_by_two; /* cases in which a group is lost */
@@ -41,6 +42,8 @@ static bool any_lost(const struct report *r, const struct prove_case *c)
 
 static const char *why_lost(const struct prove_case *c, uint8_t g)
 {
+        if (c->quorum && c->group[g].to != NODE_NONE)
+                return "a group in its 'after' or 'restart-with' setting cannot run";
         return c->quorum ? placement_reason_text(c->group[g].why) : "no quorum";
 }
 
@@ -144,6 +147,26 @@ static void print_end(const struct report *r)
 
 /* --- for programs --- */
 
+/* The nodes that run the group's instances or replicas, in the order of the group's list. */
+static void add_instances(const struct report *r, const struct prove_case *c, uint8_t g, json_t *to)
+{
+        const struct cluster_settings *s = r->settings;
+        const struct cluster_group *group = &s->group[g];
+        bool replicated = group->copies;
+
+        for (size_t i = 0; i < r->config->group[g].resource_count; i++)
+                replicated |= r->config->group[g].resource[i].promotable;
+        if (!group->everywhere && !replicated)
+                return;
+        json_t *nodes = json_array();
+        for (uint8_t i = 0; i < group->node_count; i++) {
+                bool runs = c->runs[g] & 1ULL << group->node[i];
+                if (group->everywhere ? runs : !runs && !memchr(c->failed, group->node[i], c->failed_count))
+                        json_array_append_new(nodes, json_string(s->node_name[group->node[i]]));
+        }
+        json_object_set_new(to, group->everywhere ? "instances" : "replicas", nodes);
+}
+
 static void add_case(const struct report *r, const struct prove_case *c)
 {
         const struct cluster_settings *s = r->settings;
@@ -159,6 +182,7 @@ static void add_case(const struct report *r, const struct prove_case *c)
                         json_pack("{s:s, s:s, s:b, s:s}", "name", s->group[g].name, "node",
                                   lost || everywhere ? "" : s->node_name[c->group[g].to], "lost", lost, "why",
                                   lost ? why_lost(c, g) : placement_reason_text(c->group[g].why)));
+                add_instances(r, c, g, json_array_get(groups, g));
         }
         for (uint8_t i = 0; i < s->node_count; i++)
                 if (!memchr(c->failed, i, c->failed_count))
@@ -210,7 +234,7 @@ enum cli_status command_prove(const struct command *command, const struct argume
 {
         struct config *c = offline_config(a);
         struct cluster_settings *s = calloc(1, sizeof(*s));
-        struct report r = {.settings = s};
+        struct report r = {.settings = s, .config = c};
 
         assert(s);
         if (!c) {

@@ -8,6 +8,7 @@ struct play {
         const struct cluster_settings *settings;
         struct document document;
         uint64_t failed; /* bit i: node i */
+        uint64_t runs[CLUSTER_GROUPS_MAX];
 };
 
 static void play_init(struct play *p, const struct cluster_settings *settings)
@@ -62,6 +63,39 @@ static bool has_quorum(const struct play *p)
         return left > 0 && left + arbiter >= (votes + arbiter) / 2 + 1;
 }
 
+/* Running instances stay, and missing ones start in the order of the list. With a limit, starting one requires a quorum. */
+static uint64_t instances_of(const struct play *p, uint8_t g, bool quorum)
+{
+        const struct cluster_group *group = &p->settings->group[g];
+        uint64_t nodes = p->runs[g] & ~p->failed;
+
+        for (uint8_t i = 0; i < group->node_count; i++)
+                if (!group->instances || (quorum && __builtin_popcountll(nodes) < group->instances))
+                        nodes |= 1ULL << group->node[i] & ~p->failed;
+        return nodes;
+}
+
+/* If a group runs nowhere, the groups that come after it cannot start, and those that restart with it stop. */
+static void find_running(struct play *p, struct prove_case *c)
+{
+        const struct cluster_settings *s = p->settings;
+        uint64_t down = 0, before;
+
+        for (uint8_t g = 0; g < s->group_count; g++)
+                c->runs[g] = s->group[g].everywhere                     ? instances_of(p, g, c->quorum)
+                             : c->quorum && c->group[g].to != NODE_NONE ? 1ULL << c->group[g].to
+                                                                        : 0;
+        do {
+                before = down;
+                for (uint8_t g = 0; g < s->group_count; g++) {
+                        if (s->group[g].after & down)
+                                c->runs[g] &= s->group[g].restart_with & down ? 0 : p->runs[g];
+                        down |= c->runs[g] ? 0 : 1ULL << g;
+                }
+        } while (down != before);
+        memcpy(p->runs, c->runs, sizeof(p->runs));
+}
+
 static void settle(struct play *p, struct prove_case *c)
 {
         struct placement_query q;
@@ -79,6 +113,7 @@ static void settle(struct play *p, struct prove_case *c)
                         if (turn[g].to != c->group[g].to)
                                 c->group[g] = turn[g];
         }
+        find_running(p, c);
         for (uint8_t i = 0; i < p->settings->node_count; i++) {
                 uint64_t there = 0;
                 for (uint8_t g = 0; g < p->settings->group_count; g++)
@@ -107,7 +142,7 @@ static struct prove_case two(const struct play *well, uint8_t first, uint8_t sec
 static bool same_end(const struct prove_case *a, const struct prove_case *b, uint8_t groups)
 {
         for (uint8_t g = 0; g < groups; g++)
-                if (a->group[g].to != b->group[g].to)
+                if (a->group[g].to != b->group[g].to || a->runs[g] != b->runs[g])
                         return false;
         return true;
 }
@@ -138,5 +173,5 @@ void prove(const struct cluster_settings *settings, prove_fn *on_case, void *use
 
 bool prove_lost(const struct prove_case *c, const struct cluster_settings *settings, uint8_t group)
 {
-        return !settings->group[group].everywhere && (!c->quorum || c->group[group].to == NODE_NONE);
+        return !settings->group[group].everywhere && !c->runs[group];
 }

@@ -12,7 +12,8 @@ struct prove_case {
         bool quorum; /* whether the others may decide; without, nothing runs */
         bool either; /* of two: it ends the same in whichever order they fail */
         struct placement group[CLUSTER_GROUPS_MAX];
-        uint32_t load[CLUSTER_NODES_MAX]; /* of each node's capacity */
+        uint64_t runs[CLUSTER_GROUPS_MAX]; /* bit i: the group runs on node i */
+        uint32_t load[CLUSTER_NODES_MAX];  /* of each node's capacity */
 };
 
 typedef void prove_fn(void *user, const struct prove_case *c);
