@@ -452,6 +452,10 @@ the quorum disk with the new key.
 	the output states how haven makes sure that a failed node has stopped writing, for example by fencing. The output also states whether
 	the failover is automatic, or whether an operator must first confirm that the node is off.
 
+	If a group cannot run, the groups that name it in *after* cannot start, and those that name it in *restart-with* stop. With *--json*, a
+	group with *everywhere = yes* lists the nodes that run it in *instances*, and a replicated group lists its other online nodes in
+	*replicas*.
+
 	The exit status is 1 if a group cannot run on any node, either in the healthy cluster or after the failure of a single node.
 
 *import* *keepalived* _NODE_=_FILE_... [*-o*|*--output* _NEW_]
@@ -481,12 +485,12 @@ the quorum disk with the new key.
 *import* *ldirectord* _FILE_... [*-o*|*--output* _NEW_]
 	Converts the virtual services of ldirectord to the syntax of *haven-director*(5).
 
-*import* *pacemaker* _FILE_ [_COROSYNC_] [_NAME.res_...] [*-o*|*--output* _NEW_]
+*import* *pacemaker* _FILE_ [_COROSYNC_] [_NAME.res_...] [_sbd_] [*-o*|*--output* _NEW_]
 	Converts Pacemaker resources, groups, clones, constraints and fence devices. _FILE_ is a _cib.xml_, the output of *crm configure show*,
 	or a script of *crm configure* commands. The generated configuration uses the same resource agents (see *haven-agents*(5)). The
 	exception is DRBD: a DRBD resource becomes a *drbd* section in the group that uses the disk. The node addresses are read from
-	_corosync.conf_, and the DRBD disk settings are read from DRBD's _NAME.res_. If you do not name these files on the command line, haven
-	reads the ones that are installed on this machine.
+	_corosync.conf_, the DRBD disk settings from DRBD's _NAME.res_, and the devices of sbd from its file _sbd_. If you do not name these files
+	on the command line, haven reads the ones that are installed on this machine.
 
 	For a two-node cluster that uses fencing, the generated configuration uses the fence devices as the quorum tiebreaker (*arbiter fence*).
 	Secret parameters of fence agents, such as passwords, are never written to standard output. With *-o*, haven includes these secrets and

@@ -89,6 +89,15 @@ static void collect_nodes(struct pcm *p)
                 if (!element_is(e, "node") || !*name)
                         continue;
                 e->used = true;
+                if (strcmp(element_get(e, "type"), "remote") == 0) {
+                        remark(p->im, REMARK_UNSAFE, e->at, NULL,
+                               "node %.60s is not imported: haven does not support Pacemaker Remote; install haven on that machine, "
+                               "and add a 'node' section for it",
+                               name);
+                        continue;
+                }
+                if (p->node_count < NODES_MAX)
+                        p->node_element[p->node_count] = e;
                 add_node(p, name, find_corosync(p, e), e->at);
         }
         for (const struct corosync_node *n = p->node_count ? NULL : p->corosync; n; n = n->next)
@@ -139,17 +148,13 @@ static void add_unit(struct pcm *p, struct directive *e, struct pcm_unit ***end)
         if (names_find(&p->units, element_get(e, "id")))
                 return;
         struct pcm_unit *u = arena_new(&p->im->arena, sizeof(*u));
-        const char *copies = element_value(e, "meta_attributes", "clone-max");
         u->id = element_get(e, "id");
         u->e = e;
         u->member_end = &u->member;
-        u->promoted =
-                element_is(e, "master") ||
-                (element_is(e, "clone") && pcm_is_true(element_value(e, "meta_attributes", "promotable")));
-        u->everywhere = element_is(e, "clone") && !u->promoted && !(copies && atoi(copies) == 1);
         **end = u;
         *end = &u->next;
         add_member(p, u, e, NULL, 0);
+        pcm_read_options(p, u);
 }
 
 static void collect_units(struct pcm *p)
@@ -165,6 +170,12 @@ static void collect_units(struct pcm *p)
                 for (struct directive *e = p->root; e; e = element_next(p->root, e))
                         if (element_is(e, order[i]))
                                 add_unit(p, e, &end);
+        int position = 0;
+        for (struct directive *e = p->root; e; e = element_next(p->root, e)) {
+                struct pcm_unit *u = names_find(&p->units, element_get(e, "id"));
+                if (u && u->e == e)
+                        u->position = position++;
+        }
 }
 
 /* A ping resource decides where other resources may run, as a check of each node does in haven. */
@@ -223,12 +234,13 @@ static bool has_only_addresses(const struct item *group)
  * otherwise for those with exclusive data. A majority is sufficient to protect an address. */
 static void draft_protection(struct pcm *p, const struct pcm_unit *u, bool data)
 {
-        bool majority = p->node_count % 2;
+        bool fence_arbiter = p->arbiter && strcmp(p->arbiter->title, "fence") == 0,
+             majority = p->node_count % 2 || (p->arbiter && !fence_arbiter);
 
         if (u->everywhere || p->node_count < 2)
                 return;
-        if (p->fences) {
-                if (p->node_count > 2 && !(majority && has_only_addresses(u->item)))
+        if (p->fences || (p->watchdog && majority)) {
+                if (!fence_arbiter && !(majority && has_only_addresses(u->item)))
                         pcm_group_set(p, u->item, "exclusive", "data", false);
                 return;
         }
@@ -257,14 +269,18 @@ static void draft_group(struct pcm *p, struct pcm_unit *u)
         pcm_draft_nodes(p, u);
         if (u->everywhere)
                 item_set(p->im, u->item, "everywhere", "yes");
-        else if (element_is(u->e, "clone") && !u->promoted)
+        if (u->everywhere && u->copies > 0 && u->copies < u->node_count && !u->followers)
+                item_set(p->im, u->item, "instances", "%d", u->copies);
+        if (element_is(u->e, "clone") && !u->promoted && !u->everywhere)
                 remark(p->im, REMARK_OTHER, u->e->at, u->item,
                        "clone %s has clone-max = 1, so it became a group that runs on one node", u->id);
         pcm_draft_options(p, u);
+        pcm_draft_failure(p, u);
+        pcm_draft_load(p, u);
         if (u->disk)
                 pcm_draft_disk(p, u);
         for (const struct pcm_member *m = u->disk && u->promoted ? NULL : u->member; m; m = m->next)
-                if (!element_is_stonith(m->e) && !element_is_ping(m->e))
+                if (!element_is_stonith(m->e) && !element_is_ping(m->e) && !element_is_remote(m->e))
                         pcm_resource(p, u, m->e, &data);
         if (u->promoted && !u->disk)
                 draft_promoted(p, u);
@@ -279,6 +295,9 @@ static const char *obstacle(const struct pcm_unit *u)
         if (u->promoted && u->member &&
             (u->member->next || strcmp(element_get(u->member->e, "class"), "ocf") != 0))
                 return "haven supports a promotable clone only if the clone consists of a single OCF resource";
+        if (!u->node_count)
+                return "its constraints or its utilization allow it on no node, so Pacemaker does not run it either; add a group by "
+                       "hand if you need the resource";
         return NULL;
 }
 
@@ -290,10 +309,12 @@ static void draft_units(struct pcm *p)
                 if (why)
                         pcm_explain(p, u->e, "%s", why);
                 for (const struct pcm_member *m = u->member; m; m = m->next) {
-                        if (element_is_stonith(m->e))
+                        if (element_is_stonith(m->e) || element_is_remote(m->e))
                                 continue;
                         if (element_is_ping(m->e))
                                 draft_ping(p, m->e);
+                        else if (why && m->e == u->e)
+                                continue;
                         else if (why)
                                 pcm_explain(p, m->e, "it is part of %s, which cannot be imported: %s", u->id,
                                             why);
@@ -309,8 +330,6 @@ static void draft_units(struct pcm *p)
 }
 
 static const struct reason reasons[] = {
-        {"op_defaults", "haven has no operation defaults; set 'start-timeout' and 'stop-timeout' in each "
-                        "resource instead"},
         {"template", "resource templates are not supported; define each resource in full"},
         {"rsc_template", "resource templates are not supported; define each resource in full"},
         {"tags", NULL},
@@ -326,12 +345,10 @@ static const struct reason reasons[] = {
         {"exit", NULL},
         {"end", NULL},
         {"role", NULL},
-        {"utilization", "to limit how many groups run on a node, set 'load' in each group section and "
-                        "'capacity' in each node section instead"},
         {NULL, NULL},
 };
 
-/* Behind the first: a corosync.conf, and resource files of DRBD. Returns the former, or this machine's own. */
+/* Behind the first: a corosync.conf, resource files of DRBD, and sbd's file. Returns the corosync.conf, or this machine's own. */
 static const char *take_words(struct pcm *p, int count, char *const *word)
 {
         const char *corosync = NULL;
@@ -341,6 +358,8 @@ static const char *take_words(struct pcm *p, int count, char *const *word)
                 size_t n = strlen(word[i]);
                 if (n > 4 && strcmp(word[i] + n - 4, ".res") == 0)
                         drbd[p->drbd_files++] = word[i];
+                else if (strcmp(basename(word[i]), "sbd") == 0)
+                        p->sbd_file = word[i];
                 else if (corosync)
                         refuse(p->im, (struct place){word[i], 0},
                                "too many files: specify one cib.xml and one corosync.conf, because these "
@@ -370,6 +389,8 @@ static void use_known_elements(struct pcm *p)
                                               "fencing-topology",
                                               "cluster_property_set",
                                               "rsc_defaults",
+                                              "op_defaults",
+                                              "utilization",
                                               "instance_attributes",
                                               "unreadable"};
 
@@ -388,6 +409,8 @@ void import_pacemaker(struct import *im, int count, char *const *word)
         struct pcm p = {.im = im,
                         .at = {path, 0},
                         .resources.arena = &im->arena,
+                        .pings.arena = &im->arena,
+                        .attributes.arena = &im->arena,
                         .units.arena = &im->arena,
                         .explanations.arena = &im->arena,
                         .options = &(struct names){.arena = &im->arena},
@@ -411,19 +434,27 @@ void import_pacemaker(struct import *im, int count, char *const *word)
         collect_units(&p);
         p.opt_in = pcm_is_false(pcm_property(&p, "symmetric-cluster"));
         pcm_link_units(&p);
-        pcm_assign_disks(&p);
+        pcm_collect_pings(&p);
+        pcm_capacities(&p);
         pcm_locations(&p);
+        pcm_schedule(&p);
+        pcm_assign_disks(&p);
         pcm_fences(&p);
         draft_units(&p);
         pcm_constraints(&p);
+        pcm_draft_priorities(&p);
+        pcm_report_ties(&p);
         if (!p.unit)
                 remark(im, REMARK_WRITE, p.at, item_section(im, NULL, "group", "NAME"),
                        "add a group to the new configuration: the Pacemaker configuration defines no "
                        "resources");
+        pcm_audit(&p); /* before 'require' puts banned nodes back into the lists */
+        for (const struct pcm_unit *u = p.unit; u; u = u->next)
+                if (u->item && !u->user)
+                        pcm_draft_conditions(&p, u);
         pcm_report_options(&p);
         use_known_elements(&p);
         directive_report(im, p.root, reasons);
-        pcm_audit(&p);
         remark(im, REMARK_OTHER, (struct place){path, 0}, NULL,
                "the timeouts of corosync.conf are not imported; haven declares a node offline after half a "
                "second without heartbeats (to change this failure timeout, set 'dead' in the cluster section)");

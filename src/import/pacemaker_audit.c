@@ -1,6 +1,8 @@
 /* The audit of resources: each is in the draft with its own parameters, or is reported. */
 #include "import/pacemaker_audit.h"
 
+#include "base/text.h"
+
 #include <string.h>
 
 #define NESTING_MAX 8
@@ -150,13 +152,37 @@ static void audit_parameters(const struct audit *a, struct directive *e, const s
         }
 }
 
+/* The resource is imported as an ordinary one, but it depends on a part of Pacemaker that haven does not replace. */
+static void audit_scope(const struct audit *a, struct directive *e)
+{
+        const char *type = element_get(e, "type"), *fstype = element_parameter(e, "fstype");
+
+        if (text_has_word("controld,dlm,o2cb,clvm,clvmd,cmirrord,lvmlockd,cman", type) ||
+            (fstype && text_has_word("gfs,gfs2,ocfs2", fstype)))
+                remark(a->im, REMARK_UNSAFE, e->at, NULL,
+                       "resource %.200s needs the distributed lock manager (DLM), which haven does not support; keep Pacemaker for "
+                       "cluster file systems and clustered LVM, or use a file system that one node mounts at a time",
+                       element_get(e, "id"));
+        if (element_value(e, "meta_attributes", "remote-node"))
+                remark(a->im, REMARK_UNSAFE, e->at, NULL,
+                       "node %.60s is not imported: haven runs resource %.200s, but does not support Pacemaker's guest nodes and "
+                       "manages nothing inside the guest",
+                       element_value(e, "meta_attributes", "remote-node"), element_get(e, "id"));
+        if (element_is_remote(e))
+                remark(a->im, REMARK_UNSAFE, e->at, NULL,
+                       "node %.60s is not imported: haven does not support Pacemaker Remote; install haven on that machine, "
+                       "and add a 'node' section for it",
+                       element_get(e, "id"));
+}
+
 static void audit_resource(const struct audit *a, struct directive *e)
 {
         const struct audit_place *place = audit_find(a, e);
 
+        audit_scope(a, e);
         if (place)
                 audit_parameters(a, e, place);
-        else if (!element_is_stonith(e))
+        else if (!element_is_stonith(e) && !element_is_remote(e))
                 audit_report(
                         a, true, element_is(e, "bundle") ? "bundle" : "resource", e,
                         names_find(&a->p->resources, element_get(e, "id")) != e || !*element_get(e, "id")

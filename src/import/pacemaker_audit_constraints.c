@@ -1,6 +1,8 @@
 /* The audit of constraints: the groups of the draft enforce each one, or it is reported. */
 #include "import/pacemaker_audit.h"
 
+#include "base/text.h"
+
 #include <math.h>
 #include <string.h>
 
@@ -55,14 +57,18 @@ static void join_units(struct audit *a)
 
 static bool search_after(struct audit *a, struct audit_group *g, const struct audit_group *first, int depth)
 {
+        static const char *const words[] = {"after", "restart-with"};
+
         if (!g || g->visit == a->visit || depth > GROUPS_MAX)
                 return false;
         g->visit = a->visit;
-        if (item_has(g->item, "after", first->item->title))
+        if (item_has(g->item, words[0], first->item->title) ||
+            item_has(g->item, words[1], first->item->title))
                 return true;
-        for (const struct item_value *v = values(g, "after"); v; v = v->next)
-                if (search_after(a, names_find(&a->groups, v->text), first, depth + 1))
-                        return true;
+        for (size_t i = 0; i < COUNT(words); i++)
+                for (const struct item_value *v = values(g, words[i]); v; v = v->next)
+                        if (search_after(a, names_find(&a->groups, v->text), first, depth + 1))
+                                return true;
         return false;
 }
 
@@ -98,8 +104,7 @@ static bool means_replicas(const struct term *t)
         return t->place->promotable && !pcm_role_is_promoted(t->qualifier);
 }
 
-static bool together_holds(struct audit *a, const struct directive *e, const struct term *rsc,
-                           const struct term *with)
+static bool together_holds(const struct term *rsc, const struct term *with)
 {
         struct audit_group *g = rsc->place->group, *other = with->place->group;
 
@@ -112,15 +117,8 @@ static bool together_holds(struct audit *a, const struct directive *e, const str
         if (!is_everywhere(g))
                 return is_everywhere(other) ? item_has(g->item, "with", other->item->title)
                                             : unit_of(g) == unit_of(other);
-        if (!is_everywhere(other) || count_nodes(g, other, false) > 0 ||
-            !starts_before(a, with->place, rsc->place))
-                return false;
-        remark(a->im, REMARK_OTHER, e->at, NULL,
-               "colocation %.200s: group %s starts on a node only after group %s runs there; unlike "
-               "Pacemaker, haven does not stop the dependent group if the group that it depends on fails "
-               "later",
-               element_get(e, "id"), g->item->title, other->item->title);
-        return true;
+        return is_everywhere(other) && count_nodes(g, other, false) == 0 &&
+               item_has(g->item, "with", other->item->title);
 }
 
 static bool apart_holds(const struct directive *e, const struct term *rsc, const struct term *with)
@@ -205,7 +203,7 @@ static enum loss audit_pair(struct audit *a, const struct directive *e, const st
         }
         if (order       ? order_holds(a, x, y)
             : score < 0 ? apart_holds(e, x, y)
-                        : together_holds(a, e, same_set ? y : x, same_set ? x : y))
+                        : together_holds(same_set ? y : x, same_set ? x : y))
                 return LOSS_NONE;
         *ret_why = arena_format(
                 &a->im->arena, "the new configuration does not enforce this constraint for %.200s and %.200s",
@@ -239,39 +237,26 @@ static void audit_relation(struct audit *a, const struct directive *e)
                              why);
 }
 
-/* Whether the rule tests only the result of ping resources that became checks of the nodes. */
-static bool is_replaced_by_check(const struct audit *a, const struct directive *rule)
-{
-        for (const struct directive *x = rule->first; x; x = x->next) {
-                bool found = false;
-                for (const struct item *i = a->p->node_item[0]->first; i; i = i->next) {
-                        const char *name =
-                                i->origin ? element_parameter((struct directive *)i->origin, "name") : NULL;
-                        found |= i->origin && strcmp(element_get(x, "attribute"), name ? name : "pingd") == 0;
-                }
-                if (!found)
-                        return false;
-        }
-        return rule->first != NULL;
-}
-
 /* `scored` is the constraint itself, or one of its rules. A ban holds if the node is not in the group's list. */
 static enum loss audit_score(const struct audit *a, const struct directive *e, const struct directive *scored,
                              const struct audit_place *place)
 {
-        bool ban = pcm_score(element_get(scored, "score")) == -INFINITY;
-        enum loss loss = ban && strncmp(element_get(e, "id"), "cli-", 4) != 0 ? LOSS_UNSAFE : LOSS_HARMLESS;
+        double score = pcm_score(element_get(scored, "score"));
+        enum loss loss = score == -INFINITY && strncmp(element_get(e, "id"), "cli-", 4) != 0 ? LOSS_UNSAFE
+                                                                                             : LOSS_HARMLESS;
 
         if (place->missing)
                 return loss;
         if (!place->group)
                 return LOSS_HARMLESS;
+        if (!place->promotable &&
+            pcm_role_is_promoted(element_get(*element_get(scored, "role") ? scored : e, "role")))
+                return LOSS_NONE;
         for (int n = 0; n < a->p->node_count; n++) {
                 int matches = scored == e ? strcasecmp(element_get(e, "node"), a->p->uname[n]) == 0
-                                          : pcm_rule_matches(scored, a->p->uname[n]);
-                if (matches < 0)
-                        return is_replaced_by_check(a, scored) ? LOSS_HARMLESS : loss;
-                if (matches && ban && item_has(place->group->item, "nodes", a->p->node[n]))
+                                          : pcm_rule_matches(a->p, scored, n, &score);
+                if (matches < 0 ||
+                    (matches && score == -INFINITY && item_has(place->group->item, "nodes", a->p->node[n])))
                         return loss;
         }
         return LOSS_NONE;

@@ -43,8 +43,12 @@ static void audit_device(const struct audit *a, const struct directive *e, bool 
         const char *type = element_get(e, "type");
 
         if (!audit_find(a, e))
-                audit_report(a, enabled && !is_stopped(a, e), "fence device", e,
-                             "the importer could not convert it; add a 'fence' section for it by hand");
+                audit_report(
+                        a,
+                        enabled && !is_stopped(a, e) &&
+                                !(strcmp(type, "fence_watchdog") == 0 && item_find(&a->im->root, "watchdog")),
+                        "fence device", e,
+                        "the importer could not convert it; add a 'fence' section for it by hand");
         else if (strcmp(type, "fence_scsi") == 0 || strcmp(type, "fence_mpath") == 0)
                 remark(a->im, REMARK_UNSAFE, e->at, NULL,
                        "fence device %.200s: %s protects a disk only if each node has registered its key by "
@@ -54,11 +58,11 @@ static void audit_device(const struct audit *a, const struct directive *e, bool 
                        element_get(e, "id"), type);
 }
 
-/* Whether the topology has a level for the name of the node, which takes precedence over patterns. */
-static bool has_own_level(const struct directive *level, const char *uname)
+/* Whether the topology has a level of a higher rank for the node. */
+static bool is_outranked(const struct audit *a, const struct directive *level, int node)
 {
         for (const struct directive *l = level->in->first; l; l = l->next)
-                if (strcasecmp(element_get(l, "target"), uname) == 0)
+                if (pcm_level_rank(l) > pcm_level_rank(level) && pcm_level_matches(a->p, l, node) > 0)
                         return true;
         return false;
 }
@@ -69,16 +73,16 @@ static void audit_level(const struct audit *a, const struct directive *level)
         const char *index = element_get(level, "index"), *devices = element_get(level, "devices");
 
         for (int n = 0; n < a->p->node_count; n++) {
-                int matches = pcm_level_matches(level, a->p->uname[n]);
+                int matches = pcm_level_matches(a->p, level, n);
                 char *copy = arena_format(&a->im->arena, "%s", devices), *save = NULL;
                 if (matches < 0) {
                         remark(a->im, REMARK_UNSAFE, level->at, NULL,
-                               "fencing level %.10s (%.200s) is not imported: its target is a node attribute or "
+                               "fencing level %.10s (%.200s) is not imported: its target is a node attribute that no node has, or "
                                "an unsupported pattern; set 'level' in the 'fence' sections",
                                index, devices);
                         return;
                 }
-                if (!matches || (!*element_get(level, "target") && has_own_level(level, a->p->uname[n])))
+                if (!matches || is_outranked(a, level, n))
                         continue;
                 for (char *id = strtok_r(copy, ", ", &save); id; id = strtok_r(NULL, ", ", &save))
                         if (!is_fenced(a, n, id, index))
@@ -89,23 +93,38 @@ static void audit_level(const struct audit *a, const struct directive *level)
         }
 }
 
-static void audit_on_fail(struct audit *a, const struct directive *op)
+static void audit_on_fail(struct audit *a, struct directive *op)
 {
         const struct directive *resource = op->in->in;
         const struct audit_place *place = resource ? audit_find(a, resource) : NULL;
+        const char *name = element_get(op, "name");
 
-        if (!place || !place->group || strcmp(element_get(op, "on-fail"), "fence") != 0)
+        if (!place || !place->group || strcmp(pcm_operation_option(a->p, op, "on-fail"), "fence") != 0 ||
+            strcmp(name, "stop") == 0)
                 return;
-        if (strcmp(element_get(op, "name"), "stop") != 0)
+        if (strcmp(name, "monitor") != 0 || !item_has(place->group->item, "on-failure", "fence"))
                 remark(a->im, REMARK_UNSAFE, op->at, NULL,
-                       "resource %.200s: haven does not fence a node when the %.30s operation fails (on-fail = fence)",
-                       element_get(resource, "id"), element_get(op, "name"));
-        else if (!item_has(place->group->item, "on-stop-failure", "reset"))
-                remark(a->im, REMARK_LEFT, op->at, NULL,
-                       "on-fail = fence of resource %.200s is not imported: if the resource fails to stop, "
-                       "haven blocks the group (starts it on no other node) instead of fencing the node; the "
-                       "group's 'on-stop-failure' setting changes this behavior",
-                       element_get(resource, "id"));
+                       "resource %.200s: haven does not fence a node when the %.30s operation fails (on-fail = fence); it stops the "
+                       "group there and fails it over. Check the group's 'on-failure' and 'on-stop-failure' settings",
+                       element_get(resource, "id"), name);
+}
+
+static bool has_arbiter(const struct audit *a, const char *type)
+{
+        const struct item *arbiter = item_find(&a->im->root, "arbiter");
+
+        return arbiter && strcmp(arbiter->title, type) == 0;
+}
+
+static bool has_majority(const struct audit *a)
+{
+        return a->p->node_count % 2 || has_arbiter(a, "disk");
+}
+
+/* A watchdog replaces a fence device only if one side of a partition is certain to lose the quorum. */
+static bool is_self_fencing(const struct audit *a)
+{
+        return item_find(&a->im->root, "watchdog") && has_majority(a);
 }
 
 /* Whether the group can start elsewhere while its old node may still run it. */
@@ -116,17 +135,17 @@ static bool starts_unfenced(const struct audit *a, const struct item *group)
         for (const struct item *i = group->first; i; i = i->next)
                 only_addresses &= !i->section || is_section(i, "address");
         return !item_has(group, "everywhere", "yes") && !item_has(group, "exclusive", "data") &&
-               !(only_addresses && a->p->node_count % 2);
+               !(only_addresses && has_majority(a));
 }
 
 /* The original has fence devices in use. */
 static void audit_coverage(const struct audit *a)
 {
         const struct pcm *p = a->p;
-        bool arbiter = item_find(&a->im->root, "arbiter"), covered = true;
+        bool arbiter = has_arbiter(a, "fence"), covered = true;
 
         for (int n = 0; n < p->node_count; n++)
-                if (!is_fenced(a, n, NULL, NULL)) {
+                if (!is_fenced(a, n, NULL, NULL) && !is_self_fencing(a)) {
                         remark(a->im, REMARK_UNSAFE, p->at, NULL,
                                "the original configuration uses fencing, but no fence device of the new configuration can fence node %s%s",
                                p->node[n],
@@ -183,15 +202,21 @@ void audit_fencing(struct audit *a)
                 } else if (element_is(e, "op") && enabled) {
                         audit_on_fail(a, e);
                 }
-        if (watchdog && (watchdog[0] == '-' || pcm_time(a->im, watchdog)))
-                remark(a->im, enabled ? REMARK_UNSAFE : REMARK_LEFT, p->at, NULL,
-                       "watchdog fencing (stonith-watchdog-timeout = %.30s) is not imported, because sbd does not "
-                       "work without Pacemaker; add a 'watchdog' section, and set 'exclusive = data' in the groups, "
-                       "so that failover waits until the failed node has certainly stopped",
+        if (watchdog && (watchdog[0] == '-' || pcm_time(a->im, watchdog)) && enabled && !devices &&
+            !is_self_fencing(a))
+                remark(a->im, REMARK_UNSAFE, p->at, NULL,
+                       "watchdog fencing (stonith-watchdog-timeout = %.30s) is not sufficient for an even number of nodes, because "
+                       "both sides of a network partition can keep running; add 'arbiter witness', and set 'exclusive = data' in the "
+                       "groups, so that failover waits until the watchdog has reset the failed node",
                        watchdog);
+        if (enabled && !devices && !item_find(&a->im->root, "watchdog"))
+                remark(a->im, REMARK_OTHER, p->at, NULL,
+                       "the Pacemaker configuration has no fence device and does not disable fencing, "
+                       "so Pacemaker would start no resources; haven will run the resources without "
+                       "fencing");
         if (p->node_count < 2)
                 return;
-        if (enabled && (devices || setting)) {
+        if (enabled && (devices || setting || is_self_fencing(a))) {
                 audit_coverage(a);
                 if (p->quorum_device.file)
                         remark(a->im, REMARK_LEFT, p->quorum_device, NULL,
@@ -199,10 +224,5 @@ void audit_fencing(struct audit *a)
                                "witness' section");
                 return;
         }
-        if (enabled)
-                remark(a->im, REMARK_OTHER, p->at, NULL,
-                       "the Pacemaker configuration has no fence device and does not disable fencing, "
-                       "so Pacemaker would start no resources; haven will run the resources without "
-                       "fencing");
         audit_quorum(a);
 }

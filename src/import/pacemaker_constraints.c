@@ -1,4 +1,4 @@
-/* Order constraints become 'after', and colocation constraints 'with' and 'apart'. */
+/* Order constraints become 'restart-with' or 'after', and colocation constraints 'with' and 'apart'. */
 #include "import/pacemaker_inside.h"
 
 #include <math.h>
@@ -98,11 +98,13 @@ static const char *colocation_obstacle(const struct directive *e, double score, 
         if (pcm_role_is_unpromoted(a.qualifier) || pcm_role_is_unpromoted(b.qualifier))
                 return "haven cannot place a group relative to an unpromoted instance (a replica) of a "
                        "promotable resource";
-        if (a.unit->everywhere || (score < 0 && b.unit->everywhere))
-                return "the constraint involves a clone, which became a group that runs on every node; haven's "
-                       "colocation settings 'with' and 'apart' cannot refer to such a group";
+        if (score < 0 && (a.unit->everywhere || b.unit->everywhere))
+                return "the constraint involves a clone, which became a group that runs on every node, and haven's "
+                       "'apart' cannot refer to such a group; give the two groups 'nodes' lists that have no node in common";
+        if (a.unit->everywhere && !b.unit->everywhere)
+                return "the clone became a group that runs on every node, and such a group cannot follow another group to one node";
         if (score < 0 && *element_get(e, "node-attribute"))
-                return "the constraint compares a node attribute, and haven has no node attributes";
+                return "the constraint compares a node attribute, but haven's 'apart' only keeps groups on different nodes";
         return NULL;
 }
 
@@ -126,8 +128,20 @@ static void link_order(struct pcm *p, const struct directive *e, const struct di
 static void link_colocation(struct pcm *p, const struct directive *e, const struct directive *scored,
                             struct side a, struct side b)
 {
-        if (!a.unit || !b.unit || a.unit == b.unit || score_of(scored) != INFINITY ||
-            pcm_role_is_unpromoted(a.qualifier) || pcm_role_is_unpromoted(b.qualifier))
+        if (!a.unit || !b.unit || a.unit == b.unit || score_of(scored) == 0)
+                return;
+        struct pcm_colocation *c = arena_new(&p->im->arena, sizeof(*c));
+        *c = (struct pcm_colocation){.dependent = a.unit,
+                                     .primary = b.unit,
+                                     .score = score_of(scored),
+                                     .of_promoted = a.unit->promoted && pcm_role_is_promoted(a.qualifier),
+                                     .on_promoted = b.unit->promoted && pcm_role_is_promoted(b.qualifier),
+                                     .on_replica = b.unit->promoted && pcm_role_is_unpromoted(b.qualifier),
+                                     .next_primary = a.unit->primaries,
+                                     .next_dependent = b.unit->dependents};
+        a.unit->primaries = b.unit->dependents = c;
+        if (c->score != INFINITY || pcm_role_is_unpromoted(a.qualifier) ||
+            pcm_role_is_unpromoted(b.qualifier))
                 return;
         add_link(p, &a.unit->with, b.unit);
         add_link(p, &b.unit->followers, a.unit);
@@ -147,6 +161,21 @@ static bool are_two_groups(struct side a, struct side b)
         return a.unit && b.unit && a.unit->item && b.unit->item && a.unit->item != b.unit->item;
 }
 
+/* Why a mandatory order cannot be written as 'restart-with'; NULL: it can. */
+static const char *restart_obstacle(const struct pcm *p, struct side first, struct side then)
+{
+        if (first.unit->promoted && strcasecmp(first.qualifier, "promote") != 0 &&
+            strcasecmp(first.qualifier, "demote") != 0)
+                return "waits for the promoted instance, whereas Pacemaker waits only until the instances have started";
+        if (!first.unit->everywhere)
+                return NULL;
+        bool local = !item_find(first.unit->item, "instances");
+        for (int n = 0; n < p->node_count; n++)
+                local &= item_has(first.unit->item, "nodes", p->node[n]) ||
+                         !(item_has(then.unit->item, "nodes", p->node[n]) || then.unit->condition);
+        return local ? NULL : "waits for an instance on any node";
+}
+
 static void take_order(struct pcm *p, const struct directive *e, const struct directive *scored,
                        struct side a, struct side b)
 {
@@ -156,19 +185,46 @@ static void take_order(struct pcm *p, const struct directive *e, const struct di
                 pcm_explain(p, e, "%s", why);
         if (why || !are_two_groups(a, b))
                 return;
-        bool stops = pcm_action_stops(a.qualifier);
+        bool stops = pcm_action_stops(a.qualifier),
+             optional = *kind ? strcasecmp(kind, "Mandatory") != 0 : score_of(e) <= 0,
+             one_way = pcm_is_false(element_get(e, "symmetrical"));
         struct item *first = (stops ? b : a).unit->item, *then = (stops ? a : b).unit->item;
-        add_name(p, then, "after", first->title);
-        if (*kind ? strcasecmp(kind, "Mandatory") != 0 : score_of(e) <= 0)
+        why = restart_obstacle(p, stops ? b : a, stops ? a : b);
+        add_name(p, then, optional || one_way || why ? "after" : "restart-with", first->title);
+        if (optional)
                 remark(p->im, REMARK_OTHER, e->at, then,
                        "order %.100s is optional, but it became the mandatory setting 'after', so group %s "
                        "always waits for group %s to start",
                        element_get(e, "id"), then->title, first->title);
-        else
+        else if (why && !one_way)
+                remark(p->im, REMARK_OTHER, e->at, then,
+                       "order %.100s: group %s has 'after = %s' and %s. Unlike Pacemaker, haven does not restart or stop group %s "
+                       "together with group %s; check that its resources tolerate this",
+                       element_get(e, "id"), then->title, first->title, why, then->title, first->title);
+}
+
+/* 'with' means the same node, the promoted instance, and both directions. Pacemaker's colocation can allow more than that. */
+static void report_narrowing(struct pcm *p, const struct directive *e, struct side a, struct side b)
+{
+        const char *why = NULL, *attribute = element_get(e, "node-attribute");
+
+        for (int i = 0; i < b.unit->node_count && !b.unit->everywhere; i++)
+                if (!item_has(a.unit->item, "nodes", p->node[b.unit->node[i]]))
+                        why = arena_format(
+                                &p->im->arena,
+                                "Pacemaker can run %.100s alone on node %s, where %.100s is not allowed",
+                                b.unit->id, p->node[b.unit->node[i]], a.unit->id);
+        if (b.unit->promoted && !pcm_role_is_promoted(b.qualifier))
+                why = arena_format(&p->im->arena,
+                                   "Pacemaker accepts any instance of %.100s, and not only the promoted one",
+                                   b.unit->id);
+        if (*attribute && strcmp(attribute, "#uname") != 0)
+                why = arena_format(&p->im->arena,
+                                   "Pacemaker accepts any node with the same attribute '%.60s'", attribute);
+        if (why)
                 remark(p->im, REMARK_OTHER, e->at, NULL,
-                       "mandatory order constraints became 'after' settings, which control only the "
-                       "order in which groups start and stop; unlike Pacemaker, haven does not "
-                       "restart the second group of such a pair when the first group is restarted");
+                       "colocation %.100s: %s. haven always runs groups %s and %s on the same node; check the result with 'haven prove'",
+                       element_get(e, "id"), why, a.unit->item->title, b.unit->item->title);
 }
 
 static void take_colocation(struct pcm *p, const struct directive *e, const struct directive *scored,
@@ -179,10 +235,13 @@ static void take_colocation(struct pcm *p, const struct directive *e, const stru
         if (!are_two_groups(a, b))
                 return;
         const char *why = colocation_obstacle(e, score, a, b);
-        if (why)
+        if (why) {
                 pcm_explain(p, e, "%s", why);
-        else
-                add_name(p, a.unit->item, score > 0 ? "with" : "apart", b.unit->item->title);
+                return;
+        }
+        add_name(p, a.unit->item, score > 0 ? "with" : "apart", b.unit->item->title);
+        if (score > 0)
+                report_narrowing(p, e, a, b);
 }
 
 static void each_constraint(struct pcm *p, relation *on_order, relation *on_colocation)

@@ -189,17 +189,27 @@ static void take_rule(struct crm *c, struct directive *location, size_t w, size_
 {
         size_t s = find_score(c, w, end);
         bool any = find_word(c, w, "or") < end;
-        const char *const attribute[] = {"score",      s ? label_of(c, s) : "",
-                                         "role",       option_in(c, w, end, "role"),
-                                         "boolean-op", any ? "or" : "and"};
+        const char *label = s ? label_of(c, s) : "";
+        bool named = isalpha((unsigned char)*label) && pcm_score(label) == 0;
+        const char *const attribute[] = {
+                named ? "score-attribute" : "score", label,        "role",
+                option_in(c, w, end, "role"),        "boolean-op", any ? "or" : "and"};
         struct directive *rule = element(c, location, "rule", 6, attribute);
 
         for (w = s ? s + 1 : w; w < end;) {
                 size_t next = find_word(c, w, any ? "or" : "and"), n = (next < end ? next : end) - w;
-                const char *const expression[] = {"attribute", n == 2 || n == 3 ? c->word[w + (n == 2)] : "",
-                                                  "operation", n == 2 || n == 3 ? c->word[w + (n == 3)] : "",
-                                                  "value",     n == 3 ? c->word[w + 2] : ""};
-                element(c, rule, "expression", 6, expression);
+                const char *operation = n == 2 || n == 3 ? c->word[w + (n == 3)] : "",
+                           *colon = strchr(operation, ':');
+                const char *const expression[] = {
+                        "attribute",
+                        n == 2 || n == 3 ? c->word[w + (n == 2)] : "",
+                        "operation",
+                        colon ? colon + 1 : operation,
+                        "type",
+                        colon ? arena_text(&c->im->arena, operation, (size_t)(colon - operation)) : "",
+                        "value",
+                        n == 3 ? c->word[w + 2] : ""};
+                element(c, rule, "expression", 8, expression);
                 w += n + 1;
         }
 }
@@ -285,7 +295,7 @@ static void take_relation(struct crm *c, const char *name, const char *qualifier
 static void take_topology(struct crm *c)
 {
         struct directive *e = element(c, c->root, "fencing-topology", 0, NULL);
-        const char *kind = "target-pattern", *target = ".";
+        const char *kind = "target-pattern", *target = ".", *pair[2] = {"", ""};
         int index = 0;
 
         for (size_t w = 1; w < c->count; w++) {
@@ -296,12 +306,15 @@ static void take_topology(struct crm *c)
                                : strncmp(word, "pattern:", 8) == 0 ? "target-pattern"
                                                                    : "target-attribute";
                         target = strchr(word, ':') ? strchr(word, ':') + 1 : word;
+                        if (strcmp(kind, "target-attribute") == 0 && cut(c, target, pair))
+                                target = pair[0];
                         index = 0;
                         continue;
                 }
                 const char *const level[] = {
-                        kind, target, "index", arena_format(&c->im->arena, "%d", ++index), "devices", word};
-                element(c, e, "fencing-level", 6, level);
+                        kind,      target, "index",        arena_format(&c->im->arena, "%d", ++index),
+                        "devices", word,   "target-value", pair[1]};
+                element(c, e, "fencing-level", 8, level);
         }
 }
 
@@ -318,8 +331,10 @@ static void take_node(struct crm *c)
                                 strcspn(c->word[w], ":"));
         const char *name =
                 w < c->count ? arena_text(&c->im->arena, c->word[w], strcspn(c->word[w], ":")) : "";
-        const char *const attribute[] = {"uname", name, "id", id};
-        struct directive *e = element(c, c->root, "node", 4, attribute);
+        const char *const attribute[] = {
+                "uname", name,   "id",
+                id,      "type", w < c->count && strstr(c->word[w], ":remote") ? "remote" : ""};
+        struct directive *e = element(c, c->root, "node", 6, attribute);
         if (w + 1 < c->count)
                 take_sections(c, e, w + 1);
 }
@@ -340,10 +355,9 @@ static void take_line(struct crm *c)
 {
         const char *word = c->count < 2 ? "" : c->word[0]; /* nothing is said by a keyword alone */
 
-        if (strcmp(word, "property") == 0 || strcmp(word, "rsc_defaults") == 0)
-                take_sections(c,
-                              element(c, c->root, word[0] == 'p' ? "cluster_property_set" : "rsc_defaults", 0,
-                                      NULL),
+        if (strcmp(word, "property") == 0 || strcmp(word, "rsc_defaults") == 0 ||
+            strcmp(word, "op_defaults") == 0)
+                take_sections(c, element(c, c->root, word[0] == 'p' ? "cluster_property_set" : word, 0, NULL),
                               1);
         else if (strcmp(word, "node") == 0)
                 take_node(c);
@@ -395,6 +409,18 @@ static void split(struct crm *c, char *line)
         }
 }
 
+static bool is_pcs_heading(const char *line)
+{
+        static const char *const headings[] = {
+                "Cluster Name:", "Corosync Nodes:", "Pacemaker Nodes:", "Resources:",           "Resource: ",
+                "Group: ",       "Clone: ",         "Stonith Devices:", "Location Constraints:"};
+
+        for (size_t i = 0; i < sizeof(headings) / sizeof(headings[0]); i++)
+                if (strncmp(line + strspn(line, " \t"), headings[i], strlen(headings[i])) == 0)
+                        return true;
+        return false;
+}
+
 bool pcm_read_crm(struct import *im, const char *path, char *text, struct directive *root)
 {
         struct crm c = {.im = im, .root = root, .at = {path, 0}, .comment.arena = &im->arena};
@@ -407,6 +433,12 @@ bool pcm_read_crm(struct import *im, const char *path, char *text, struct direct
                 while (n && isspace((unsigned char)line[n - 1]))
                         n--;
                 bool goes_on = n && line[n - 1] == '\\';
+                if (!joined.length && is_pcs_heading(line)) {
+                        refuse(im, (struct place){path, number},
+                               "this is the output of 'pcs config', which haven cannot read; run 'pcs cluster cib cib.xml' on a cluster "
+                               "node, and import that file");
+                        return false;
+                }
                 if (!joined.length)
                         c.at.line = number;
                 const char *sign = line + strspn(line, " \t");

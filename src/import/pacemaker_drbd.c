@@ -136,6 +136,11 @@ static void tell(struct pcm *p, const struct item *r, struct place at, const cha
                resource);
 }
 
+struct directive *pcm_disk_element(const struct pcm_disk *disk)
+{
+        return disk->e;
+}
+
 const char *pcm_disk_device(const struct pcm_disk *disk, const char *device)
 {
         if (!disk || !device)
@@ -161,6 +166,7 @@ void pcm_draft_disk(struct pcm *p, const struct pcm_unit *u)
                 item_set(p->im, r, "device", "%s", f->device);
         if (f->port && strcmp(f->port, "7789") != 0)
                 item_set(p->im, r, "port", "%s", f->port);
+        pcm_draft_operations(p, r, disk->e);
         r->comment = disk->e->comment;
         r->origin = disk->e;
         tell(p, r, disk->e->at, disk->resource, f);
@@ -186,14 +192,16 @@ static bool precedes(struct pcm *p, struct pcm_unit *from, const struct pcm_unit
         return false;
 }
 
-/* The disk becomes the first resource of the group, so nothing may have to start between the two, or before the disk. */
+/* The disk becomes the first resource of the group, so nothing may have to start between the two, or before the disk. The
+ * group also needs all nodes of the disk. */
 static bool can_receive(struct pcm *p, struct pcm_unit *u, struct pcm_unit *clone)
 {
         bool is_group = false;
 
         for (const struct pcm_member *m = u->member; m; m = m->next)
                 is_group |= !element_is_stonith(m->e) && !element_is_ping(m->e);
-        if (!is_group || u->disk || u->everywhere || u->promoted || element_is(u->e, "bundle"))
+        if (!is_group || !u->node_count || u->node_count != clone->node_count || u->disk || u->everywhere ||
+            u->promoted || element_is(u->e, "bundle"))
                 return false;
         p->visit++;
         if (precedes(p, u, clone, 0))

@@ -5,12 +5,8 @@
 
 #include <ctype.h>
 #include <math.h>
-#include <regex.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define SCORE_INFINITY 1000000
-#define PATTERN_MAX    200
 
 const char *element_get(const struct directive *e, const char *name)
 {
@@ -69,6 +65,11 @@ bool element_is_ping(const struct directive *e)
         return has(e, "class", "ocf") && (has(e, "type", "ping") || has(e, "type", "pingd"));
 }
 
+bool element_is_remote(const struct directive *e)
+{
+        return has(e, "provider", "pacemaker") && has(e, "type", "remote");
+}
+
 bool element_is_drbd(const struct directive *e)
 {
         return has(e, "type", "drbd") && (has(e, "provider", "linbit") || has(e, "provider", "heartbeat"));
@@ -120,7 +121,7 @@ double pcm_score(const char *text)
         const char *word = text + (less || text[0] == '+');
 
         if (strncasecmp(word, "inf", 3) == 0 || strcasecmp(word, "mandatory") == 0 ||
-            atoll(word) >= SCORE_INFINITY)
+            atoll(word) >= PCM_INFINITY)
                 return less ? -INFINITY : INFINITY;
         return atoi(text);
 }
@@ -165,37 +166,4 @@ const char *pcm_time(struct import *im, const char *text)
                : tolower((unsigned char)*unit) == 'h' ? "h"
                                                       : "s";
         return arena_format(&im->arena, "%.*s%s", (int)n, text, unit);
-}
-
-int pcm_rule_matches(const struct directive *rule, const char *uname)
-{
-        bool any = has(rule, "boolean-op", "or"), result = !any;
-
-        if (!rule->first || *element_get(rule, "score-attribute"))
-                return -1;
-        for (const struct directive *x = rule->first; x; x = x->next) {
-                if (!element_is(x, "expression") || !has(x, "attribute", "#uname") ||
-                    !(has(x, "operation", "eq") || has(x, "operation", "ne")) ||
-                    !(has(x, "value-source", "") || has(x, "value-source", "literal")))
-                        return -1;
-                bool matches = (strcasecmp(element_get(x, "value"), uname) == 0) == has(x, "operation", "eq");
-                result = any ? result || matches : result && matches;
-        }
-        return result;
-}
-
-int pcm_level_matches(const struct directive *level, const char *uname)
-{
-        const char *target = element_get(level, "target"), *pattern = element_get(level, "target-pattern");
-        regex_t regex;
-
-        if (*target)
-                return strcasecmp(target, uname) == 0;
-        /* Nested repetition counts and back-references can take regcomp() and regexec() arbitrarily long. */
-        if (!*pattern || strlen(pattern) > PATTERN_MAX || strchr(pattern, '{') || strstr(pattern, "\\1") ||
-            regcomp(&regex, pattern, REG_EXTENDED | REG_NOSUB) != 0)
-                return -1;
-        bool matches = regexec(&regex, uname, 0, NULL, 0) == 0;
-        regfree(&regex);
-        return matches;
 }

@@ -38,10 +38,12 @@ static const char *find_agent(struct pcm *p, const struct directive *e)
 {
         const char *type = element_get(e, "type");
 
-        if (strstr(type, "sbd") || strcmp(type, "fence_watchdog") == 0)
+        if (element_is_sbd(e))
+                return "disk";
+        if (strcmp(type, "fence_watchdog") == 0)
                 pcm_explain(
                         p, e,
-                        "sbd does not work without Pacemaker; write a 'watchdog' section, and a 'fence' section with 'agent = disk'");
+                        "haven needs no fence device to rely on a watchdog; the 'watchdog' section applies to all nodes");
         else if (strcmp(type, "fence_rcd_serial") == 0)
                 pcm_explain(p, e,
                             "fence_rcd_serial can only reset a node, but haven requires a fence agent "
@@ -97,10 +99,9 @@ static unsigned topology_levels(struct pcm *p, const struct device *d, int node,
         return levels;
 }
 
-/* A level for a node name takes precedence over those for a pattern. */
 static void collect_levels(struct pcm *p)
 {
-        bool named[NODES_MAX] = {0};
+        int rank[NODES_MAX] = {0};
 
         for (struct directive *e = p->root; e; e = element_next(p->root, e)) {
                 if (!element_is(e, "fencing-level"))
@@ -109,13 +110,26 @@ static void collect_levels(struct pcm *p)
                 *l = (struct pcm_level){.e = e, .next = p->level};
                 p->level = l;
                 for (int n = 0; n < p->node_count; n++) {
-                        l->applies[n] = pcm_level_matches(e, p->uname[n]) > 0;
-                        named[n] |= l->applies[n] && *element_get(e, "target");
+                        l->applies[n] = pcm_level_matches(p, e, n) > 0;
+                        rank[n] = l->applies[n] && pcm_level_rank(e) > rank[n] ? pcm_level_rank(e) : rank[n];
                 }
         }
         for (struct pcm_level *l = p->level; l; l = l->next)
                 for (int n = 0; n < p->node_count; n++)
-                        l->applies[n] &= !named[n] || *element_get(l->e, "target");
+                        l->applies[n] &= pcm_level_rank(l->e) == rank[n];
+}
+
+/* Whether the agent selects the machine by name, and fails for a name that it does not know. Pacemaker asks such a device for its
+ * list of machines. An agent for a single BMC ignores the name, and would power off the wrong node. */
+static bool selects_by_name(const struct device *d)
+{
+        return is_listed(
+                       d->agent,
+                       "fence_xvm,fence_virt,fence_virsh,fence_vbox,fence_vmware_soap,fence_vmware_rest,fence_rhevm,fence_gce,"
+                       "fence_azure_arm") &&
+               !element_parameter(d->e, "port") && !element_parameter(d->e, "plug") &&
+               !element_parameter(d->e, "domain") && !element_parameter(d->e, "pcmk_host_argument") &&
+               !element_parameter(d->e, "missing_as_off");
 }
 
 /* Without a list, Pacemaker asks the device, which the import cannot do. Returns whether the nodes are known. */
@@ -128,6 +142,14 @@ static bool find_targets(struct pcm *p, struct device *d, const struct pcm_unit 
 
         list = list ? list : element_parameter(d->e, "hostlist");
         list = list ? list : element_parameter(d->e, "hostname");
+        if (!list && !map && !all && selects_by_name(d)) {
+                all = true;
+                remark(p->im, REMARK_OTHER, d->e->at, NULL,
+                       "fence device %s has no host list, so Pacemaker asks the device which machines it controls; the importer "
+                       "assumes that it controls every node under the node's name. Check its 'node' and 'plug' settings",
+                       d->id);
+        }
+        all |= !list && !map && element_is_sbd(d->e);
         for (int n = 0; n < p->node_count; n++)
                 if (all || (!list && !map && topology_levels(p, d, n, &defined))) {
                         d->plug[n] = p->uname[n];
@@ -326,7 +348,8 @@ static void draft_section(struct pcm *p, const struct device *d, const struct pc
         for (int n = 0; n < p->node_count; n++)
                 if (nodes & 1U << n) {
                         item_add(im, f, "node", p->node[n]);
-                        draft_plug(p, f, d, n);
+                        if (!element_is_sbd(d->e))
+                                draft_plug(p, f, d, n);
                 }
         if (!nodes)
                 remark(im, REMARK_WRITE, d->e->at, item_add(im, f, "node", "the nodes that it fences"),
@@ -335,12 +358,17 @@ static void draft_section(struct pcm *p, const struct device *d, const struct pc
                        d->id);
         if (level > 1)
                 item_set(im, f, "level", "%d", level);
+        p->fences = true;
+        p->fenceable |= nodes;
+        if (element_is_sbd(d->e)) {
+                pcm_draft_pill(p, f, d->e);
+                return;
+        }
         draft_action(p, f, d, m);
         for (struct directive *set = directive_use(d->e, "instance_attributes"); set;
              set = directive_next(set, "instance_attributes"))
                 for (const struct directive *pair = set->first; pair; pair = pair->next)
                         draft_parameter(p, f, d, pair);
-        p->fences = true;
 }
 
 /* A section has one level and one set of options, so a device may need several. */
@@ -399,21 +427,22 @@ void pcm_fences(struct pcm *p)
                 for (const struct pcm_member *m = u->member; m; m = m->next)
                         if (element_is_stonith(m->e))
                                 draft_device(p, u, m, last_level);
-        if (!p->fences)
-                return;
-        if (p->node_count == 2)
-                remark(p->im, REMARK_OTHER, p->at, item_section(p->im, NULL, "arbiter", "fence"),
+        const char *timeout = pcm_fencing_property(p, "watchdog-timeout");
+        if (!pcm_is_false(pcm_fencing_property(p, "enabled")) &&
+            (pcm_is_true(pcm_property(p, "have-watchdog")) ||
+             (timeout && (timeout[0] == '-' || pcm_time(p->im, timeout)))))
+                pcm_draft_watchdog(p);
+        if (p->fences && p->node_count == 2 && !p->arbiter) {
+                p->arbiter = item_section(p->im, NULL, "arbiter", "fence");
+                remark(p->im, REMARK_OTHER, p->at, p->arbiter,
                        "fencing of a two-node cluster became 'arbiter fence': when a node stops responding, "
                        "all groups stop until that node has been fenced");
-        else if (p->node_count > 2)
+        } else if (p->fences && p->node_count > 1) {
                 remark(p->im, REMARK_OTHER, p->at, NULL,
                        "haven fences a failed node only if that node might still be running a group with "
                        "'exclusive = data', so the importer added that setting to the groups%s",
-                       p->node_count % 2
+                       p->node_count % 2 || p->arbiter
                                ? ", except those that contain only virtual IPs"
                                : "; with an even number of nodes, also add a witness (quorum tiebreaker)");
-        remark(p->im, REMARK_OTHER, p->at, NULL,
-               "Pacemaker fences a node on which a resource fails to stop; haven instead "
-               "blocks the group (starts it on no other node), unless the group has "
-               "'on-stop-failure = reset', which reboots the node");
+        }
 }

@@ -8,6 +8,8 @@
 #include "config/config.h"
 #include "import/directive.h"
 
+#define PCM_INFINITY 1000000 /* the score that Pacemaker treats as infinite */
+
 /* The value of an attribute, or "". */
 const char *element_get(const struct directive *e, const char *name);
 /* The next element in the order of the file, without what is in "status"; NULL at the end. */
@@ -20,6 +22,8 @@ bool element_is(const struct directive *e, const char *name);
 bool element_is_set(const struct directive *e);
 bool element_is_stonith(const struct directive *e);
 bool element_is_ping(const struct directive *e);
+bool element_is_sbd(const struct directive *e);
+bool element_is_remote(const struct directive *e);
 bool element_is_drbd(const struct directive *e);
 
 /* Values in Pacemaker's syntax. */
@@ -34,10 +38,6 @@ bool pcm_role_is_unpromoted(const char *role);
 bool pcm_action_stops(const char *action);
 /* Old CIBs keep some meta attributes among the parameters of the agent. */
 bool pcm_is_legacy_meta(const char *name);
-/* 1 or 0; -1 if the rule depends on anything but the node name. */
-int pcm_rule_matches(const struct directive *rule, const char *uname);
-/* The same for the target of a fencing level. */
-int pcm_level_matches(const struct directive *level, const char *uname);
 
 /* Both return false when the file is not of that form, or could not be read, which is remarked. */
 bool pcm_read_xml(struct import *im, const char *path, const char *text, struct directive *root);
@@ -61,17 +61,48 @@ struct pcm_member {
         struct pcm_member *next;
 };
 
+/* A colocation of any score between two units. */
+struct pcm_colocation {
+        struct pcm_unit *dependent, *primary;
+        double score;
+        bool of_promoted;             /* it applies only to the promoted instance of the dependent */
+        bool on_promoted, on_replica; /* it refers only to those instances of the primary */
+        struct pcm_colocation *next_primary, *next_dependent;
+};
+
+/* A location rule that 'require' or 'prefer' can express. */
+struct pcm_condition {
+        const char *text;
+        bool required;
+        unsigned met; /* bit N: node N meets it */
+        struct pcm_condition *next;
+};
+
 /* What is placed as one: a primitive, a group, or clones of one of them. */
 struct pcm_unit {
         const char *id;
         struct directive *e;
         struct pcm_member *member, **member_end; /* its primitives, in order */
         bool everywhere, promoted;               /* promoted: a copy on each node, of which one is */
+        int position;                            /* among the units, in the order of the file */
+        int size;                                /* primitives that are not stopped */
+        int copies;                              /* of a clone: the maximum number of instances */
+        double stickiness, priority;
+        long long load;
         double score[NODES_MAX];
-        bool placed[NODES_MAX]; /* a location names the node, perhaps with a score of 0 */
-        struct item *item;      /* the group; NULL: it is none, but a check or a fence */
-        struct pcm_disk *disk;  /* the DRBD resource that is written into its group; NULL: none */
-        struct pcm_unit *user;  /* of a DRBD clone: the unit that has received its disk; NULL: none */
+        unsigned barred; /* bit N: something other than a condition bans it from node N */
+        struct pcm_condition *condition;
+        struct pcm_colocation *primaries, *dependents;
+        int node[NODES_MAX], node_count; /* the group's list of nodes */
+        bool sticky;                     /* a dependent resource has stickiness */
+        bool tied;                       /* some of its nodes have equal scores */
+        bool stays;                      /* stickiness keeps it from returning to its first node */
+        const char *deviation;           /* what Pacemaker does that the list cannot express; NULL: nothing */
+        int precedence;                  /* haven's priority */
+        bool placed[NODES_MAX];          /* a location names the node, perhaps with a score of 0 */
+        struct item *item;               /* the group; NULL: it is none, but a check or a fence */
+        struct pcm_disk *disk;           /* the DRBD resource that is written into its group; NULL: none */
+        struct pcm_unit *user; /* of a DRBD clone: the unit that has received its disk; NULL: none */
         struct pcm_link {
                 struct pcm_unit *to;
                 struct pcm_link *next;
@@ -89,6 +120,12 @@ struct pcm {
         int node_count;
         const char *uname[NODES_MAX], *node[NODES_MAX]; /* Pacemaker's name, and haven's */
         struct item *node_item[NODES_MAX];
+        struct directive *node_element[NODES_MAX]; /* NULL: the node is only in corosync.conf */
+        struct names pings;                        /* the healthy value of each ping attribute */
+        struct names attributes;                   /* the node attributes that are in the draft */
+        enum { PCM_DEFAULT, PCM_UTILIZATION, PCM_BALANCED, PCM_MINIMAL } strategy;
+        const char *measure; /* the utilization attribute that became 'load'; NULL: none */
+        long long capacity[NODES_MAX];
         struct names resources;    /* element by id */
         struct names said;         /* what groups say of each other already */
         struct names units;        /* unit by the id of each resource in it */
@@ -101,9 +138,13 @@ struct pcm {
                 struct pcm_level *next;
         } * level; /* of the fencing topology */
         unsigned visit;
-        bool fences;    /* at least one fence device was written */
-        bool opt_in;    /* a resource runs where a location says so, and nowhere else */
-        int drbd_files; /* resource files of DRBD */
+        bool fences;          /* at least one fence device was written */
+        unsigned fenceable;   /* bit N: one of them fences node N */
+        bool watchdog;        /* a watchdog section was written */
+        struct item *arbiter; /* NULL: none was written */
+        const char *sbd_file; /* NULL: not known */
+        bool opt_in;          /* a resource runs where a location says so, and nowhere else */
+        int drbd_files;       /* resource files of DRBD */
         char *const *drbd_file;
 };
 
@@ -123,12 +164,48 @@ const char *pcm_property(const struct pcm *p, const char *name);
 const char *pcm_fencing_property(const struct pcm *p, const char *name);
 /* The value that applies to the member: its own, an inherited one, or that of rsc_defaults. */
 const char *pcm_meta(const struct pcm *p, const struct pcm_member *m, const char *name);
+const char *pcm_operation_default(const struct pcm *p, const char *name);
+void pcm_read_options(const struct pcm *p, struct pcm_unit *u);
 void pcm_draft_options(struct pcm *p, struct pcm_unit *u);
 void pcm_report_options(struct pcm *p);
+
+/* pacemaker_rule.c. The tests return 1 or 0, or -1 if the result cannot be known from the configuration. */
+void pcm_collect_pings(struct pcm *p);
+int pcm_rule_matches(const struct pcm *p, const struct directive *rule, int node, double *ret_score);
+bool pcm_rule_tests_ping(const struct pcm *p, struct directive *rule);
+int pcm_pattern_matches(const char *pattern, const char *text);
+int pcm_level_matches(const struct pcm *p, const struct directive *level, int node);
+/* A node uses only its fencing levels of the highest rank: those for its name, then for a pattern, then for an attribute. */
+int pcm_level_rank(const struct directive *level);
+/* The rule, or its opposite, as a condition of haven.conf; NULL: there is no such condition. */
+const char *pcm_rule_condition(const struct pcm *p, const struct directive *rule, bool negated);
+/* Adds the condition to the group's setting `word`, and its attribute to the nodes. */
+void pcm_draft_condition(struct pcm *p, struct item *group, const char *word, const char *condition);
+
+/* pacemaker_schedule.c: the node lists of all units; requires pcm_locations(). */
+void pcm_schedule(struct pcm *p);
+
+/* pacemaker_capacity.c */
+void pcm_capacities(struct pcm *p); /* before pcm_locations() */
+void pcm_draft_load(struct pcm *p, const struct pcm_unit *u);
+void pcm_draft_priorities(struct pcm *p); /* requires pcm_constraints() */
+void pcm_report_utilization(struct pcm *p, const struct directive *pair, const char *id);
+
+/* pacemaker_operation.c */
+/* The operation's own value, or that of op_defaults, or "". */
+const char *pcm_operation_option(const struct pcm *p, struct directive *op, const char *name);
+void pcm_draft_operations(struct pcm *p, struct item *r, struct directive *e);
+void pcm_draft_failure(struct pcm *p, const struct pcm_unit *u);
+
+/* pacemaker_sbd.c */
+void pcm_draft_watchdog(struct pcm *p);
+void pcm_draft_pill(struct pcm *p, struct item *fence, struct directive *e);
 
 /* pacemaker_location.c */
 void pcm_locations(struct pcm *p); /* the scores of all units; requires pcm_link_units() */
 void pcm_draft_nodes(struct pcm *p, const struct pcm_unit *u);
+void pcm_report_ties(struct pcm *p);
+void pcm_draft_conditions(struct pcm *p, const struct pcm_unit *u);
 
 /* pacemaker_constraints.c */
 void pcm_link_units(struct pcm *p);  /* before the units are drafted */
@@ -143,5 +220,6 @@ void pcm_fences(struct pcm *p);
 /* pacemaker_drbd.c */
 void pcm_assign_disks(struct pcm *p); /* requires pcm_link_units() */
 void pcm_draft_disk(struct pcm *p, const struct pcm_unit *u);
+struct directive *pcm_disk_element(const struct pcm_disk *disk);
 /* haven's name for `device` if it is the device of the disk, otherwise NULL. */
 const char *pcm_disk_device(const struct pcm_disk *disk, const char *device);

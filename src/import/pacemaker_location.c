@@ -4,8 +4,6 @@
 #include <math.h>
 #include <string.h>
 
-#define SCORE_MOST 1000000 /* the weight of a dependent resource's infinite score */
-
 static void add_score(struct pcm_unit *u, int node, double score)
 {
         u->score[node] += score;
@@ -13,63 +11,77 @@ static void add_score(struct pcm_unit *u, int node, double score)
                 u->score[node] = -INFINITY; /* never is stronger than always */
 }
 
-static void apply(struct pcm *p, const struct directive *e, struct pcm_unit *u, int node,
-                  const struct directive *scored)
+/* `scored` is the constraint, or one of its rules. Pacemaker ignores the promoted role for a resource that has no such role. */
+static bool is_for_promoted(const struct directive *e, const struct directive *scored)
 {
-        const char *role =
-                *element_get(scored, "role") ? element_get(scored, "role") : element_get(e, "role");
-        double score = pcm_score(element_get(scored, "score"));
+        return pcm_role_is_promoted(element_get(*element_get(scored, "role") ? scored : e, "role"));
+}
 
-        if (u->promoted && score == -INFINITY && pcm_role_is_promoted(role))
+static void apply(struct pcm *p, const struct directive *e, struct pcm_unit *u, int node, double score,
+                  bool promoted)
+{
+        if (promoted && score < 0 && u->score[node] != -INFINITY)
                 remark(p->im, REMARK_OTHER, e->at, NULL,
                        "location %.100s bans only the promoted role, but haven runs no instance "
                        "of %s on the banned nodes, not even an unpromoted one",
                        element_get(e, "id"), u->id);
         add_score(u, node, score);
-        u->placed[node] = true;
+        u->placed[node] |= !promoted;
 }
 
-static void take_rules(struct pcm *p, const struct directive *e, struct pcm_unit *u)
+static void take_rule(struct pcm *p, const struct directive *e, struct pcm_unit *u, struct directive *rule)
 {
-        for (const struct directive *rule = e->first; rule; rule = rule->next)
-                for (int n = 0; n < p->node_count; n++) {
-                        int matches = element_is(rule, "rule") ? pcm_rule_matches(rule, p->uname[n]) : -1;
-                        if (matches < 0)
-                                pcm_explain(
-                                        p, e,
-                                        "the importer supports only rules that test the node name; restrict "
-                                        "the group with its 'nodes' setting, or add a check to the node "
-                                        "section");
-                        else if (matches)
-                                apply(p, e, u, n, rule);
-                }
+        double score = pcm_score(element_get(rule, "score"));
+        bool ban = score == -INFINITY;
+        const char *text = ban || score > 0 ? pcm_rule_condition(p, rule, ban) : NULL;
+        struct pcm_condition *c = arena_new(&p->im->arena, sizeof(*c));
+
+        *c = (struct pcm_condition){text, ban, 0, u->condition};
+        u->condition = text ? c : u->condition;
+        for (int n = 0; n < p->node_count; n++) {
+                int matches = pcm_rule_matches(p, rule, n, &score);
+                if (matches < 0)
+                        pcm_explain(
+                                p, e,
+                                "its rule depends on the date, or on a node attribute that the configuration does not set, so "
+                                "haven ignores the rule; restrict the group with 'nodes' or 'require', or add a check to the "
+                                "node sections");
+                if (matches > 0)
+                        apply(p, e, u, n, score, is_for_promoted(e, rule));
+                u->barred |= matches > 0 && score < 0 && !text ? 1U << n : 0;
+                c->met |= (matches > 0) != ban ? 1U << n : 0;
+        }
+        if (pcm_rule_tests_ping(p, rule))
+                remark(p->im, REMARK_OTHER, e->at, NULL,
+                       "the ping rule of location %.100s is replaced by the 'check icmp' sections of the nodes; unlike a ban in "
+                       "Pacemaker, those checks stop no group if every node fails them",
+                       element_get(e, "id"));
 }
 
 static void take_location(struct pcm *p, const struct directive *e)
 {
         struct pcm_unit *u = names_find(&p->units, element_get(e, "rsc"));
         const char *node = element_get(e, "node");
+        int n = pcm_find_node(p, node);
 
+        if (!u) {
+                pcm_explain(p, e, "the constraint does not name a known resource");
+                return;
+        }
         if (strncmp(element_get(e, "id"), "cli-", 4) == 0)
-                pcm_explain(p, e,
-                            "the constraint was left behind by a manual move or ban in Pacemaker; to "
-                            "move a group, use 'haven move' instead");
-        else if (!u)
-                pcm_explain(
-                        p, e,
-                        "the constraint does not name exactly one known resource; patterns, sets and tags "
-                        "are not supported");
-        else if (!*node)
-                take_rules(p, e, u);
-        else if (pcm_find_node(p, node) < 0)
+                remark(p->im, REMARK_OTHER, e->at, NULL,
+                       "the constraint %.100s was left behind by a manual move or ban in Pacemaker, and is now part of the group's "
+                       "'nodes' setting; if it was meant to be temporary, correct that setting",
+                       element_get(e, "id"));
+        for (struct directive *rule = *node ? NULL : e->first; rule; rule = rule->next)
+                if (u->promoted || !is_for_promoted(e, rule))
+                        take_rule(p, e, u, rule);
+        if (*node && n < 0) {
                 pcm_explain(p, e, "%.100s is not a node of the cluster", node);
-        else
-                apply(p, e, u, pcm_find_node(p, node), e);
-}
-
-static bool is_banned(const struct pcm *p, const struct pcm_unit *u, int node)
-{
-        return u->score[node] == -INFINITY || (p->opt_in && (!u->placed[node] || u->score[node] < 0));
+        } else if (*node && (u->promoted || !is_for_promoted(e, e))) {
+                apply(p, e, u, n, pcm_score(element_get(e, "score")), is_for_promoted(e, e));
+                u->barred |= pcm_score(element_get(e, "score")) < 0 ? 1U << n : 0;
+        }
 }
 
 /* A unit cannot run where a unit that it is colocated with cannot. Returns whether a ban was added. */
@@ -79,70 +91,77 @@ static bool inherit_bans(const struct pcm *p, struct pcm_unit *u)
 
         for (const struct pcm_link *l = u->with; l; l = l->next)
                 for (int n = 0; n < p->node_count; n++)
-                        if (l->to->score[n] == -INFINITY && u->score[n] != -INFINITY) {
+                        if (l->to->score[n] == -INFINITY) {
+                                added |= u->score[n] != -INFINITY;
                                 u->score[n] = -INFINITY;
-                                added = true;
+                                u->barred |= 1U << n;
                         }
         return added;
 }
 
-/* The unit whose node list decides where this one runs. */
-static struct pcm_unit *leader_of(struct pcm_unit *u)
-{
-        for (int depth = 0; depth < GROUPS_MAX; depth++) {
-                u = u->user ? u->user : u;
-                const struct pcm_link *l = u->with;
-                while (l && (l->to->everywhere || l->to->user == u))
-                        l = l->next;
-                if (!l || u->everywhere)
-                        break;
-                u = l->to;
-        }
-        return u;
-}
-
-/* Colocated groups move together, so the preferences of all of them count for the one that leads. */
-static void pass_on_scores(const struct pcm *p, struct pcm_unit *u)
-{
-        struct pcm_unit *leader = leader_of(u);
-
-        for (int n = 0; n < p->node_count && leader != u; n++)
-                add_score(leader, n, isinf(u->score[n]) ? copysign(SCORE_MOST, u->score[n]) : u->score[n]);
-}
-
+/* In an opt-in cluster, a resource without location constraints of its own runs nowhere, even if it is colocated. */
 void pcm_locations(struct pcm *p)
 {
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
                 if (element_is(e, "rsc_location"))
                         take_location(p, e);
-        for (struct pcm_unit *u = p->unit; u; u = u->next)
+        for (struct pcm_unit *u = p->unit; u && p->opt_in; u = u->next)
                 for (int n = 0; n < p->node_count; n++)
-                        if (is_banned(p, u, n))
+                        if (!u->placed[n]) {
                                 u->score[n] = -INFINITY;
+                                u->barred |= 1U << n;
+                        }
         bool added = true;
         for (int depth = 0; added && depth < GROUPS_MAX; depth++) {
                 added = false;
                 for (struct pcm_unit *u = p->unit; u; u = u->next)
                         added |= inherit_bans(p, u);
         }
-        for (struct pcm_unit *u = p->unit; u; u = u->next)
-                pass_on_scores(p, u);
 }
 
-/* The node with the highest score first; of equals, as they stand in the file. */
 void pcm_draft_nodes(struct pcm *p, const struct pcm_unit *u)
 {
-        bool taken[NODES_MAX] = {0};
+        for (int i = 0; i < u->node_count; i++)
+                item_add(p->im, u->item, "nodes", p->node[u->node[i]]);
+        if (u->deviation)
+                remark(p->im, REMARK_OTHER, u->e->at, u->item,
+                       "placement of resource %.100s: %s. haven has no scores, and follows the 'nodes', 'with' and 'apart' settings of "
+                       "group %s instead; check the result with 'haven prove'",
+                       u->id, u->deviation, u->item->title);
+}
 
-        for (int i = 0; i < p->node_count; i++) {
-                int best = -1;
-                for (int n = 0; n < p->node_count; n++)
-                        if (!taken[n] && u->score[n] != -INFINITY &&
-                            (best < 0 || u->score[n] > u->score[best]))
-                                best = n;
-                if (best < 0)
-                        break;
-                taken[best] = true;
-                item_add(p->im, u->item, "nodes", p->node[best]);
+void pcm_report_ties(struct pcm *p)
+{
+        struct growing names = {.arena = &p->im->arena};
+
+        for (const struct pcm_unit *u = p->unit; u; u = u->next)
+                if (u->tied && u->item)
+                        grow_text(&names, "%s%.100s", names.text ? ", " : "", u->id);
+        if (names.text)
+                remark(p->im, REMARK_OTHER, p->at, NULL,
+                       "several nodes have equal scores for %s: Pacemaker chooses among such nodes by their current load, but haven "
+                       "follows the fixed order of the group's 'nodes' setting; put the node first on which the group should run",
+                       names.text);
+}
+
+/* Whether 'prefer' would leave the order of the list as it is. */
+static bool is_sorted_by(const struct pcm_unit *u, const struct pcm_condition *c)
+{
+        for (int i = 1; i < u->node_count; i++)
+                if (c->met & 1U << u->node[i] && !(c->met & 1U << u->node[i - 1]))
+                        return false;
+        return true;
+}
+
+/* The list already has the result of the rules. The conditions keep it right when an attribute changes, so the nodes that only
+ * 'require' excludes return to the list. */
+void pcm_draft_conditions(struct pcm *p, const struct pcm_unit *u)
+{
+        for (const struct pcm_condition *c = u->condition; c; c = c->next) {
+                if (c->required || (is_sorted_by(u, c) && !u->everywhere && !item_find(u->item, "prefer")))
+                        pcm_draft_condition(p, u->item, c->required ? "require" : "prefer", c->text);
+                for (int n = 0; n < p->node_count && c->required; n++)
+                        if (!((c->met | u->barred) & 1U << n) && !item_has(u->item, "nodes", p->node[n]))
+                                item_add(p->im, u->item, "nodes", p->node[n]);
         }
 }

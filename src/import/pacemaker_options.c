@@ -3,15 +3,25 @@
 
 #include "config/secret.h"
 
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define RESTARTS_MAX 100
 
+static bool has_rule(const struct directive *set)
+{
+        for (const struct directive *e = set->first; e; e = e->next)
+                if (element_is(e, "rule"))
+                        return true;
+        return false;
+}
+
 static const char *find_in(const struct directive *set, const char *name)
 {
         for (struct directive *pair = set ? set->first : NULL; pair; pair = element_next(set, pair))
-                if (element_is(pair, "nvpair") && strcmp(element_get(pair, "name"), name) == 0)
+                if (element_is(pair, "nvpair") && strcmp(element_get(pair, "name"), name) == 0 &&
+                    !has_rule(pair->in))
                         return element_get(pair, "value");
         return NULL;
 }
@@ -57,21 +67,40 @@ const char *pcm_meta(const struct pcm *p, const struct pcm_member *m, const char
         return find_global(p, "rsc_defaults", name);
 }
 
-/* The stickiness of a group is the sum over its members. */
-static void draft_failback(struct pcm *p, struct pcm_unit *u)
+const char *pcm_operation_default(const struct pcm *p, const char *name)
 {
-        const char *fallback = pcm_property(p, "default-resource-stickiness");
-        double stickiness = 0, best = 0;
+        return find_global(p, "op_defaults", name);
+}
 
-        fallback = fallback ? fallback : pcm_property(p, "resource-stickiness");
+static double score_option(const struct pcm *p, const struct pcm_member *m, const char *name)
+{
+        const char *value = pcm_meta(p, m, name);
+
+        return pcm_score(value ? value : "0");
+}
+
+/* The stickiness of a group is the sum over its members. A stopped member also stops those after it. */
+void pcm_read_options(const struct pcm *p, struct pcm_unit *u)
+{
+        const struct pcm_member top = {.e = u->e};
+        const char *fallback = pcm_property(p, "default-resource-stickiness"),
+                   *copies = pcm_meta(p, &top, "clone-max");
+        bool stopped = false;
+
         for (const struct pcm_member *m = u->member; m; m = m->next) {
-                const char *value = pcm_meta(p, m, "resource-stickiness");
-                stickiness += pcm_score(value ? value : fallback ? fallback : "0");
+                const char *value = pcm_meta(p, m, "resource-stickiness"),
+                           *role = pcm_meta(p, m, "target-role");
+                u->stickiness += fmax(-PCM_INFINITY, pcm_score(value ? value : fallback ? fallback : "0"));
+                stopped |= role && strcasecmp(role, "stopped") == 0;
+                u->size += !stopped;
         }
-        for (int n = 0; n < p->node_count; n++)
-                best = u->score[n] > best ? u->score[n] : best;
-        if (!u->everywhere && stickiness > 0 && stickiness >= best)
-                item_set(p->im, u->item, "failback", "manual");
+        u->priority = score_option(p, &top, "priority");
+        u->copies =
+                copies && atoi(copies) >= 0 && atoi(copies) < p->node_count ? atoi(copies) : p->node_count;
+        u->promoted = element_is(u->e, "master") ||
+                      (element_is(u->e, "clone") &&
+                       pcm_is_true(element_value(u->e, "meta_attributes", "promotable")));
+        u->everywhere = element_is(u->e, "clone") && !u->promoted && !(copies && atoi(copies) == 1);
 }
 
 /* The member with the lowest threshold moves the whole group. */
@@ -80,7 +109,8 @@ void pcm_draft_options(struct pcm *p, struct pcm_unit *u)
         const char *forgive = NULL;
         double threshold = 0;
 
-        draft_failback(p, u);
+        if (u->stays)
+                item_set(p->im, u->item, "failback", "manual");
         for (const struct pcm_member *m = u->member; m; m = m->next) {
                 const char *value = pcm_meta(p, m, "migration-threshold");
                 double own = value ? pcm_score(value) : 0;
@@ -112,7 +142,7 @@ static const char *property_advice(const struct pcm *p, const char *name, const 
         if (is_listed(
                     name,
                     "stonith-enabled fencing-enabled stonith-action fencing-action stonith-timeout fencing-timeout "
-                    "stonith-watchdog-timeout fencing-watchdog-timeout symmetric-cluster resource-stickiness default-resource-stickiness "
+                    "stonith-watchdog-timeout fencing-watchdog-timeout symmetric-cluster placement-strategy have-watchdog default-resource-stickiness "
                     "dc-version cluster-infrastructure cluster-name last-lrm-refresh expected-quorum-votes start-failure-is-fatal "
                     "cluster-recheck-interval pe-error-series-max pe-input-series-max pe-warn-series-max "
                     "cluster-delay batch-limit dc-deadtime"))
@@ -121,9 +151,15 @@ static const char *property_advice(const struct pcm *p, const char *name, const 
                 return strcmp(value, "stop") == 0 || (strcmp(value, "ignore") == 0 && p->node_count <= 2)
                                ? NULL
                                : "haven always stops the groups on nodes that have lost quorum";
-        if (strcmp(name, "have-watchdog") == 0)
-                return pcm_is_true(value) ? "sbd does not work without Pacemaker; add a 'watchdog' section"
-                                          : NULL;
+        if (strcmp(name, "stop-all-resources") == 0)
+                return pcm_is_true(value)
+                               ? "haven starts every group in its configuration; to keep a group stopped, run 'haven stop'"
+                               : NULL;
+        if (strcmp(name, "node-health-strategy") == 0)
+                return strcmp(value, "none") == 0
+                               ? NULL
+                               : "haven ignores Pacemaker's health attributes; to move groups away from an unhealthy "
+                                 "node, add a 'check' section to its node section";
         if (strcmp(name, "maintenance-mode") == 0)
                 return pcm_is_true(value)
                                ? "maintenance mode is not a setting in haven; run 'haven maintenance "
@@ -150,16 +186,19 @@ static const char *clone_advice(const struct pcm *p, const struct pcm_unit *u, c
         if (strcmp(name, "clone-node-max") == 0)
                 return atoi(value) == 1 ? NULL
                                         : "haven runs exactly one instance of a cloned resource on each node";
+        if (strcmp(name, "clone-min") == 0)
+                return atoi(value) <= 1 ? NULL : "haven starts dependent groups as soon as one instance runs";
         if (strcmp(name, "globally-unique") == 0)
                 return pcm_is_true(value) ? "haven does not support unique clones; all instances of a cloned "
                                             "resource are identical"
                                           : NULL;
         for (const struct item_value *v = nodes ? nodes->value : NULL; v; v = v->next)
                 count++;
-        if (atoi(value) >= (nodes ? count : p->node_count) ||
+        if (atoi(value) >= (nodes ? count : p->node_count) || (nodes && item_find(u->item, "instances")) ||
             (u && !u->everywhere && !u->promoted && atoi(value) == 1))
                 return NULL;
-        return "haven runs an instance on every node of the group; to run fewer instances, remove nodes from "
+        return "haven cannot limit the instances of a promotable clone, or of a clone with which other resources are colocated, "
+               "and runs one on every node of the group; to run fewer instances, remove nodes from "
                "the group's 'nodes' setting";
 }
 
@@ -179,7 +218,7 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
                 return NULL;
         if (is_listed(
                     name,
-                    "clone-max clone-node-max master-max promoted-max master-node-max promoted-node-max globally-unique"))
+                    "clone-max clone-node-max master-max promoted-max master-node-max promoted-node-max clone-min globally-unique"))
                 return clone_advice(p, u, name, value);
         if (is_listed(name, "target-role target_role")) {
                 if (strcasecmp(value, "stopped") == 0)
@@ -207,7 +246,27 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
                                  "the network); restore the access by hand"
                                : "in haven, the failover of a group waits for fencing only if the group has "
                                  "'exclusive = data'";
-        return "haven has no equivalent";
+        if (strcmp(name, "collocated") == 0 && !pcm_is_false(value))
+                return NULL;
+        return "haven has no equivalent; check whether you need the setting";
+}
+
+/* Pacemaker and its agents keep their own state among the node attributes. */
+static const char *node_advice(const struct pcm *p, const char *name, const char *value)
+{
+        if (strcmp(name, "standby") == 0)
+                return pcm_is_true(value)
+                               ? "standby is not a setting in haven; run 'haven standby NODE' instead"
+                               : NULL;
+        if (strcmp(name, "maintenance") == 0)
+                return pcm_is_true(value)
+                               ? "haven manages the resources of all nodes; 'haven maintenance on' suspends resource "
+                                 "management for the whole cluster"
+                               : NULL;
+        if (names_find(&p->attributes, name) || strncmp(name, "master-", 7) == 0)
+                return NULL;
+        return "the importer has applied any location rules that test this attribute to the groups' 'nodes' settings, but did not copy "
+               "the attribute; check whether a resource agent reads it";
 }
 
 static void report_pair(struct pcm *p, const struct directive *pair)
@@ -217,29 +276,33 @@ static void report_pair(struct pcm *p, const struct directive *pair)
         const struct directive *set = pair->in, *owner = set;
 
         while (owner->in && !element_is(owner, "cluster_property_set") &&
-               !element_is(owner, "rsc_defaults") && !element_is(owner, "node") && !element_is(owner, "op") &&
-               !element_is(owner, "primitive") && !element_is_set(owner))
+               !element_is(owner, "rsc_defaults") && !element_is(owner, "op_defaults") &&
+               !element_is(owner, "node") && !element_is(owner, "op") && !element_is(owner, "primitive") &&
+               !element_is_set(owner))
                 owner = owner->in;
         if (!owner->in || !*name || element_is(owner, "op"))
                 return;
-        if (element_is(owner, "cluster_property_set")) {
+        if (has_rule(set) && !*element_get(owner, "uname") && !element_is(owner, "primitive") &&
+            !element_is_set(owner)) {
+                advice =
+                        "a rule limits when or where this default applies, and the importer ignores such defaults; check whether "
+                        "the new configuration needs the value";
+        } else if (element_is(owner, "op_defaults")) {
+                advice = is_listed(name, "timeout on-fail record-pending")
+                                 ? NULL
+                                 : "haven has no equivalent of this operation default";
+        } else if (element_is(owner, "cluster_property_set")) {
                 advice = property_advice(p, name, value);
         } else if (element_is(owner, "rsc_defaults")) {
                 advice = meta_advice(p, owner, name, value);
         } else if (element_is(owner, "node")) {
                 of = arena_format(&p->im->arena, " of node %.100s", element_get(owner, "uname"));
                 if (element_is(set, "instance_attributes"))
-                        advice =
-                                strcmp(name, "standby") != 0
-                                        ? "haven has no equivalent of Pacemaker's node attributes"
-                                : pcm_is_false(value)
-                                        ? NULL
-                                        : "standby is not a setting in haven; run 'haven standby NODE' instead";
+                        advice = node_advice(p, name, value);
         } else {
                 of = arena_format(&p->im->arena, " of resource %.100s", element_get(owner, "id"));
                 if (element_is(set, "utilization"))
-                        advice = "to limit how many groups run on a node, set 'load' in each group section "
-                                 "and 'capacity' in each node section instead";
+                        pcm_report_utilization(p, pair, element_get(owner, "id"));
                 else if (element_is(set, "meta_attributes") || pcm_is_legacy_meta(name))
                         advice = meta_advice(p, owner, name, value);
                 else if (element_is_set(owner)) /* the value may be a secret */

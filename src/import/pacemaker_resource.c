@@ -56,61 +56,6 @@ static void draft_address(struct pcm *p, struct item *group, struct directive *e
         report_parameters(p, a, e, known);
 }
 
-/* haven's default is on-fail=restart, and on-fail=block for a stop. */
-static void draft_on_fail(struct pcm *p, struct item *group, const struct directive *e,
-                          const struct directive *op)
-{
-        const char *action = element_get(op, "on-fail");
-        bool stop = strcmp(element_get(op, "name"), "stop") == 0,
-             fence = p->fences && strcmp(action, "fence") == 0;
-
-        if (!*action || strcmp(action, stop ? "block" : "restart") == 0)
-                return;
-        if (stop && fence)
-                pcm_group_set(p, group, "on-stop-failure", "reset", false);
-        else
-                remark(p->im, REMARK_LEFT, op->at, NULL,
-                       "on-fail = %.30s of resource %.100s is not imported. haven restarts a failed resource "
-                       "as often as the group's 'restart' setting allows, and then fails the group over. The "
-                       "group's 'on-stop-failure' setting selects the action after a failed stop",
-                       action, element_get(e, "id"));
-}
-
-/* How thorough a look is: among the attributes in crm's words, a pair of its own in XML. */
-static int level_of(struct directive *op)
-{
-        const char *level = element_value(op, "instance_attributes", "OCF_CHECK_LEVEL");
-
-        return atoi(level ? level : element_get(op, "OCF_CHECK_LEVEL"));
-}
-
-static void draft_operations(struct pcm *p, struct item *r, struct directive *e, bool ocf)
-{
-        struct directive *operations = directive_use(e, "operations");
-
-        for (struct directive *op = operations ? operations->first : NULL; op; op = op->next) {
-                const char *name = element_get(op, "name"),
-                           *timeout = pcm_time(p->im, element_get(op, "timeout")),
-                           *interval = pcm_time(p->im, element_get(op, "interval"));
-                if (pcm_is_false(element_get(op, "enabled"))) {
-                        remark(p->im, REMARK_LEFT, op->at, r,
-                               "enabled = false of operation %.30s of resource %.100s is not imported, "
-                               "because operations cannot be disabled in haven",
-                               name, element_get(e, "id"));
-                        continue;
-                }
-                if (strcmp(name, "monitor") == 0 && ocf && level_of(op) > 0)
-                        item_set(p->im, r, "check-level", "%d", level_of(op));
-                if (strcmp(name, "monitor") == 0 && interval && ocf)
-                        item_set(p->im, r, "monitor-interval", "%s", interval);
-                if (strcmp(name, "monitor") == 0 && timeout && ocf)
-                        item_set(p->im, r, "monitor-timeout", "%s", timeout);
-                if ((strcmp(name, "start") == 0 || strcmp(name, "stop") == 0) && timeout)
-                        item_set(p->im, r, strcmp(name, "stop") == 0 ? "stop-timeout" : "start-timeout", "%s",
-                                 timeout);
-        }
-}
-
 /* By the agent's own list of what has data. */
 static bool owns_data(struct import *im, const char *agent, const char *fstype)
 {
@@ -134,7 +79,8 @@ static void draft_agent(struct pcm *p, struct item *group, struct directive *e, 
              set = directive_next(set, "instance_attributes"))
                 for (struct directive *pair = set->first; pair; pair = pair->next) {
                         const char *name = element_get(pair, "name");
-                        if (!parameter_is_name(name) || pcm_is_legacy_meta(name) || item_find(r, name))
+                        if (!parameter_is_name(name) || pcm_is_legacy_meta(name) ||
+                            text_has_word("promotable,warm", name) || item_find(r, name))
                                 continue;
                         item_set(p->im, r, arena_text(&p->im->arena, name, strlen(name)), "%s",
                                  element_get(pair, "value"));
@@ -146,7 +92,7 @@ static void draft_agent(struct pcm *p, struct item *group, struct directive *e, 
                                        name, element_get(e, "id"));
                         }
                 }
-        draft_operations(p, r, e, true);
+        pcm_draft_operations(p, r, e);
         *ret_data |= owns_data(p->im, agent, element_parameter(e, "fstype"));
         if (strcmp(element_get(e, "provider"), "pacemaker") == 0)
                 remark(p->im, REMARK_OTHER, e->at, r,
@@ -169,7 +115,7 @@ static bool draft_copied(struct pcm *p, const struct pcm_unit *u, struct directi
                 item_set(p->im, f, "type", "%s", type);
         if (options && *options)
                 item_set(p->im, f, "options", "%s", options);
-        draft_operations(p, f, e, false);
+        pcm_draft_operations(p, f, e);
         report_parameters(p, f, e, known);
         return true;
 }
@@ -198,10 +144,10 @@ static void draft_resource(struct pcm *p, const struct pcm_unit *u, struct direc
                 struct item *s = item_section(p->im, group, "script",
                                               import_name(p->im, "script", element_get(e, "id")));
                 item_set(p->im, s, "command", "/etc/init.d/%s", type);
-                draft_operations(p, s, e, false);
+                pcm_draft_operations(p, s, e);
         } else if (strcmp(kind, "systemd") == 0 || strcmp(kind, "service") == 0 ||
                    strcmp(kind, "upstart") == 0) {
-                draft_operations(p, item_section(p->im, group, "service", type), e, false);
+                pcm_draft_operations(p, item_section(p->im, group, "service", type), e);
         } else {
                 pcm_explain(p, e, "resource class '%.30s' is not supported", kind);
         }
@@ -211,7 +157,6 @@ void pcm_resource(struct pcm *p, const struct pcm_unit *u, struct directive *e, 
 {
         struct item *group = u->item;
         const struct item *before = group->last;
-        const struct directive *operations = directive_use(e, "operations");
 
         draft_resource(p, u, e, ret_data);
         if (group->last == before)
@@ -220,6 +165,4 @@ void pcm_resource(struct pcm *p, const struct pcm_unit *u, struct directive *e, 
         /* of a resource that is a group by itself it stands there */
         if (e->comment != group->comment)
                 group->last->comment = e->comment;
-        for (const struct directive *op = operations ? operations->first : NULL; op; op = op->next)
-                draft_on_fail(p, group, e, op);
 }

@@ -127,7 +127,7 @@ def test_pacemaker_as_xml(tmp_path):
     assert "group db {\n    nodes = {beta-x, alpha-x}" in text, "the preferred node comes first"
     assert 'directory = "/srv/Müller & Söhne"' in text and "monitor-interval = 20s" in text
     assert "address 10.9.0.130/24" in text and "service postgresql" in text and "command = /etc/init.d/nginx" in text
-    assert "group web {\n    nodes = {beta-x}\n" in text and "after = {db}" in text and "with = {everywhere}" in text
+    assert "group web {\n    nodes = {beta-x}\n" in text and "restart-with = {db}" in text and "with = {everywhere}" in text
     assert "everywhere = yes" in text and "node = {alpha-x, beta-x}" in text and "password-file = /etc/haven/power.password" in text
     assert "promoted on the active node" in report and "promotable = yes" in text and "migration-threshold = 3" in report
 
@@ -168,8 +168,8 @@ property symmetric-cluster=false no-quorum-policy=freeze stonith-enabled=false
     text, report = imported(tmp_path, "pacemaker", crm)
     assert "nodes = {beta-x, gamma-x}\n" in text, "a resource runs where a location says so alone, with a score of 0 as well"
     assert text.count("label = web") == 1 and "label = shop" in text, "IPv6 has none"
-    assert "check-level = 10" in text
-    for told in ("on-fail = fence", "is-managed = false of resource site", "no-quorum-policy = freeze"):
+    assert "check-level = 10" in text and "on-failure = stop" in text, "without fencing, Pacemaker stops the resource"
+    for told in ("is-managed = false of resource site", "no-quorum-policy = freeze"):
         assert told in report, report
 
 

@@ -61,7 +61,8 @@ def test_a_chain_of_resources_on_drbd(crm):
                           "colocation c3 inf: y x\norder o inf: disks0:promote mount0:start x y\nlocation l disks0 100: b\n"), "group")
     assert "drbd r0 { disk = /dev/vg/d0 port = 7790 } filesystem /srv/0 { device = /dev/drbd0" in groups["mount0"]
     assert groups["mount0"].startswith("nodes = {b, a}")
-    assert "with = {mount0} after = {mount0} service x" in groups["x"] and "with = {x} after = {x} service y" in groups["y"]
+    assert "with = {mount0} restart-with = {mount0} service x" in groups["x"]
+    assert "with = {x} restart-with = {x} service y" in groups["y"]
 
 
 @pytest.mark.parametrize("device", ["/dev/drbd1", "/dev/drbd/by-res/r1/0"])
@@ -70,7 +71,7 @@ def test_each_file_system_keeps_its_drbd_device(crm, device):
     groups = sections(crm(text + "colocation c0 inf: g disks0:Master\ncolocation c1 inf: g disks1:Master\n"
                           "order o inf: ( disks0:promote disks1:promote ) g:start\n"), "group")
     assert "filesystem /srv/0 { device = /dev/drbd0" in groups["g"] and "device = %s directory = /srv/1" % device in groups["g"]
-    assert "with = {disks1} after = {disks1}" in groups["g"] and "drbd r1" in groups["disks1"]
+    assert "with = {disks1} restart-with = {disks1}" in groups["g"] and "drbd r1" in groups["disks1"]
 
 
 @pytest.mark.parametrize("first, second", [("vip", "mount0"), ("mount0", "vip")])
@@ -78,13 +79,13 @@ def test_drbd_goes_to_the_group_that_mounts_it(crm, first, second):
     groups = sections(crm(PAIR + DISK0 + MOUNT0 + VIP + "colocation c1 inf: %s disks0:Master\n" % first +
                           "colocation c2 inf: %s disks0:Master\n" % second +
                           "order o1 inf: disks0:promote mount0:start\norder o2 inf: mount0 vip\n"), "group")
-    assert "drbd r0" in groups["mount0"] and "with = {mount0} after = {mount0}" in groups["vip"]
+    assert "drbd r0" in groups["mount0"] and "with = {mount0} restart-with = {mount0}" in groups["vip"]
 
 
 def test_drbd_stays_a_group_if_something_starts_between_it_and_its_user(crm):
     groups = sections(crm(PAIR + DISK0 + MOUNT0 + X + "colocation c inf: mount0 disks0:Master\n"
                           "order o inf: disks0:promote x:start mount0\n"), "group")
-    assert "drbd r0" in groups["disks0"] and "after = {disks0}" in groups["x"] and "after = {x}" in groups["mount0"]
+    assert "drbd r0" in groups["disks0"] and "restart-with = {disks0}" in groups["x"] and "restart-with = {x}" in groups["mount0"]
 
 
 def test_further_drbd_volumes_are_reported(crm):
@@ -97,7 +98,7 @@ def test_ping_and_fence_devices_in_a_group(crm, members):
     done = crm(PAIR + VIP + X + FENCE % "" + "primitive ping ocf:pacemaker:ping params host_list=192.0.2.254\ngroup g %s\n" % members +
                "location l g rule -inf: not_defined pingd or pingd lte 0\n")
     assert sections(done, "group")["g"].endswith("address 192.0.2.100/24 { } service x { }")
-    assert list(sections(done, "fence")) == ["power"] and done.stdout.count("check icmp") == 2 and "location l:" in done.stderr
+    assert list(sections(done, "fence")) == ["power"] and done.stdout.count("check icmp") == 2 and "rule of location l" in done.stderr
 
 
 def test_a_fenced_pair_gets_arbiter_fence_and_plugs(crm):
@@ -210,11 +211,11 @@ LOSSES = {
     "plug-in": (PAIR + X + "primitive f stonith:external/ssh params hostlist=a\n", "fence device f is not imported"),
     "one node unfenced": (PAIR + X + FENCE.replace("a,b", "a") % "", "can fence node b"),
     "only device stopped": (PAIR + X + FENCE % "meta target-role=Stopped", "can fence node a"),
-    "watchdog": (THREE + X + "property stonith-watchdog-timeout=10\n", "watchdog fencing"),
+    "watchdog": (PAIR + X + "property stonith-watchdog-timeout=10\n", "watchdog fencing"),
     "scsi": (PAIR + X + FENCE.replace("virsh", "scsi") % "", "registered its key"),
     "half a level": (PAIR + X + FENCE % "" + "fencing_topology power,pdu\n", "does not include fence device pdu"),
     "level by attribute": (PAIR + X + FENCE % "" + "fencing_topology attr:rack=1 power\n", "fencing level 1"),
-    "on-fail": (PAIR + FENCE % "" + "primitive x Dummy op monitor interval=9 on-fail=fence\n", "on-fail = fence"),
+    "on-fail": (PAIR + FENCE % "" + "primitive x Dummy op start on-fail=fence\n", "on-fail = fence"),
     "even split": (FOUR + X + "property stonith-enabled=false\n", "equal halves"),
 }
 
@@ -231,8 +232,8 @@ def test_a_lost_quorum_device_fails(crm):
 
 @pytest.mark.parametrize("text, group, expected", [
     (X + Y + Z + "colocation c -inf: x y z\n", "z", "apart = {x, y}"),
-    (X + Y + Z + "order o inf: ( x y ) z\n", "z", "after = {x, y}"),
-    (X + Y + "order o inf: x:stop y\n", "x", "after = {y}"),
+    (X + Y + Z + "order o inf: ( x y ) z\n", "z", "restart-with = {x, y}"),
+    (X + Y + "order o inf: x:stop y\n", "x", "restart-with = {y}"),
     (X + Y + "colocation c inf: x y\nlocation l x inf: c\n", "y", "nodes = {c, a, b}"),
     (X + "location l x rule -inf: #uname ne b and #uname ne c rule 9: #uname eq c\n", "x", "nodes = {c, b}"),
     (X + "clone xs x meta clone-max=1\n", "xs", "nodes = {a, b, c} service x"),
@@ -249,7 +250,7 @@ def test_placement_and_options_are_translated(crm, text, group, expected):
 @pytest.mark.parametrize("text, reported", [
     (X + Y + "colocation c 100: x y\n", "colocation c: "),
     (X + "location l x rule 100: site eq one\n", "location l: "),
-    (X + "clone xs x meta clone-max=2\n", "clone-max = 2 of resource xs"),
+    (X + Y + "clone xs x meta clone-max=2\ncolocation c inf: y xs\n", "clone-max = 2 of resource xs"),
     ("primitive x Dummy meta maintenance=true\ngroup g x\n", "maintenance = true of resource x"),
     (X + "property no-quorum-policy=ignore\n", "no-quorum-policy = ignore"),
 ])
@@ -265,7 +266,7 @@ def test_resource_sets_in_xml(crm):
     groups = sections(crm('<cib><node uname="a"/><node uname="b"/>%s<rsc_order id="o">%s</rsc_order>'
                           '<rsc_colocation id="c" score="INFINITY">%s</rsc_colocation></cib>' % (primitives, sets, sets)), "group")
     assert "with = {z} service x" in groups["x"] and "with = {z} service y" in groups["y"]
-    assert "after = {x, y} service z" in groups["z"]
+    assert "restart-with = {x, y} service z" in groups["z"]
 
 
 def test_a_long_node_name_loses_its_domain(crm):

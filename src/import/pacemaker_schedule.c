@@ -1,0 +1,316 @@
+/* Predicts where Pacemaker runs each resource: in the healthy cluster, after the failure of each node, and when that node returns.
+ *
+ * haven has no scores. A group takes the first available node of a list, so the list has to record the outcome of Pacemaker's
+ * arithmetic. Pacemaker places a resource after those that it is colocated with. It adds the scores of the resources that depend on
+ * it, and takes the node with the highest total. Among equal nodes it takes the current one, then the one with the fewest resources,
+ * and then the first name. bench/cibs compares the result with crm_simulate. */
+#include "import/pacemaker_inside.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define UNITS_MAX       (4 * GROUPS_MAX)
+#define PROMOTION_SCORE 100 /* what the agent is assumed to set on every node */
+#define NEVER           (-(double)PCM_INFINITY)
+
+struct seat {
+        unsigned runs;       /* bit N: it has an instance on node N */
+        int active;          /* the node of its only or promoted instance; -1: none */
+        int rank[NODES_MAX]; /* the number of the instance on each node */
+        double weight[NODES_MAX];
+        bool begun, idle; /* idle: it is stopped, or runs with a stopped resource, so it occupies no node */
+};
+
+struct round {
+        struct pcm *p;
+        int offline;               /* -1: all nodes are online */
+        const struct seat *before; /* by position; NULL: nothing runs yet */
+        struct seat *seat;
+        int count[NODES_MAX];
+        long long room[NODES_MAX];
+};
+
+static double add(double a, double b)
+{
+        if (a <= NEVER || b <= NEVER)
+                return NEVER;
+        return a >= PCM_INFINITY || b >= PCM_INFINITY ? PCM_INFINITY : fmax(NEVER, fmin(a + b, PCM_INFINITY));
+}
+
+static int current(const struct round *r, const struct pcm_unit *u)
+{
+        return r->before ? r->before[u->position].active : -1;
+}
+
+static double own_score(const struct round *r, const struct pcm_unit *u, int node)
+{
+        return node == r->offline ? NEVER : add(u->score[node], node == current(r, u) ? u->stickiness : 0);
+}
+
+static bool any_usable(const struct round *r, const double *weight)
+{
+        for (int n = 0; n < r->p->node_count; n++)
+                if (weight[n] >= 0)
+                        return true;
+        return false;
+}
+
+/* Adds the scores of the resources that depend on `u`, except those that would leave no usable node. */
+static void merge_dependents(struct round *r, struct pcm_unit *root, struct pcm_unit *u, double sign,
+                             double *weight)
+{
+        u->visit = r->p->visit;
+        for (const struct pcm_colocation *c = u->dependents; c; c = c->next_dependent) {
+                double factor = sign * add(c->score, 0) / PCM_INFINITY, work[NODES_MAX];
+                if (c->dependent->visit == r->p->visit || c->on_replica)
+                        continue;
+                for (int n = 0; n < r->p->node_count; n++) {
+                        double score = own_score(r, c->dependent, n), part = factor * score;
+                        part = part != 0 && fabs(part) < 1 ? copysign(1, factor) : round(part);
+                        work[n] = factor < 0 && score < 0 ? weight[n] : add(weight[n], part);
+                        if ((root->promoted || root->everywhere) && work[n] < 0 && weight[n] >= 0)
+                                work[n] = weight[n] > 0; /* a dependent never keeps a clone off a node */
+                }
+                if (!any_usable(r, work))
+                        continue;
+                memcpy(weight, work, (size_t)r->p->node_count * sizeof(*work));
+                root->sticky |= c->dependent->stickiness > 0;
+                merge_dependents(r, root, c->dependent, factor < 0 ? -1 : 1, weight);
+        }
+}
+
+static void apply_colocation(const struct round *r, const struct pcm_colocation *c, double *weight)
+{
+        const struct seat *other = &r->seat[c->primary->position];
+        unsigned active = other->active < 0 ? 0 : 1U << other->active;
+        unsigned nodes = c->on_replica ? other->runs & ~active : c->on_promoted ? active : other->runs;
+        double work[NODES_MAX];
+
+        for (int n = 0; n < r->p->node_count; n++)
+                if (c->score == INFINITY)
+                        work[n] = nodes & 1U << n ? weight[n] : NEVER;
+                else
+                        work[n] = nodes & 1U << n ? add(weight[n], c->score) : weight[n];
+        if (isinf(c->score) || any_usable(r, work))
+                memcpy(weight, work, (size_t)r->p->node_count * sizeof(*work));
+}
+
+static bool is_better(const struct round *r, const double *weight, int stay, int a, int b)
+{
+        if (weight[a] != weight[b])
+                return weight[a] > weight[b];
+        if (a == stay || b == stay)
+                return a == stay;
+        if (r->p->strategy == PCM_BALANCED && r->room[a] != r->room[b])
+                return r->room[a] > r->room[b];
+        if (r->p->strategy != PCM_MINIMAL && r->count[a] != r->count[b])
+                return r->count[a] < r->count[b];
+        return strcmp(r->p->uname[a], r->p->uname[b]) < 0;
+}
+
+/* Starts one more instance. Returns its node, or -1. */
+static int place_instance(struct round *r, const struct pcm_unit *u, unsigned among)
+{
+        struct seat *s = &r->seat[u->position];
+        int best = -1;
+
+        for (int n = 0; n < r->p->node_count; n++)
+                if (among & ~s->runs & 1U << n && s->weight[n] >= 0 && u->load <= r->room[n] &&
+                    (best < 0 || is_better(r, s->weight, current(r, u), n, best)))
+                        best = n;
+        if (best < 0)
+                return -1;
+        s->rank[best] = r->before && r->before[u->position].runs & 1U << best
+                                ? r->before[u->position].rank[best]
+                                : (r->before ? NODES_MAX : 0) + __builtin_popcount(s->runs);
+        s->runs |= 1U << best;
+        r->count[best] += s->idle ? 0 : u->size;
+        r->room[best] -= s->idle ? 0 : u->load;
+        return best;
+}
+
+static void promote(struct round *r, struct pcm_unit *u)
+{
+        struct seat *s = &r->seat[u->position];
+
+        for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary)
+                if (c->of_promoted)
+                        apply_colocation(r, c, s->weight);
+        for (int n = 0; n < r->p->node_count; n++) {
+                int best = s->active;
+                if (!(s->runs & 1U << n) || s->weight[n] < 0)
+                        continue;
+                if (best < 0 || s->weight[n] > s->weight[best] ||
+                    (s->weight[n] == s->weight[best] && best != current(r, u) &&
+                     (n == current(r, u) || s->rank[n] < s->rank[best])))
+                        s->active = n;
+        }
+}
+
+static void assign(struct round *r, struct pcm_unit *u)
+{
+        struct seat *s = &r->seat[u->position];
+
+        if (s->begun)
+                return;
+        *s = (struct seat){.begun = true, .active = -1, .idle = u->size == 0};
+        for (int n = 0; n < r->p->node_count; n++)
+                s->weight[n] = u->promoted && n != r->offline ? add(u->score[n], PROMOTION_SCORE)
+                                                              : own_score(r, u, n);
+        for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary) {
+                assign(r, c->primary);
+                s->idle |= c->score == INFINITY && r->seat[c->primary->position].idle;
+                if (!c->of_promoted)
+                        apply_colocation(r, c, s->weight);
+        }
+        r->p->visit++;
+        merge_dependents(r, u, u, 1, s->weight);
+        if (!u->promoted && !u->everywhere) {
+                s->active = place_instance(r, u, ~0U);
+                return;
+        }
+        unsigned running = r->before ? r->before[u->position].runs : 0;
+        for (int i = 0; i < u->copies; i++)
+                if (place_instance(r, u, running) < 0)
+                        place_instance(r, u, ~0U);
+        if (u->promoted)
+                promote(r, u);
+}
+
+static const struct seat *play(struct pcm *p, struct pcm_unit *const *unit, int count,
+                               const struct seat *before, int offline)
+{
+        struct round r = {p,   offline, before, arena_new(&p->im->arena, (size_t)count * sizeof(*r.seat)),
+                          {0}, {0}};
+
+        memcpy(r.room, p->capacity, sizeof(r.room));
+        for (int i = 0; i < count && p->measure; i++) /* running resources keep their share of the capacity */
+                if (unit[i]->stickiness > 0 && current(&r, unit[i]) >= 0 && current(&r, unit[i]) != offline)
+                        assign(&r, unit[i]);
+        for (int i = 0; i < count; i++)
+                assign(&r, unit[i]);
+        return r.seat;
+}
+
+/* --- from the outcomes to a list of nodes --- */
+
+static void append(struct pcm_unit *u, int node)
+{
+        for (int i = 0; i < u->node_count; i++)
+                if (u->node[i] == node)
+                        return;
+        if (node >= 0 && u->score[node] != -INFINITY)
+                u->node[u->node_count++] = node;
+}
+
+/* The nodes in `among`, highest weight first; of equals, in the order of the file. */
+static void append_by_weight(const struct pcm *p, struct pcm_unit *u, const double *weight, unsigned among)
+{
+        for (among &= (1U << p->node_count) - 1; among;) {
+                int best = __builtin_ctz(among);
+                for (int n = 0; n < p->node_count; n++)
+                        best = among & 1U << n && weight[n] > weight[best] ? n : best;
+                append(u, best);
+                among &= ~(1U << best);
+        }
+}
+
+/* Pacemaker does not use a node whose total is negative, even if that score is finite. */
+static void list_nodes(const struct pcm *p, struct pcm_unit *u, const struct seat *healthy,
+                       const struct seat *const *without)
+{
+        const struct seat *s = &healthy[u->position];
+        unsigned usable = 0, spare = 0;
+
+        for (int n = 0; n < p->node_count; n++) {
+                usable |= u->score[n] >= 0 ? 1U << n : 0;
+                spare |= without[n][u->position].runs;
+        }
+        append(u, s->active);
+        if (s->active >= 0)
+                append(u, without[s->active][u->position].active);
+        append_by_weight(p, u, s->weight, s->runs);
+        if (u->everywhere || u->promoted)
+                append_by_weight(p, u, s->weight, spare);
+        append_by_weight(p, u, s->weight, usable | spare);
+}
+
+/* Records the first outcome that a list of nodes cannot express. */
+static void find_deviation(const struct pcm *p, struct pcm_unit *u, const struct seat *healthy,
+                           const struct seat *const *without)
+{
+        const struct seat *s = &healthy[u->position];
+
+        if (!u->node_count)
+                return;
+        if (u->everywhere ? !s->runs : s->active < 0) {
+                u->deviation = "Pacemaker would find no node for the resource even with all nodes online";
+                return;
+        }
+        for (int n = 0; n < p->node_count && !u->deviation && !u->everywhere; n++) {
+                int to = without[n][u->position].active;
+                bool yields = false; /* 'apart' and 'capacity' displace a group in haven too */
+                for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary)
+                        yields |= c->score < 0 ? isinf(c->score)
+                                               : isinf(c->score) &&
+                                                         without[n][c->primary->position].active == to &&
+                                                         !c->primary->everywhere;
+                if (n != s->active && to >= 0 && to != s->active && !yields)
+                        u->deviation = arena_format(
+                                &p->im->arena,
+                                "if node %s fails, Pacemaker would move the resource from %s to %s",
+                                p->node[n], p->node[s->active], p->node[to]);
+                else if (to < 0 && u->node_count > 1 && !yields)
+                        u->deviation = arena_format(&p->im->arena,
+                                                    "if node %s fails, Pacemaker would stop the resource",
+                                                    p->node[n]);
+        }
+}
+
+static bool has_tie(const struct pcm_unit *u, const struct seat *s)
+{
+        for (int i = 0; i < u->node_count && (!u->everywhere || u->copies < u->node_count); i++)
+                for (int k = 0; k < i; k++)
+                        if (s->weight[u->node[i]] >= 0 && s->weight[u->node[i]] == s->weight[u->node[k]])
+                                return true;
+        return false;
+}
+
+static int by_priority(const void *a, const void *b)
+{
+        const struct pcm_unit *x = *(struct pcm_unit *const *)a, *y = *(struct pcm_unit *const *)b;
+
+        return x->priority != y->priority ? (x->priority < y->priority ? 1 : -1) : x->position - y->position;
+}
+
+void pcm_schedule(struct pcm *p)
+{
+        struct pcm_unit *unit[UNITS_MAX];
+        const struct seat *without[NODES_MAX], *back[NODES_MAX];
+        int count = 0;
+
+        for (struct pcm_unit *u = p->unit; u; u = u->next)
+                if (count++ < UNITS_MAX)
+                        unit[count - 1] = u;
+        if (count > UNITS_MAX) { /* far more than haven accepts */
+                for (struct pcm_unit *u = p->unit; u; u = u->next)
+                        append_by_weight(p, u, u->score, ~0U);
+                return;
+        }
+        qsort(unit, (size_t)count, sizeof(struct pcm_unit *), by_priority);
+        const struct seat *cold = play(p, unit, count, NULL, -1), *healthy = play(p, unit, count, cold, -1);
+        for (int n = 0; n < p->node_count; n++) {
+                without[n] = play(p, unit, count, healthy, n);
+                back[n] = play(p, unit, count, without[n], -1);
+        }
+        for (struct pcm_unit *u = p->unit; u; u = u->next) {
+                int home = healthy[u->position].active;
+                list_nodes(p, u, healthy, without);
+                find_deviation(p, u, healthy, without);
+                u->tied = has_tie(u, &cold[u->position]) ||
+                          (home >= 0 && has_tie(u, &without[home][u->position]));
+                u->stays = (u->sticky || u->stickiness > 0) && home >= 0 &&
+                           back[home][u->position].active != home;
+        }
+}

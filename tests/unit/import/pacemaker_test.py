@@ -1,0 +1,189 @@
+"""`haven import pacemaker` uses haven's native settings, and `haven prove` then places the groups as Pacemaker does."""
+import json
+import os
+import re
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Callable
+
+import pytest
+
+HAVEN = os.path.abspath(os.environ["HAVEN"])
+COROSYNC = "nodelist {\n%s}\n" % "".join("node {\nname: %s\nring0_addr: 192.0.2.%d\n}\n" % (name, i + 1) for i, name in enumerate("abcd"))
+PAIR, THREE = "node a\nnode b\n", "node a\nnode b\nnode c\n"
+SITES = "node a attributes site=east rack=1\nnode b attributes site=west rack=2\nnode c attributes site=west rack=3\n"
+X, Y, Z = ("primitive %s systemd:%s\n" % (name, name) for name in "xyz")
+POWER = "primitive power stonith:fence_virsh params pcmk_host_list=a,b,c\n"
+
+
+@dataclass
+class Imported:
+    status: int
+    text: str
+    report: str
+
+    def section(self, head: str) -> str:
+        found = re.search(r"^%s \{( [^\n]*|\n.*?^)\}$" % head, self.text, re.MULTILINE | re.DOTALL)
+        assert found, self.text + self.report
+        return " ".join(found[1].replace('"', "").split())
+
+    def groups(self, failed: str = "") -> dict[str, Any]:
+        """Each group's node, or the list of its instances, in the healthy cluster or after the failure of a node."""
+        done = subprocess.run([HAVEN, "prove", "--json", "-"], input=self.text, capture_output=True, text=True, check=False)
+        assert done.stdout, done.stderr + self.text
+        case = next(case for case in json.loads(done.stdout)["cases"] if case["failed"] == list(failed))
+        return {group["name"]: group.get("instances", group["node"]) for group in case["groups"]}
+
+
+Importer = Callable[[str], Imported]
+
+
+@pytest.fixture(name="crm")
+def fixture_crm(tmp_path: Path) -> Importer:
+    def crm(text: str) -> Imported:
+        files = {"old": text, "corosync.conf": COROSYNC, "sbd": '# SBD_DEVICE=/dev/no\nSBD_DEVICE="/dev/sdx;/dev/sdy"\n',
+                 "r.res": "resource r { device /dev/drbd0; disk /dev/vg/r; }\n"}
+        for name, content in files.items():
+            (tmp_path / name).write_text(content, encoding="utf-8")
+        done = subprocess.run([HAVEN, "import", "pacemaker", *files], cwd=tmp_path, capture_output=True, text=True, check=False)
+        return Imported(done.returncode, done.stdout, done.stderr)
+    return crm
+
+
+def test_resources_without_preferences_are_spread_as_by_pacemaker(crm: Importer) -> None:
+    done = crm(THREE + X + Y + Z + "primitive w systemd:w\n")
+    assert done.groups() == {"x": "a", "y": "b", "z": "c", "w": "a"}
+    assert done.groups("b") == {"x": "a", "y": "c", "z": "c", "w": "a"}
+    assert "equal scores for x, y, z, w:" in done.report and "equal scores" not in crm(PAIR + X + "location l x 1: b\n").report
+
+
+def test_a_negative_score_is_a_ban(crm: Importer) -> None:
+    assert crm(PAIR + X + "location l x -10: a\n").groups("b") == {"x": ""}
+
+
+def test_a_finite_colocation_chooses_the_nodes(crm: Importer) -> None:
+    assert crm(THREE + X + Y + "location l x 500: c\ncolocation c 100: y x\n").groups() == {"x": "c", "y": "c"}
+
+
+def test_the_dependent_of_an_anti_colocation_gives_way(crm: Importer) -> None:
+    done = crm(PAIR + X + Y + "colocation c -inf: x y\n")
+    assert done.groups("a") == {"x": "", "y": "b"} and done.groups("b") == {"x": "", "y": "a"}
+
+
+@pytest.mark.parametrize("stickiness, manual", [(49, False), (50, True)])
+def test_stickiness_counts_against_the_difference_of_the_scores(crm: Importer, stickiness: int, manual: bool) -> None:
+    done = crm(PAIR + X + "location l x 150: a\nlocation m x 100: b\nrsc_defaults resource-stickiness=%d\n" % stickiness)
+    assert ("failback = manual" in done.section("group x")) == manual
+
+
+def test_rules_on_attributes(crm: Importer) -> None:
+    done = crm(SITES + X + Y + Z + "location l x rule -inf: site ne west\nlocation m y rule 50: site eq west\n"
+               "location n z rule -inf: not_defined rack or rack lt 3\n")
+    assert done.status == 0 and "attributes = {site=west}" in done.section("node b")
+    assert done.section("group x").startswith("nodes = {b, c, a} require = {site=west}")
+    assert "prefer = {site=west}" in done.section("group y")
+    assert done.groups() == {"x": "b", "y": "c", "z": "c"} and done.groups("c") == {"x": "b", "y": "b", "z": ""}
+
+
+def test_a_mandatory_order_stops_the_dependent(crm: Importer) -> None:
+    done = crm(THREE + X + Y + Z + "location l x -inf: b\nlocation m x -inf: c\norder o inf: x y\norder p inf: x z symmetrical=false\n")
+    assert done.groups("a") == {"x": "", "y": "", "z": "c"}
+
+
+def test_an_order_after_a_partial_clone_is_reported(crm: Importer) -> None:
+    done = crm(THREE + X + Y + "clone xs x\nlocation l xs -inf: c\norder o inf: xs y\n")
+    assert done.status == 0 and "after = {xs}" in done.section("group y") and "haven does not restart or stop group y" in done.report
+
+
+def test_clones(crm: Importer) -> None:
+    done = crm(THREE + X + Y + Z + "clone xs x meta clone-max=2\nclone ys y\nclone zs z\ncolocation c inf: zs ys\nlocation l ys -inf: a\n")
+    assert done.status == 0 and "with = {ys}" in done.section("group zs") and "clone-max" not in done.report
+    assert done.groups() == {"xs": ["a", "b"], "ys": ["b", "c"], "zs": ["b", "c"]}
+    assert done.groups("b") == {"xs": ["a", "c"], "ys": ["c"], "zs": ["c"]}
+
+
+def test_drbd_keeps_its_replica_where_its_user_is_banned(crm: Importer) -> None:
+    done = crm(PAIR + X + "primitive d ocf:linbit:drbd params drbd_resource=r\nms ds d\ncolocation c inf: x ds:Master\n"
+               "location l x -inf: a\n")
+    assert done.section("group ds").startswith("nodes = {b, a}") and "can run ds alone on node a" in done.report
+    assert done.groups() == {"ds": "b", "x": "b"}
+
+
+def test_utilization(crm: Importer) -> None:
+    text = ("node a utilization cpu=4 memory=900\nnode b utilization cpu=4 memory=900\n"
+            "primitive x systemd:x utilization cpu=3 memory=1\nprimitive y systemd:y utilization cpu=2 meta priority=5\n" + Z)
+    done = crm(text + "property placement-strategy=utilization\n")
+    assert "capacity = 4" in done.section("node a") and "load = 0" in done.section("group z") and "its 'memory'" in done.report
+    assert done.groups("a") == {"x": "", "y": "b", "z": "b"}
+    assert "load" not in crm(text).text
+
+
+def test_operation_defaults(crm: Importer) -> None:
+    done = crm(PAIR + "primitive x Dummy op monitor interval=5 op stop timeout=2h\nop_defaults timeout=90 on-fail=standby\n")
+    assert "monitor-interval = 5s monitor-timeout = 90s start-timeout = 90s stop-timeout = 1h" in done.section("group x")
+    assert done.status == 0 and "on-failure = standby" in done.section("group x") and "shortened from 2h" in done.report
+
+
+def test_a_default_with_a_rule_is_reported_and_not_applied(crm: Importer) -> None:
+    done = crm(PAIR + X + "rsc_defaults rule date lt 2001 resource-stickiness=9\n")
+    assert "failback" not in done.text and "resource-stickiness = 9: a rule limits" in done.report
+
+
+@pytest.mark.parametrize("operations, present, absent", [
+    ("op monitor interval=9 on-fail=fence", "on-failure = fence on-stop-failure = fence", "block"),
+    ("op monitor interval=9 on-fail=block op stop on-fail=block", "on-failure = block", "on-stop-failure"),
+    ("op monitor interval=9 on-fail=fence\nproperty stonith-enabled=false", "on-failure = stop", "fence"),
+])
+def test_on_fail(crm: Importer, operations: str, present: str, absent: str) -> None:
+    done = crm(THREE + POWER + "primitive x Dummy %s\n" % operations)
+    assert done.status == 0 and present in done.section("group x") and absent not in done.section("group x")
+
+
+def test_members_that_disagree_on_on_fail_are_reported(crm: Importer) -> None:
+    done = crm(PAIR + "primitive x Dummy op monitor interval=9 on-fail=ignore\nprimitive y Dummy op monitor interval=9\ngroup g x y\n")
+    assert "on-failure" not in done.text and "on-fail = ignore of the monitor operation of resource x" in done.report
+
+
+def test_sbd_of_a_pair(crm: Importer) -> None:
+    done = crm(PAIR + X + "primitive sbd stonith:external/sbd\n")
+    assert done.status == 0 and done.section("fence sbd") == "agent = disk node = {a, b} option = {device=/dev/sdx}"
+    assert done.section("arbiter disk") == "device = /dev/sdx" and "\nwatchdog { }" in done.text
+    assert "exclusive = data" in done.section("group x") and "haven disk init /dev/sdx" in done.report and "several disks" in done.report
+
+
+def test_sbd_without_a_disk(crm: Importer) -> None:
+    done = crm(THREE + X + "property stonith-watchdog-timeout=10\n")
+    assert done.status == 0 and "\nwatchdog { }" in done.text and "on-stop-failure = reset exclusive = data" in done.section("group x")
+
+
+def test_fencing_levels_by_attribute(crm: Importer) -> None:
+    done = crm(SITES + X + POWER + "primitive sbd stonith:fence_sbd params devices=/dev/sdz\n"
+               "fencing_topology attr:site=west power sbd a: sbd\n")
+    assert done.status == 0 and "node = {b, c}" in done.section("fence power") and "arbiter" not in done.text
+    assert "node = {a} option" in done.section("fence sbd") and "node = {b, c} level = 2" in done.section("fence sbd-2")
+
+
+def test_only_an_agent_that_selects_by_name_may_lack_a_host_list(crm: Importer) -> None:
+    assert "plug = {a=a, b=b}" in crm(PAIR + X + "primitive f stonith:fence_xvm\n").section("fence f")
+    for device in ("fence_ipmilan", "fence_xvm params port=a"):
+        done = crm(PAIR + X + "primitive f stonith:%s\n" % device)
+        assert done.status == 1 and "list the nodes that the device fences" in done.report
+
+
+@pytest.mark.parametrize("text, reported", [
+    ("primitive r ocf:pacemaker:remote\nnode r:remote\n", "does not support Pacemaker Remote"),
+    ("primitive vm VirtualDomain meta remote-node=guest\n", "node guest is not imported"),
+    ("primitive d ocf:pacemaker:controld\nclone ds d\n", "distributed lock manager"),
+    ("bundle box docker image=i\n", "bundles are not supported"),
+    ("primitive d Dummy params promotable=yes\n", "parameter promotable of resource d is not imported"),
+    (Y + "location l y rule -inf: #uname ne z\n", "allow it on no node"),
+])
+def test_what_haven_cannot_do_is_named(crm: Importer, text: str, reported: str) -> None:
+    done = crm(THREE + X + text)
+    assert done.status == 1 and reported in done.report and "node r " not in done.text and done.groups()["x"]
+
+
+def test_the_output_of_pcs_config_is_refused(crm: Importer) -> None:
+    done = crm("Cluster Name: shop\nCorosync Nodes:\n a b\n")
+    assert done.status == 1 and not done.text and "pcs cluster cib" in done.report
