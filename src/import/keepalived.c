@@ -141,6 +141,24 @@ static int64_t silence(struct ka *k, const struct ka_instance *i, int64_t advert
         return (adverts < 3 ? 3 : adverts) * advert + skew;
 }
 
+/* Reports the instances that keepalived ran at another interval than haven's `heartbeat`. */
+static void report_intervals(struct ka *k, int64_t heartbeat)
+{
+        for (const struct ka_instance *i = k->instance; i; i = i->next)
+                for (int n = 0; n < k->node_count; n++) {
+                        const struct directive *d = directive_use(i->of[n], "advert_int");
+                        int version = ka_number(ka_setting(k, n, i->of[n], "version", "vrrp_version"), 2);
+                        if (i->of[n] && ka_time(d, SECOND) > heartbeat)
+                                remark(k->im, REMARK_OTHER, d ? d->at : i->of[n]->at, NULL,
+                                       "advert_int differs between the instances, but haven has one heartbeat interval for all "
+                                       "groups and uses the shortest; this instance therefore fails over sooner than before");
+                        if (d && version != 3 && ka_time(d, SECOND) % SECOND)
+                                remark(k->im, REMARK_OTHER, d->at, NULL,
+                                       "advert_int: with VRRP version 2, keepalived rounds this value to whole seconds, whereas "
+                                       "haven uses it as written; check the settings 'heartbeat' and 'dead'");
+                }
+}
+
 static void draft_timing(struct ka *k, struct item *cluster)
 {
         int64_t least = INT64_MAX, dead = 0;
@@ -158,6 +176,7 @@ static void draft_timing(struct ka *k, struct item *cluster)
                 }
         if (!said)
                 return;
+        report_intervals(k, least);
         if (least > 10 * SECOND) {
                 remark(k->im, REMARK_OTHER, said->at, NULL,
                        "advert_int was reduced to haven's maximum heartbeat interval of 10 s");

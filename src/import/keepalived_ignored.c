@@ -144,6 +144,22 @@ static void drop_invalid_routes(struct import *im, struct directive *routes)
                 }
 }
 
+static void drop_invalid_number(struct import *im, struct directive *d)
+{
+        const char *keyword = directive_word(d, 0), *block = directive_word(d->in, 0);
+        bool is_priority = strcmp(block, "vrrp_instance") == 0 && strcmp(keyword, "priority") == 0;
+        bool is_rhythm =
+                strcmp(block, "vrrp_script") == 0 && text_has_word("interval,timeout,fall,rise", keyword);
+
+        if ((is_priority && (ka_number(d, 1) < 1 || ka_number(d, 1) > KA_OWNER)) ||
+            (is_rhythm && ka_time(d, 1) == 0)) {
+                remark(im, REMARK_LEFT, d->at, NULL,
+                       "%s %.20s is out of range; keepalived uses the default instead, and so does the new configuration",
+                       keyword, directive_word(d, 1));
+                ignore(d);
+        }
+}
+
 static void drop_empty_script(struct import *im, struct directive *d)
 {
         if (strcmp(directive_word(d, 0), "vrrp_script") != 0)
@@ -166,6 +182,7 @@ void ka_drop_ignored(struct import *im, struct directive *in)
         if (!text_has_word(LISTS, directive_word(in, 0))) {
                 for (struct directive *d = in->first; d; d = d->next) {
                         drop_unquoted_arguments(im, d);
+                        drop_invalid_number(im, d);
                         drop_empty_script(im, d);
                 }
                 drop_repeated(im, in);

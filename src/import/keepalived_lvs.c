@@ -48,7 +48,22 @@ static const char *real_port(const struct lvs *l, const struct directive *real)
         const struct directive *method = directive_use((struct directive *)real, "lvs_method");
         const char *forward = method ? forward_word(directive_word(method, 1)) : l->forward;
 
-        return strcmp(forward, "masq") == 0 || !l->port ? directive_word(real, 2) : l->port;
+        return (strcmp(forward, "masq") == 0 && real->count > 2) || !l->port ? directive_word(real, 2)
+                                                                             : l->port;
+}
+
+/* The port that a checker connects to; NULL if that is real_port(). keepalived checks the port of the real_server line even
+ * if the forwarding method cannot send connections there. */
+static const char *check_port(const struct lvs *l, const struct directive *real, struct directive *checker)
+{
+        const struct directive *port = directive_use(checker, "connect_port");
+
+        if (port)
+                return directive_word(port, 1);
+        return real->count > 2 && strcmp(real->word[2], real_port(l, real)) != 0 &&
+                               strcmp(real->word[2], "0") != 0
+                       ? real->word[2]
+                       : NULL;
 }
 
 /* The settings that all checkers have, each in the checker, the server, or the virtual server. */
@@ -101,10 +116,9 @@ static struct item *new_check(struct lvs *l, struct item *in, struct directive *
         return check;
 }
 
-static void set_place(struct lvs *l, struct item *check, struct directive *checker, bool has_port)
+static void set_place(struct lvs *l, struct item *check, struct directive *checker, const char *port)
 {
         const struct directive *ip = directive_use(checker, "connect_ip"),
-                               *port = directive_use(checker, "connect_port"),
                                *source = directive_use(checker, "bindto");
 
         if (source)
@@ -117,8 +131,8 @@ static void set_place(struct lvs *l, struct item *check, struct directive *check
                 remark(l->k->im, REMARK_LEFT, ip->at, NULL,
                        "connect_ip: in haven, the health check of a real server always connects to the real "
                        "server itself; to test another address, use a 'check command' instead");
-        if (port && has_port)
-                item_set(l->k->im, check, "port", "%s", directive_word(port, 1));
+        if (port)
+                item_set(l->k->im, check, "port", "%s", port);
 }
 
 static void draft_url(struct lvs *l, struct item *in, struct directive *real, struct directive *checker,
@@ -129,14 +143,14 @@ static void draft_url(struct lvs *l, struct item *in, struct directive *real, st
         struct item *check = new_check(l, in, checker, "http");
         struct directive *path = directive_use(url, "path"), *digest = directive_use(url, "digest"),
                          *status = directive_use(url, "status_code"), *regex = directive_use(url, "regex"),
-                         *host = directive_use(url, "virtualhost"),
-                         *port = directive_use(checker, "connect_port");
+                         *host = directive_use(url, "virtualhost");
+        const char *port = check_port(l, real, checker);
 
         url->used = true;
         import_report_placeholders(im, path ? directive_word(path, 1) : "", url->at);
         host = host ? host : anywhere(l, real, checker, "virtualhost");
         const char *known = *real_port(l, real) ? "%p" : "";
-        const char *where = port ? directive_word(port, 1) : known;
+        const char *where = port ? port : known;
         item_set(im, check, "url", "%s://%%h%s%s%s", tls ? "https" : "http", *where ? ":" : "", where,
                  path ? directive_word(path, 1) : "/");
         if (host)
@@ -152,7 +166,7 @@ static void draft_url(struct lvs *l, struct item *in, struct directive *real, st
                 remark(im, REMARK_LEFT, digest->at, check,
                        "digest: haven does not compare checksums of HTTP responses; set 'expect' in the "
                        "check to require specific text in the response");
-        set_place(l, check, checker, false);
+        set_place(l, check, checker, NULL);
         draft_rhythm(l, check, real, checker, 1, 3000000);
 }
 
@@ -162,15 +176,20 @@ static void draft_get(struct lvs *l, struct item *in, struct directive *real, st
 
         for (struct directive *d = url; d; d = directive_next(d, "url"))
                 draft_url(l, in, real, checker, d);
-        if (!url)
-                draft_url(l, in, real, checker, checker);
+        if (url)
+                return;
+        draft_url(l, in, real, checker, checker);
+        remark(l->k->im, REMARK_OTHER, checker->at, NULL,
+               "%s has no url block, which keepalived 2 does not accept; the new check requests the path /, so check "
+               "that the real server answers there",
+               directive_word(checker, 0));
 }
 
 static void draft_tcp(struct lvs *l, struct item *in, struct directive *real, struct directive *checker)
 {
         struct item *check = new_check(l, in, checker, "tcp");
 
-        set_place(l, check, checker, true);
+        set_place(l, check, checker, check_port(l, real, checker));
         draft_rhythm(l, check, real, checker, 1, 1000000);
 }
 
@@ -179,7 +198,7 @@ static void draft_smtp(struct lvs *l, struct item *in, struct directive *real, s
         struct item *check = new_check(l, in, checker, "smtp");
         struct directive *host = directive_use(checker, "host");
 
-        set_place(l, check, host ? host : checker, true);
+        set_place(l, check, host ? host : checker, check_port(l, real, host ? host : checker));
         draft_rhythm(l, check, real, checker, 1, 1000000);
 }
 
@@ -188,10 +207,10 @@ static void draft_dns(struct lvs *l, struct item *in, struct directive *real, st
         struct item *check = new_check(l, in, checker, "dns");
         const struct directive *name = directive_use(checker, "name"), *type = directive_use(checker, "type");
 
-        set_place(l, check, checker, true);
+        set_place(l, check, checker, check_port(l, real, checker));
         item_set(l->k->im, check, "query", "%s", name ? directive_word(name, 1) : ".");
         item_set(l->k->im, check, "type", "%s", type ? directive_word(type, 1) : "SOA");
-        draft_rhythm(l, check, real, checker, 3, 5000000);
+        draft_rhythm(l, check, real, checker, 3, ka_time(anywhere(l, real, checker, "delay_loop"), 60000000));
 }
 
 static void draft_ping(struct lvs *l, struct item *in, struct directive *real, struct directive *checker)
@@ -290,10 +309,14 @@ static void draft_real(struct lvs *l, struct directive *real)
         const char *forward = method ? forward_word(directive_word(method, 1)) : l->forward;
         bool masq = strcmp(forward, "masq") == 0;
 
-        if (!masq && l->port && strcmp(directive_word(real, 2), l->port) != 0)
+        if (!masq && l->port && real->count > 2 && strcmp(directive_word(real, 2), l->port) != 0)
                 remark(im, REMARK_OTHER, real->at, NULL,
                        "real_server: the port of the virtual server is used instead of the real server's "
                        "port, because direct routing and tunneling cannot change the destination port");
+        if (real->count < 3 && l->port && *l->port)
+                remark(im, REMARK_OTHER, real->at, NULL,
+                       "this real_server has no port, so haven uses the port of the virtual server, also for the checks; "
+                       "keepalived checked port 0 unless connect_port was set");
         struct item *r =
                 item_section(im, pool, "real", endpoint(im, directive_word(real, 1), real_port(l, real)));
         r->comment = real->comment;
@@ -375,6 +398,7 @@ static void draft_quorum(struct lvs *l, struct item *v)
                          *method = directive_use(l->server, "sorry_server_lvs_method");
         int need = ka_number(quorum, 1), slack = ka_number(directive_use(l->server, "hysteresis"), 0);
 
+        slack = slack < need ? slack : need - 1; /* as keepalived limits it */
         if (need + slack > 1)
                 item_set(im, v, "quorum", "%d", need + slack);
         if (slack > 0 && need > slack)

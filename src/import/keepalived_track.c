@@ -24,9 +24,9 @@ struct tracking {
         struct tracked *first, **end;
 };
 
-/* "killall -0 haproxy" and its like ask whether a program runs: then it is that program's name. `ret_pattern`: it is a
- * pattern that matches any part of a name, as with pgrep and pkill. */
-static const char *program_asked_for(struct import *im, const char *command, bool *ret_pattern)
+/* "killall -0 haproxy" and "pidof haproxy" ask whether a program runs: then it is that program's name. Only root can signal every
+ * process. */
+static const char *program_asked_for(struct import *im, const char *command, bool as_root)
 {
         char *copy = arena_text(&im->arena, command, strlen(command)), *save = NULL;
         char *program = strtok_r(copy, " \t", &save), *base = program ? strrchr(program, '/') : NULL;
@@ -45,10 +45,9 @@ static const char *program_asked_for(struct import *im, const char *command, boo
         }
         if (!name)
                 return NULL;
-        *ret_pattern = strcmp(base, "pgrep") == 0 || strcmp(base, "pkill") == 0;
-        if (strcmp(base, "killall") == 0 || strcmp(base, "pkill") == 0)
-                return has_zero ? name : NULL;
-        return strcmp(base, "pidof") == 0 || strcmp(base, "pgrep") == 0 ? name : NULL;
+        if (strcmp(base, "killall") == 0)
+                return has_zero && as_root ? name : NULL;
+        return strcmp(base, "pidof") == 0 ? name : NULL;
 }
 
 /* "</dev/tcp/127.0.0.1/80", which is bash's way to ask whether somebody listens. */
@@ -69,6 +68,10 @@ static void draft_rhythm(struct ka *k, struct item *check, struct directive *d)
         int64_t interval = ka_time(directive_use(d, "interval"), 1000000);
         int64_t timeout = ka_time(directive_use(d, "timeout"), interval);
 
+        if (interval % 1000000 || timeout % 1000000)
+                remark(k->im, REMARK_OTHER, d->at, check,
+                       "keepalived 2.2 accepts only whole seconds for the interval and timeout of a script, whereas haven "
+                       "uses the fractions as written; check that the script finishes within the timeout");
         interval = ka_interval(k, interval < 50000 ? 50000 : interval, directive_use(d, "timeout"));
         item_set(k->im, check, "interval", "%s", ka_time_text(k->im, interval));
         item_set(k->im, check, "timeout", "%s", ka_time_text(k->im, timeout > interval ? interval : timeout));
@@ -81,14 +84,9 @@ static void draft_script(struct ka *k, int node, struct directive *d)
         struct item *in = k->node[node].item;
         const struct directive *script = directive_use(d, "script"),
                                *init_fail = directive_use(d, "init_fail");
-        bool pattern = false;
+        bool as_root = strcmp(ka_account(k, node, directive_use(d, "user"), 1).user, "root") == 0;
         const char *command = script ? directive_word(script, 1) : "",
-                   *program = program_asked_for(k->im, command, &pattern);
-
-        if (program && pattern) { /* unlike pkill -0, pgrep needs no privileges */
-                command = arena_format(&k->im->arena, "/usr/bin/pgrep %s", program);
-                program = NULL;
-        }
+                   *program = program_asked_for(k->im, command, as_root);
         struct item *check = NULL;
         bool is_port = draft_listening(k->im, in, command, &check);
 
@@ -104,7 +102,6 @@ static void draft_script(struct ka *k, int node, struct directive *d)
         draft_rhythm(k, check, d);
         if (!program && !is_port)
                 ka_draft_user(k, node, d, check);
-        directive_use(d, "user"); /* the other types need no privileges */
         if (init_fail)
                 remark(k->im, REMARK_LEFT, init_fail->at, NULL,
                        "init_fail: haven does not start a check in the failed state; a check has no effect "

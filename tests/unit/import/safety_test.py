@@ -291,7 +291,7 @@ def test_keepalived_loses_no_address(keepalived):
 
 @pytest.mark.parametrize("script, expected", [
     ('"/usr/bin/curl -f http://localhost/?a=1&b=$X"', "command = \"/usr/bin/curl -f 'http://localhost/?a=1&b=\\$X'\""),
-    ('"pgrep redis"', 'command = "/usr/bin/pgrep redis"'),
+    ('"pgrep redis"', 'command = "/usr/bin/env pgrep redis"'),
     ('"killall -0 redis"', "program = redis"),
     ("/bin/true\n interval 1\n timeout 5", "interval = 5s timeout = 5s"),
 ])
