@@ -100,6 +100,18 @@ static bool is_choice(const json_t *parameter, const char *text)
         return json_array_size(json_object_get(parameter, "choices")) == 0;
 }
 
+/* Some agents declare a parameter as boolean, and name further values only in its description, in quotes. */
+static bool is_documented(const json_t *parameter, const char *value)
+{
+        const char *description = cli_text(parameter, "text");
+        size_t n = strlen(value);
+
+        for (const char *quote = description; (quote = strpbrk(quote, "\"'")); quote++)
+                if (strncmp(quote + 1, value, n) == 0 && quote[n + 1] == *quote)
+                        return true;
+        return false;
+}
+
 /* What the value should have been, or NULL. */
 static const char *wrong_with(const json_t *parameter, const char *text)
 {
@@ -127,7 +139,7 @@ static void check_parameter(struct subject *s, const char *setting, struct confi
         }
         /* some agents say that it is a number, and have a default that is none */
         const char *own = cli_text(p, "default"), *right = wrong_with(p, value);
-        if (!right || !value[0] || (own[0] && wrong_with(p, own)))
+        if (!right || !value[0] || (own[0] && wrong_with(p, own)) || is_documented(p, value))
                 return;
         s->good = false;
         say(s, where, "ocf %s: %s: '%s' is not %s; purpose of the parameter: %.*s", r->name, name,

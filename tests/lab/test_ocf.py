@@ -176,7 +176,7 @@ def test_check_knows_the_parameters(tmp_path):
 node alpha { address = 10.0.0.1 }
 group web {
     nodes = alpha
-    ocf data { agent = heartbeat:Filesystem  devise = /dev/sdb1  directory = /srv  fstype = ext4 }
+    ocf data { agent = heartbeat:Filesystem  devise = /dev/sdb1  directory = /srv  fstype = ext4  force_unmount = safe }
     ocf vip { agent = heartbeat:IPadr2  ip = 10.0.0.9 }
     ocf ip { agent = heartbeat:IPaddr2  ip = 10.0.0.9  arp_count = many  lvs_support = ture }
 }
