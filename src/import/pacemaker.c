@@ -330,8 +330,6 @@ static void draft_units(struct pcm *p)
 }
 
 static const struct reason reasons[] = {
-        {"template", "resource templates are not supported; define each resource in full"},
-        {"rsc_template", "resource templates are not supported; define each resource in full"},
         {"tags", NULL},
         {"tag", NULL},
         {"acls", "haven has no Pacemaker-style ACLs; root and the users in the 'operators' setting of the "
@@ -390,6 +388,7 @@ static void use_known_elements(struct pcm *p)
                                               "cluster_property_set",
                                               "rsc_defaults",
                                               "op_defaults",
+                                              "template",
                                               "utilization",
                                               "instance_attributes",
                                               "unreadable"};
@@ -430,8 +429,10 @@ void import_pacemaker(struct import *im, int count, char *const *word)
         if (im->failed)
                 return;
         item_section(im, NULL, "cluster", "ha");
+        pcm_expand_definitions(&p);
         collect_nodes(&p);
         collect_units(&p);
+        pcm_expand_locations(&p);
         p.opt_in = pcm_is_false(pcm_property(&p, "symmetric-cluster"));
         pcm_link_units(&p);
         pcm_collect_pings(&p);

@@ -103,7 +103,7 @@ static void take_sections(struct crm *c, struct directive *in, size_t w)
         }
 }
 
-static void take_primitive(struct crm *c)
+static void take_primitive(struct crm *c, const char *name)
 {
         const char *agent = c->count > 2 ? c->word[2] : "", *first = strchr(agent, ':'),
                    *last = strrchr(agent, ':');
@@ -120,7 +120,7 @@ static void take_primitive(struct crm *c)
                 "template",
                 agent[0] == '@' ? agent + 1 : ""};
 
-        take_sections(c, element(c, c->root, "primitive", 10, attribute), 3);
+        take_sections(c, element(c, c->root, name, 10, attribute), 3);
 }
 
 /* group ID MEMBER... meta ...; clone and ms have one member. */
@@ -219,11 +219,19 @@ static void take_location(struct crm *c)
 {
         size_t rule = find_word(c, 3, "rule"), end = rule < c->count ? rule : c->count,
                s = find_score(c, 3, end);
-        const char *const attribute[] = {"id",    c->word[1],
-                                         "rsc",   c->count > 2 ? c->word[2] : "",
-                                         "score", s ? label_of(c, s) : "",
-                                         "node",  s && s + 1 < end ? c->word[s + 1] : "",
-                                         "role",  option_in(c, 3, end, "role")};
+        const char *resource = c->count > 2 ? c->word[2] : "";
+        size_t n = strlen(resource);
+        bool pattern = n > 2 && resource[0] == '/' && resource[n - 1] == '/';
+        const char *const attribute[] = {"id",
+                                         c->word[1],
+                                         pattern ? "rsc-pattern" : "rsc",
+                                         pattern ? arena_text(&c->im->arena, resource + 1, n - 2) : resource,
+                                         "score",
+                                         s ? label_of(c, s) : "",
+                                         "node",
+                                         s && s + 1 < end ? c->word[s + 1] : "",
+                                         "role",
+                                         option_in(c, 3, end, "role")};
         struct directive *e = element(c, c->root, "rsc_location", 10, attribute);
 
         for (; rule < c->count; rule = end) {
@@ -362,7 +370,9 @@ static void take_line(struct crm *c)
         else if (strcmp(word, "node") == 0)
                 take_node(c);
         else if (strcmp(word, "primitive") == 0)
-                take_primitive(c);
+                take_primitive(c, word);
+        else if (strcmp(word, "rsc_template") == 0)
+                take_primitive(c, "template");
         else if (strcmp(word, "group") == 0 || strcmp(word, "clone") == 0)
                 take_set(c, word);
         else if (strcmp(word, "ms") == 0 || strcmp(word, "master") == 0)

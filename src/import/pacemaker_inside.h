@@ -169,6 +169,10 @@ void pcm_read_options(const struct pcm *p, struct pcm_unit *u);
 void pcm_draft_options(struct pcm *p, struct pcm_unit *u);
 void pcm_report_options(struct pcm *p);
 
+/* pacemaker_expand.c */
+void pcm_expand_definitions(struct pcm *p); /* id-ref and templates */
+void pcm_expand_locations(struct pcm *p);   /* patterns and sets; requires the units */
+
 /* pacemaker_rule.c. The tests return 1 or 0, or -1 if the result cannot be known from the configuration. */
 void pcm_collect_pings(struct pcm *p);
 int pcm_rule_matches(const struct pcm *p, const struct directive *rule, int node, double *ret_score);

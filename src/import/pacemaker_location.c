@@ -65,7 +65,9 @@ static void take_location(struct pcm *p, const struct directive *e)
         int n = pcm_find_node(p, node);
 
         if (!u) {
-                pcm_explain(p, e, "the constraint does not name a known resource");
+                pcm_explain(
+                        p, e,
+                        "the constraint names a tag, a template, an unsupported pattern or an unknown resource; check the 'nodes' settings of the groups");
                 return;
         }
         if (strncmp(element_get(e, "id"), "cli-", 4) == 0)

@@ -127,8 +127,10 @@ static void draft_resource(struct pcm *p, const struct pcm_unit *u, struct direc
         static const char *const addresses[] = {"IPaddr", "IPaddr2", "IPv6addr"};
 
         if (*element_get(e, "template")) {
-                pcm_explain(p, e, "the resource is based on template %.100s, and templates are not supported",
-                            element_get(e, "template"));
+                pcm_explain(
+                        p, e,
+                        "the resource is based on template %.100s, which the configuration does not define",
+                        element_get(e, "template"));
                 return;
         }
         for (size_t i = 0; i < COUNT(addresses); i++)

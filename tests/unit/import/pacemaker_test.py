@@ -187,3 +187,28 @@ def test_what_haven_cannot_do_is_named(crm: Importer, text: str, reported: str) 
 def test_the_output_of_pcs_config_is_refused(crm: Importer) -> None:
     done = crm("Cluster Name: shop\nCorosync Nodes:\n a b\n")
     assert done.status == 1 and not done.text and "pcs cluster cib" in done.report
+
+
+def test_templates_and_patterns(crm: Importer) -> None:
+    done = crm(PAIR + Z + "rsc_template t Dummy params state=/t fake=1 op start timeout=7 op stop timeout=8\n"
+               "primitive vm1 @t params state=/own op stop timeout=9\nprimitive vm2 @t\nlocation l /^vm/ -inf: a\n")
+    assert done.status == 0 and "Not imported" not in done.report and done.groups("b") == {"vm1": "", "vm2": "", "z": "a"}
+    assert "agent = heartbeat:Dummy state = /own fake = 1 start-timeout = 7s stop-timeout = 9s" in done.section("group vm1")
+
+
+def test_references_and_location_sets(crm: Importer) -> None:
+    resource = '<primitive id="%s" class="ocf" provider="heartbeat" type="Dummy">%s</primitive>'
+    rule = '<rule id="r" score="-INFINITY"><expression attribute="#uname" operation="eq" value="a"/></rule>'
+    done = crm('<cib><node uname="a"/><node uname="b"/>' +
+               resource % ("x", '<instance_attributes id="i"><nvpair name="fake" value="1"/></instance_attributes>') +
+               resource % ("y", '<instance_attributes id-ref="i"/>') + resource % ("z", "") +
+               '<rsc_location id="l" rsc="x">%s</rsc_location>' % rule +
+               '<rsc_location id="m"><resource_set><resource_ref id="y"/></resource_set><rule id-ref="r"/></rsc_location></cib>')
+    assert done.status == 0 and "fake = 1" in done.section("group y") and done.groups("b") == {"x": "", "y": "", "z": "a"}
+
+
+def test_circular_references_end(crm: Importer) -> None:
+    rules = '<rule id="r">%s</rule><rule id="s">%s</rule>' % ('<rule id-ref="s"/>' * 9, '<rule id-ref="r"/>' * 9)
+    done = crm('<cib><node uname="a"/><primitive id="x" class="systemd" type="x"/>'
+               '<rsc_location id="l" rsc="x">%s</rsc_location></cib>' % rules)
+    assert "location l: " in done.report

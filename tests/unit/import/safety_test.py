@@ -193,7 +193,7 @@ STATEFUL = "primitive s Stateful\nms copies s\n"
 LOSSES = {
     "promotable group": (THREE + X + Y + "group g x y\nms m g\n", "resource y is not imported"),
     "bundle": (THREE + VIP + X + "bundle box docker image=i primitive x\n", "bundle box is not imported"),
-    "template": (THREE + VIP + "rsc_template t Dummy\nprimitive x @t\n", "resource x is not imported"),
+    "template": (THREE + VIP + "primitive x @t\n", "resource x is not imported"),
     "duplicate": (THREE + X + "primitive x Dummy\n", "resource x is not imported"),
     "unknown member": (THREE + X + "group g x y\n", "member y of g"),
     "recursive group": (THREE + X + "group g x" + " g" * 10 + "\n", "member g of g"),
