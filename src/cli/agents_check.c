@@ -121,8 +121,7 @@ static const char *wrong_with(const json_t *parameter, const char *text)
                 return "a number";
         if (strcmp(type, "boolean") == 0 && !is_boolean(text))
                 return "yes or no";
-        return is_choice(parameter, text) ? NULL
-                                          : "one of the allowed values (listed by 'haven agents AGENT')";
+        return is_choice(parameter, text) ? NULL : "one of the allowed values";
 }
 
 static void check_parameter(struct subject *s, const char *setting, struct config_place where)
@@ -142,8 +141,8 @@ static void check_parameter(struct subject *s, const char *setting, struct confi
         if (!right || !value[0] || (own[0] && wrong_with(p, own)) || is_documented(p, value))
                 return;
         s->good = false;
-        say(s, where, "ocf %s: %s: '%s' is not %s; purpose of the parameter: %.*s", r->name, name,
-            secret_is_named(name) ? SECRET_SIGN : value, right, TITLE, cli_text(p, "title"));
+        say(s, where, "ocf %s: %s: '%s' is not %s; 'haven agents %s' describes this parameter", r->name, name,
+            secret_is_named(name) ? SECRET_SIGN : value, right, r->agent);
 }
 
 /* NULL: it is not set. */

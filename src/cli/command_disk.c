@@ -247,6 +247,15 @@ static span since(uint64_t then, time_t now)
         return span_s((uint64_t)now > then ? (int64_t)((uint64_t)now - then) : 0);
 }
 
+static const char *slot_advice(enum disk_refusal refusal)
+{
+        if (refusal == DISK_FORGED)
+                return "; check that all nodes have the same key file, and that no other cluster uses this disk";
+        if (refusal == DISK_NOT_OURS || refusal == DISK_BAD)
+                return " in this node's block; check that no other program writes to this disk";
+        return "";
+}
+
 static void show_life(uint8_t i, const struct slot *s, time_t now)
 {
         char age[DURATION_TEXT], watchdog[DURATION_TEXT];
@@ -254,7 +263,8 @@ static void show_life(uint8_t i, const struct slot *s, time_t now)
         if (s->life_is == DISK_BLANK)
                 return;
         if (s->life_is != DISK_OK)
-                printf("node %u, poison pills: %s\n", i + 1u, disk_refusal_text(s->life_is));
+                printf("node %u, poison pills: %s%s\n", i + 1u, disk_refusal_text(s->life_is),
+                       slot_advice(s->life_is));
         else if (s->life.taken)
                 printf("node %u accepted a poison pill (a request to reset itself) %s ago; the node's watchdog timeout is %s\n",
                        i + 1u, duration_readable(since(s->life.written, now), age),
@@ -282,7 +292,8 @@ static void show_text(const char *path, const struct disk_header *h, const struc
         for (uint8_t i = 0; i < h->node_count; i++) {
                 const struct disk_record *r = &slot[i].record;
                 if (slot[i].is != DISK_OK) {
-                        printf("node %u: %s\n", i + 1u, disk_refusal_text(slot[i].is));
+                        printf("node %u: %s%s\n", i + 1u, disk_refusal_text(slot[i].is),
+                               slot_advice(slot[i].is));
                         show_life(i, &slot[i], now);
                         continue;
                 }

@@ -205,8 +205,9 @@ static void publish(struct lead *l, const struct batch *b)
         int error = manifest_commit(m->manifest);
         for (size_t i = 0; i < b->count; i++)
                 if (damage_get(b->inode[i], &d))
-                        conclude(&m->tree, &d, error ? strerror(-error) : NULL,
-                                 "is replicated again; the replicas quarantine their versions");
+                        conclude(
+                                &m->tree, &d, error ? strerror(-error) : NULL,
+                                "differs between the nodes and is being sent to the replicas again; each replica keeps its old version in quarantine, which 'haven files' lists");
 }
 
 void repair_on_primary(struct lead *l)

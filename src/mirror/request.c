@@ -94,7 +94,7 @@ bool request_reply(struct mirror_request *r, json_t *row)
         if (error == -EMSGSIZE)
                 request_fail(
                         r,
-                        "the reply is incomplete, because one of its entries exceeds the maximum message size");
+                        "the output is incomplete, because one of its lines is too long to be sent; this does not affect replication");
         else if (error)
                 r->closed = true;
         return !r->closed;

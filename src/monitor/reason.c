@@ -48,7 +48,9 @@ static const struct {
         [REASON_UNFINISHED] = {"unfinished", FINDING_BROKEN, "did not finish", TAIL_TIMEOUT},
         [REASON_NOT_YET] = {"not-yet", FINDING_NONE, "not checked yet", TAIL_NONE},
         [REASON_LOCAL] = {"local", FINDING_NONE, "this node could not run the check", TAIL_ERRNO},
-        [REASON_NO_CHECKER] = {"no-checker", FINDING_NONE, "haven-checker is not running", TAIL_ERRNO},
+        [REASON_NO_CHECKER] = {"no-checker", FINDING_NONE,
+                               "no result until haven has restarted its helper process haven-checker",
+                               TAIL_ERRNO},
 };
 
 enum finding reason_finding(enum reason reason)

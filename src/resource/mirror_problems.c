@@ -119,7 +119,11 @@ static void check_replica(const struct mirrored *m, const struct problem_sink *t
 {
         const struct mirror_said *s = &m->said;
 
-        if (m->lacks[0] || m->switchover_only)
+        if (m->lacks[0] && !mirror_has_primary(m))
+                problem_set_remedy(
+                        problem_raise(to, &replica_ineligible, "%s", m->lacks),
+                        "the mirror has no primary, so this node cannot catch up; first try to bring back the node with the newest files, because --accept-loss gives up the changes that this node lacks");
+        else if (m->lacks[0] || m->switchover_only)
                 problem_raise(to, &replica_ineligible, "%s", m->lacks[0] ? m->lacks : m->text);
         else if (!mirror_has_primary(m) || !instant_reached(to->now, instant_add(m->level, STALLED_AFTER)))
                 return;

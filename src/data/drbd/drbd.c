@@ -547,7 +547,10 @@ static enum data_step rest(struct data *d, struct drbd *m)
                 data_text(d, "replica with incomplete data; not connected to %s, which has the complete data",
                           peer);
         else if (!is_linked(m))
-                data_text(d, "replica; not connected to %s", peer);
+                data_text(
+                        d,
+                        "DRBD is not connected to %s; check that %s is online and that its DRBD port is reachable",
+                        peer, peer);
         else if (m->now.primary && m->now.peer_disk == DRBD_UP_TO_DATE)
                 data_text(d, "primary; synchronous replica: %s", peer);
         else if (m->now.primary)

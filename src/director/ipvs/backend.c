@@ -197,8 +197,9 @@ static bool plan_is_there(const struct director *d)
 static void looked(struct director *d)
 {
         if (!plan_is_there(d)) {
-                director_end(d, DIRECTOR_EV_ABSENT,
-                             "the virtual services are not in the kernel's IPVS table");
+                director_end(
+                        d, DIRECTOR_EV_ABSENT,
+                        "the load balancer is not running on this node (the virtual services are not in the kernel's IPVS table)");
                 return;
         }
         d->active = d->renewed = true;

@@ -257,7 +257,9 @@ static void looked(struct director *d, const char *digest)
         bool known = d->nft.known && strcmp(digest, d->nft.digest) == 0;
 
         if (d->task == TASK_LOOK && !digest[0]) {
-                director_end(d, DIRECTOR_EV_ABSENT, "the nftables table does not exist");
+                director_end(
+                        d, DIRECTOR_EV_ABSENT,
+                        "the load balancer is not running on this node (its nftables table does not exist)");
                 return;
         }
         if (d->task == TASK_LOOK) {
