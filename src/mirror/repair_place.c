@@ -190,7 +190,7 @@ const char *repair_place(struct copy *c, const struct damage *d, int fd, struct 
         manifest_begin(c->manifest);
         struct marks names = find_names(c->manifest, d);
         const char *failure = CHANGED;
-        struct stat old;
+        struct stat old = {0};
         struct row r;
 
         if (names.count > 0 && !names.whole &&

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #define PROPERTY 8192
 
@@ -129,8 +130,8 @@ static void mount_again(const struct service *s, const char *source, const char 
 {
         char arguments[2 * PATH_MAX + 2 * UNIT_NAME], output[PROPERTY];
 
-        if (strchr(source, '\'') || strchr(target, '\'') || would_lift_restriction(s, source, target) ||
-            !is_in_main_namespace(s))
+        if (strchr(source, '\'') || strchr(target, '\'') || unit_sees_read_only(getpid(), source) ||
+            would_lift_restriction(s, source, target) || !is_in_main_namespace(s))
                 return;
         text_format(arguments, sizeof(arguments), "bind -- '%s' '%s' '%s'", s->result->unit, source, target);
         if (systemctl(arguments, output) && !unit_sees_read_only(s->pid, target))

@@ -444,6 +444,14 @@ static void a_growing_file_is_not_copied(void **state)
 {
         assert_true(arrives_despite("echo line >>a/busy"));
         assert_null(snapshots_find(primary()->snapshots, "a/busy"));
+
+        /* likewise if the file has needed a snapshot earlier */
+        assert_true(arrives_despite("dd if=/dev/urandom of=a/busy bs=4k count=1 conv=notrunc status=none"));
+        publish();
+        assert_non_null(snapshots_find(primary()->snapshots, "a/busy"));
+        sh(0, "echo line >>a/busy");
+        publish();
+        assert_null(snapshots_find(primary()->snapshots, "a/busy"));
 }
 
 int main(int argc, char **argv)
