@@ -420,7 +420,8 @@ versions if the permissions or the owner have changed too. If a program writes t
 haven cannot tell the damage from the change, and replicates both.
 
 If a program changes a file that is known to be damaged, the new content is replicated, and the replicas quarantine their versions. The same
-applies if the old part of a large log changes while programs only append to it. Replication pauses for one full scan in these cases.
+applies if such a file is deleted, or if the old part of a large log changes while programs only append to it. Replication pauses for one
+full scan in these cases.
 
 A repair on the primary is undone if a program changes the file or opens it for writing at the same moment. In the rare case that a program
 writes to the version that is being taken out of the directory, that version is quarantined with the write.

@@ -154,6 +154,8 @@ static void drop(struct look *l, const char *dir, struct row *r)
  * (screen.h), the deletion waits for the next timeline, too. */
 static void vanish(struct look *l, const char *dir, struct row *r)
 {
+        if (r->missing)
+                screen_deletion(l, r);
         if ((r->missing && !l->needs_timeline) || !l->line) {
                 drop(l, dir, r);
                 return;

@@ -146,19 +146,19 @@ static bool protect_name(void *user, const char *dir, const struct row *r)
         return true;
 }
 
-/* Whether `is` supersedes the recorded content of a damaged file with that inode. */
+/* Whether `is` supersedes the recorded content of a damaged file with that inode. `is` is NULL for a deletion. */
 static bool protect(struct look *l, uint64_t inode, const struct item *is)
 {
         struct protection p = {.look = l};
 
-        if (!damage_get(inode, &p.damage) || memcmp(p.damage.recorded, is->hash, MIRROR_HASH) == 0)
+        if (!damage_get(inode, &p.damage) || (is && memcmp(p.damage.recorded, is->hash, MIRROR_HASH) == 0))
                 return false;
         bool logged =
                 manifest_content_get(l->manifest, CONTENT_LACKED, p.damage.recorded, &(struct content){0});
         manifest_with_inode(l->manifest, inode, protect_name, &p);
         if (p.found && !logged)
                 log_warning(
-                        "%s/%s was changed while it was damaged; the new content is replicated although it might include the damage, and the replicas quarantine their versions",
+                        "%s/%s was changed or removed while it was damaged; a new content might include the damage, so the replicas quarantine their versions",
                         l->tree->path, text_clean(p.damage.path));
         return p.found;
 }
@@ -174,4 +174,21 @@ bool screen_withholds(struct look *l, const struct row *old, const struct stat *
                 return false;
         l->needs_timeline = true;
         return true;
+}
+
+static bool find_present_name(void *user, const char *dir, const struct row *r)
+{
+        *(bool *)user = !r->missing;
+        return r->missing;
+}
+
+void screen_deletion(struct look *l, const struct row *r)
+{
+        bool present = false;
+
+        if (!l->line || r->is.kind != ITEM_FILE || damage_count() == 0)
+                return;
+        manifest_with_inode(l->manifest, r->inode, find_present_name, &present);
+        if (!present && protect(l, r->inode, NULL) && !l->opening)
+                l->needs_timeline = true;
 }

@@ -14,3 +14,6 @@ bool screen_unreadable(int fd, const char *dir, const char *name, const struct s
 /* A new content of a damaged file may include the damage, so the replicas must quarantine their versions. They learn that only when
  * a timeline begins (M9). True: `is` must not be published before then. `old` is the name's entry, or NULL. */
 bool screen_withholds(struct look *l, const struct row *old, const struct stat *st, const struct item *is);
+/* The name `r` has disappeared. If it was the last known name of a damaged file, the file may have been renamed and changed, and the
+ * scan may not have read it yet. The deletion is then withheld in the same way, by `l->needs_timeline`. */
+void screen_deletion(struct look *l, const struct row *r);

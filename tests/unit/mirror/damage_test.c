@@ -20,6 +20,7 @@
 
 static const char *before_exchange; /* a script that runs in the primary's tree */
 static bool opens_before_exchange;
+static bool in_subvolume; /* a file cannot be exchanged with one in the work area */
 static int writer = -1;
 static uint64_t unreadable_inode;
 
@@ -31,6 +32,10 @@ ssize_t injected_checked_pread(int fd, void *bytes, size_t n, off_t offset,
 
 int injected_renameat2(int from_dir, const char *from, int to_dir, const char *to, unsigned flags)
 {
+        if (flags & RENAME_EXCHANGE && in_subvolume && from_dir != to_dir) {
+                errno = EXDEV;
+                return -1;
+        }
         if (flags & RENAME_EXCHANGE) {
                 if (before_exchange)
                         sh(0, before_exchange);
@@ -67,6 +72,7 @@ static int end(void **state)
         while (damage_next(0, &d))
                 damage_remove(d.inode);
         unreadable_inode = 0;
+        in_subvolume = false;
         return scene_end(state);
 }
 
@@ -146,6 +152,20 @@ static void editing_a_damaged_file_keeps_the_intact_copies(void **state)
 static void renaming_and_writing_a_damaged_file_keeps_the_intact_copies(void **state)
 {
         expect_kept_after("mv a/x b/z; echo more >>b/z", "grep -q more b/z; test ! -e a/x");
+}
+
+static void deleting_a_damaged_file_keeps_the_intact_copies(void **state)
+{
+        expect_kept_after("rm a/x", "test ! -e a/x");
+}
+
+static void renaming_a_damaged_file_quarantines_nothing(void **state)
+{
+        (void)damage_on(0);
+        sh(0, "mv a/x b/z; sleep 0.05");
+        play_level(&p);
+        sh(1, "grep -q one b/z");
+        assert_false(is_aside(1, "one"));
 }
 
 static void restoring_a_damaged_file_quarantines_nothing(void **state)
@@ -331,6 +351,12 @@ static void a_write_during_a_repair_stays_in_the_file(void **state)
         expect_survives_repair("echo order >>a/x", "grep -q order a/x");
 }
 
+static void a_write_during_a_repair_in_a_subvolume_stays_in_the_file(void **state)
+{
+        in_subvolume = true;
+        expect_survives_repair("echo order >>a/x", "grep -q order a/x; test $(ls -A a) = x");
+}
+
 static void a_file_that_is_renamed_into_place_during_a_repair_stays(void **state)
 {
         expect_survives_repair("echo new >a/new; mv a/new a/x", "grep -q new a/x");
@@ -362,6 +388,8 @@ int main(int argc, char **argv)
                 CASE(an_append_to_a_damaged_file_keeps_the_intact_copies),
                 CASE(editing_a_damaged_file_keeps_the_intact_copies),
                 CASE(renaming_and_writing_a_damaged_file_keeps_the_intact_copies),
+                CASE(deleting_a_damaged_file_keeps_the_intact_copies),
+                CASE(renaming_a_damaged_file_quarantines_nothing),
                 CASE(restoring_a_damaged_file_quarantines_nothing),
                 CASE(a_primary_that_stops_publishes_the_write_to_a_damaged_file),
                 CASE(damage_in_the_old_part_of_a_log_keeps_the_intact_copies),
@@ -372,6 +400,7 @@ int main(int argc, char **argv)
                 CASE(damage_is_remembered_when_the_manifest_is_replaced),
                 CASE(an_undisturbed_repair_succeeds),
                 CASE(a_write_during_a_repair_stays_in_the_file),
+                CASE(a_write_during_a_repair_in_a_subvolume_stays_in_the_file),
                 CASE(a_file_that_is_renamed_into_place_during_a_repair_stays),
                 CASE(chmod_during_a_repair_stays),
                 CASE(a_file_that_is_deleted_during_a_repair_stays_deleted),
