@@ -48,7 +48,9 @@ static int environment_set(const struct word *w, const struct target *to, const 
         size_t name = strcspn(text, "=");
         size_t n = 0;
 
-        if (text[name] != '=' || name == 0 || isdigit((unsigned char)text[0])) {
+        /* The name in a 'plug' entry is that of a node, which may begin with a digit. */
+        if (text[name] != '=' || name == 0 ||
+            (isdigit((unsigned char)text[0]) && strcmp(w->name, "plug") != 0)) {
                 snprintf(why, size, "is not in the form NAME=VALUE");
                 return -EINVAL;
         }
