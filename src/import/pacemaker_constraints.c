@@ -7,7 +7,7 @@
 /* One resource of a constraint, with its action (order) or role (colocation). */
 struct side {
         struct pcm_unit *unit; /* NULL: no resource has that name */
-        const char *qualifier;
+        const char *qualifier, *id;
 };
 
 /* Order: a starts before b. Colocation: a is placed relative to b. `scored` is the element that has the score. */
@@ -17,7 +17,7 @@ typedef void relation(struct pcm *p, const struct directive *e, const struct dir
 static struct side side_of(const struct pcm *p, const struct directive *ref, bool order)
 {
         return (struct side){names_find(&p->units, element_get(ref, "id")),
-                             element_get(ref->in, order ? "action" : "role")};
+                             element_get(ref->in, order ? "action" : "role"), element_get(ref, "id")};
 }
 
 static double score_of(const struct directive *scored)
@@ -64,9 +64,10 @@ static void pairs(struct pcm *p, const struct directive *e, relation *on_pair)
 
         if (*first) {
                 struct side a = {names_find(&p->units, first),
-                                 element_get(e, order ? "first-action" : "rsc-role")};
+                                 element_get(e, order ? "first-action" : "rsc-role"), first};
                 struct side b = {names_find(&p->units, element_get(e, order ? "then" : "with-rsc")),
-                                 element_get(e, order ? "then-action" : "with-rsc-role")};
+                                 element_get(e, order ? "then-action" : "with-rsc-role"),
+                                 element_get(e, order ? "then" : "with-rsc")};
                 if (order && !*b.qualifier)
                         b.qualifier = a.qualifier;
                 on_pair(p, e, e, a, b);
@@ -218,6 +219,9 @@ static void report_narrowing(struct pcm *p, const struct directive *e, struct si
                 why = arena_format(&p->im->arena,
                                    "Pacemaker accepts any instance of %.100s, and not only the promoted one",
                                    b.unit->id);
+        if (pcm_is_later_member(a.unit, a.id))
+                why = arena_format(&p->im->arena,
+                                   "Pacemaker can run the members before %.100s on another node", a.id);
         if (*attribute && strcmp(attribute, "#uname") != 0)
                 why = arena_format(&p->im->arena,
                                    "Pacemaker accepts any node with the same attribute '%.60s'", attribute);

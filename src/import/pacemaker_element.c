@@ -25,13 +25,29 @@ struct directive *element_next(const struct directive *root, struct directive *e
         return e == root ? NULL : e->next;
 }
 
+/* The set with the highest score counts, and of equals the first. */
 const char *element_value(struct directive *resource, const char *in, const char *name)
 {
-        for (struct directive *set = directive_use(resource, in); set; set = directive_next(set, in))
-                for (struct directive *pair = set->first; pair; pair = pair->next)
-                        if (strcmp(element_get(pair, "name"), name) == 0)
-                                return element_get(pair, "value");
-        return NULL;
+        const char *value = NULL;
+        double best = 0;
+
+        for (struct directive *set = directive_use(resource, in); set; set = directive_next(set, in)) {
+                double score = pcm_score(element_get(set, "score"));
+                for (struct directive *pair = set->first; pair && (!value || score > best); pair = pair->next)
+                        if (strcmp(element_get(pair, "name"), name) == 0) {
+                                value = element_get(pair, "value");
+                                best = score;
+                        }
+        }
+        return value;
+}
+
+bool element_has_rule(const struct directive *set)
+{
+        for (const struct directive *e = set->first; e; e = e->next)
+                if (element_is(e, "rule"))
+                        return true;
+        return false;
 }
 
 const char *element_parameter(struct directive *resource, const char *name)

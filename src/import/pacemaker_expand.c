@@ -99,6 +99,19 @@ static void apply_template(struct expansion *x, struct directive *e)
         }
 }
 
+/* The meta attribute 'container' implies a colocation and an order. */
+static void add_container_constraints(struct expansion *x, struct directive *e)
+{
+        const char *id = element_get(e, "id"), *container = element_value(e, "meta_attributes", "container");
+        const char *const words[][7] = {{"rsc_colocation", "id", id, "rsc", id, "with-rsc", container},
+                                        {"rsc_order", "id", id, "first", container, "then", id}};
+
+        for (size_t i = 0; container && i < sizeof(words) / sizeof(words[0]); i++)
+                directive_new(
+                        x->p->im, x->p->root, e->at, sizeof(words[i]) / sizeof(words[i][0]),
+                        memcpy(arena_new(&x->p->im->arena, sizeof(words[i])), words[i], sizeof(words[i])));
+}
+
 void pcm_expand_definitions(struct pcm *p)
 {
         struct expansion x = {p, {.arena = &p->im->arena}, COPIES_MAX};
@@ -110,8 +123,10 @@ void pcm_expand_definitions(struct pcm *p)
         for (struct directive *e = p->root; e && x.budget > 0; e = element_next(p->root, e))
                 resolve_reference(&x, e);
         for (struct directive *e = p->root; e && x.budget > 0; e = element_next(p->root, e))
-                if (element_is(e, "primitive"))
+                if (element_is(e, "primitive")) {
                         apply_template(&x, e);
+                        add_container_constraints(&x, e);
+                }
 }
 
 /* --- location constraints for several resources --- */

@@ -17,6 +17,7 @@ struct directive *element_next(const struct directive *root, struct directive *e
 /* The value of a parameter (`in` "instance_attributes") or meta attribute ("meta_attributes"), or NULL. */
 const char *element_value(struct directive *resource, const char *in, const char *name);
 const char *element_parameter(struct directive *resource, const char *name);
+bool element_has_rule(const struct directive *set);
 bool element_is(const struct directive *e, const char *name);
 /* A group, a clone or a bundle. */
 bool element_is_set(const struct directive *e);
@@ -170,7 +171,7 @@ void pcm_draft_options(struct pcm *p, struct pcm_unit *u);
 void pcm_report_options(struct pcm *p);
 
 /* pacemaker_expand.c */
-void pcm_expand_definitions(struct pcm *p); /* id-ref and templates */
+void pcm_expand_definitions(struct pcm *p); /* id-ref, templates and containers */
 void pcm_expand_locations(struct pcm *p);   /* patterns and sets; requires the units */
 
 /* pacemaker_rule.c. The tests return 1 or 0, or -1 if the result cannot be known from the configuration. */
@@ -208,6 +209,8 @@ void pcm_draft_pill(struct pcm *p, struct item *fence, struct directive *e);
 /* pacemaker_location.c */
 void pcm_locations(struct pcm *p); /* the scores of all units; requires pcm_link_units() */
 void pcm_draft_nodes(struct pcm *p, const struct pcm_unit *u);
+/* Whether `id` names a member of the unit other than the first. */
+bool pcm_is_later_member(const struct pcm_unit *u, const char *id);
 void pcm_report_ties(struct pcm *p);
 void pcm_draft_conditions(struct pcm *p, const struct pcm_unit *u);
 

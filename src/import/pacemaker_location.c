@@ -17,6 +17,14 @@ static bool is_for_promoted(const struct directive *e, const struct directive *s
         return pcm_role_is_promoted(element_get(*element_get(scored, "role") ? scored : e, "role"));
 }
 
+bool pcm_is_later_member(const struct pcm_unit *u, const char *id)
+{
+        for (const struct pcm_member *m = u->member ? u->member->next : NULL; m; m = m->next)
+                if (strcmp(element_get(m->e, "id"), id) == 0)
+                        return true;
+        return false;
+}
+
 static void apply(struct pcm *p, const struct directive *e, struct pcm_unit *u, int node, double score,
                   bool promoted)
 {
@@ -25,6 +33,11 @@ static void apply(struct pcm *p, const struct directive *e, struct pcm_unit *u, 
                        "location %.100s bans only the promoted role, but haven runs no instance "
                        "of %s on the banned nodes, not even an unpromoted one",
                        element_get(e, "id"), u->id);
+        if (score < 0 && pcm_is_later_member(u, element_get(e, "rsc")))
+                remark(p->im, REMARK_OTHER, e->at, NULL,
+                       "location %.100s bans only member %.100s, so Pacemaker can still run the earlier members on a banned node; haven "
+                       "keeps all of %.100s away from that node",
+                       element_get(e, "id"), element_get(e, "rsc"), u->id);
         add_score(u, node, score);
         u->placed[node] |= !promoted;
 }

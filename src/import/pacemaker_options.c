@@ -9,19 +9,11 @@
 
 #define RESTARTS_MAX 100
 
-static bool has_rule(const struct directive *set)
-{
-        for (const struct directive *e = set->first; e; e = e->next)
-                if (element_is(e, "rule"))
-                        return true;
-        return false;
-}
-
 static const char *find_in(const struct directive *set, const char *name)
 {
         for (struct directive *pair = set ? set->first : NULL; pair; pair = element_next(set, pair))
                 if (element_is(pair, "nvpair") && strcmp(element_get(pair, "name"), name) == 0 &&
-                    !has_rule(pair->in))
+                    !element_has_rule(pair->in))
                         return element_get(pair, "value");
         return NULL;
 }
@@ -246,6 +238,8 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
                                  "the network); restore the access by hand"
                                : "in haven, the failover of a group waits for fencing only if the group has "
                                  "'exclusive = data'";
+        if (strcmp(name, "container") == 0)
+                return "haven runs the resource on the node of its container, but does not restart the container when the resource fails";
         if (strcmp(name, "collocated") == 0 && !pcm_is_false(value))
                 return NULL;
         return "haven has no equivalent; check whether you need the setting";
@@ -282,7 +276,7 @@ static void report_pair(struct pcm *p, const struct directive *pair)
                 owner = owner->in;
         if (!owner->in || !*name || element_is(owner, "op"))
                 return;
-        if (has_rule(set) && !*element_get(owner, "uname") && !element_is(owner, "primitive") &&
+        if (element_has_rule(set) && !*element_get(owner, "uname") && !element_is(owner, "primitive") &&
             !element_is_set(owner)) {
                 advice =
                         "a rule limits when or where this default applies, and the importer ignores such defaults; check whether "

@@ -83,7 +83,7 @@ static void draft_agent(struct pcm *p, struct item *group, struct directive *e, 
                             text_has_word("promotable,warm", name) || item_find(r, name))
                                 continue;
                         item_set(p->im, r, arena_text(&p->im->arena, name, strlen(name)), "%s",
-                                 element_get(pair, "value"));
+                                 element_parameter(e, name));
                         if (secret_is_named(name)) {
                                 p->im->secret = true;
                                 remark(p->im, REMARK_OTHER, pair->at, r,

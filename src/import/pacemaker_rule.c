@@ -40,7 +40,17 @@ static const char *stored_attribute(const struct pcm *p, int node, const char *n
         return element_parameter(p->node_element[node], name);
 }
 
-/* Returns false if the value is unknown: no node has the attribute in the configuration, so a program may set it at run time. */
+static bool is_conditional(const struct directive *node, const char *name)
+{
+        for (const struct directive *set = node ? node->first : NULL; set; set = set->next)
+                for (const struct directive *pair = element_has_rule(set) ? set->first : NULL; pair;
+                     pair = pair->next)
+                        if (has(pair, "name", name))
+                                return true;
+        return false;
+}
+
+/* Returns false if the value is unknown: it depends on a rule, or no node has the attribute, so that a program may set it at run time. */
 static bool find_attribute(const struct pcm *p, int node, const char *name, const char **ret_value)
 {
         *ret_value = strcmp(name, "#uname") == 0  ? p->uname[node]
@@ -49,6 +59,9 @@ static bool find_attribute(const struct pcm *p, int node, const char *name, cons
                                                   : names_find(&p->pings, name);
         if (*ret_value)
                 return true;
+        for (int n = 0; n < p->node_count; n++)
+                if (is_conditional(p->node_element[n], name))
+                        return false;
         *ret_value = stored_attribute(p, node, name);
         for (int n = 0; n < p->node_count; n++)
                 if (stored_attribute(p, n, name))

@@ -212,3 +212,26 @@ def test_circular_references_end(crm: Importer) -> None:
     done = crm('<cib><node uname="a"/><primitive id="x" class="systemd" type="x"/>'
                '<rsc_location id="l" rsc="x">%s</rsc_location></cib>' % rules)
     assert "location l: " in done.report
+
+
+def test_a_resource_runs_with_its_container(crm: Importer) -> None:
+    done = crm(PAIR + X + "primitive y systemd:y meta container=x\n")
+    assert done.groups() == {"x": "a", "y": "a"} and "restart-with = {x}" in done.section("group y")
+
+
+def test_constraints_on_a_later_member_are_reported(crm: Importer) -> None:
+    done = crm(THREE + X + Y + Z + "group g x y\nlocation l y -inf: a\ncolocation c inf: y z\n")
+    assert "location l bans only member y" in done.report and "can run the members before y on another node" in done.report
+
+
+def test_sets_of_attributes_have_scores_and_rules(crm: Importer) -> None:
+    pair = '<instance_attributes score="%d"><nvpair name="fake" value="%d"/>%s</instance_attributes>'
+    done = crm('<cib><node uname="a">%s</node><primitive id="x" class="ocf" provider="heartbeat" type="Dummy">%s</primitive>'
+               '<rsc_location id="l" rsc="x"><rule score="5"><expression attribute="fake" operation="defined"/></rule></rsc_location></cib>'
+               % (pair % (0, 0, "<rule/>"), pair % (1, 1, "") + pair % (2, 2, "")))
+    assert "fake = 2" in done.section("group x") and "location l: its rule depends" in done.report
+
+
+def test_the_name_of_a_fenced_node_may_begin_with_a_digit(crm: Importer) -> None:
+    done = crm("node 1: 7a\nnode b\n" + X + "primitive f stonith:fence_xvm\n")
+    assert "plug = {7a=7a, b=b}" in done.section("fence f") and "NAME=VALUE" not in done.report
