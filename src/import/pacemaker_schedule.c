@@ -286,7 +286,7 @@ static int by_priority(const void *a, const void *b)
 
 void pcm_schedule(struct pcm *p)
 {
-        struct pcm_unit *unit[UNITS_MAX];
+        struct pcm_unit *unit[UNITS_MAX] = {0};
         const struct seat *without[NODES_MAX], *back[NODES_MAX];
         int count = 0;
 
