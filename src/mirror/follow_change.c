@@ -14,7 +14,6 @@
 #define ASKED   16 /* parts under way */
 #define SHIFTED 8  /* if more than this fraction of the blocks differs, the content may have been shifted */
 #define LARGEST (4 << 20) /* bytes of one part */
-#define BLOCKS  8         /* that are read and written together */
 
 /* Pieces of the older file, to be found by their hashes: an open table, at most half full. */
 struct pieces {
@@ -184,52 +183,40 @@ static bool is_unchanged(struct cutting *k, struct hash *hash, const uint8_t *by
         return i < k->count && memcmp(k->chunk[i].hash, block->hash, MIRROR_HASH) == 0;
 }
 
-/* Compares `n` bytes of the older file, and writes the unchanged blocks to `fd` unless that is -1. Zeros stay holes. */
-static int take_blocks(struct cutting *k, struct hash *hash, const uint8_t *bytes, size_t n, uint64_t offset,
-                       int fd)
+/* Writes the block to `fd` if it is unchanged, unless `fd` is -1. Zeros stay holes. */
+static int take_block(struct cutting *k, struct hash *hash, const uint8_t *bytes, struct chunk *block, int fd)
 {
-        size_t unwritten = 0;
-        int error = 0;
+        bool unchanged = is_unchanged(k, hash, bytes, block);
 
-        for (size_t at = 0; at < n && !error; at += SAY_PIECE) {
-                struct chunk block = {.offset = offset + at,
-                                      .size = n - at < SAY_PIECE ? (uint32_t)(n - at) : SAY_PIECE};
-                bool unchanged = is_unchanged(k, hash, bytes + at, &block);
-
-                if (!on_older(k, &block))
-                        return -ENOENT;
-                k->in_place[block.offset / SAY_PIECE] = unchanged;
-                if (unchanged && fd != -1)
-                        copy_stream(&k->f->copy, bytes + at, block.size, block.offset);
-                if (unchanged && !block.zero)
-                        continue;
-                error = fd == -1 ? 0 : copy_write(fd, bytes + unwritten, at - unwritten, offset + unwritten);
-                unwritten = at + block.size;
-        }
-        return error || fd == -1 ? error
-                                 : copy_write(fd, bytes + unwritten, n - unwritten, offset + unwritten);
+        if (!on_older(k, block))
+                return -ENOENT;
+        k->in_place[block->offset / SAY_PIECE] = unchanged;
+        if (!unchanged || fd == -1)
+                return 0;
+        copy_stream(&k->f->copy, bytes, block->size, block->offset);
+        return block->zero ? 0 : copy_write(fd, bytes, block->size, block->offset);
 }
 
 /* One pass over the older file both compares and copies it. -ENOENT: it cannot be read. */
 static int take_unchanged(struct cutting *k, int from, int fd)
 {
-        static const size_t most = (size_t)BLOCKS * SAY_PIECE;
+        static _Thread_local uint8_t bytes[SAY_PIECE];
         struct hash *hash = hash_new(k->f->m->seed);
-        uint8_t *bytes = malloc(most);
         uint64_t size = k->w->is.size, out = 0;
-        int error = hash && bytes ? 0 : -ENOMEM;
+        int error = hash ? 0 : -ENOMEM;
 
-        for (uint64_t at = 0; at < size && !error && !k->error; at += most) {
-                size_t n = size - at < most ? (size_t)(size - at) : most;
+        for (uint64_t at = 0; at < size && !error && !k->error; at += SAY_PIECE) {
+                struct chunk block = {.offset = at,
+                                      .size = size - at < SAY_PIECE ? (uint32_t)(size - at) : SAY_PIECE};
 
-                if (copy_stopped(&k->f->copy) || pread(from, bytes, n, (off_t)at) != (ssize_t)n)
+                if (copy_stopped(&k->f->copy) ||
+                    pread(from, bytes, block.size, (off_t)at) != (ssize_t)block.size)
                         error = -ENOENT;
                 else
-                        error = take_blocks(k, hash, bytes, n, at, fd);
+                        error = take_block(k, hash, bytes, &block, fd);
                 if (fd != -1)
-                        copy_write_out(fd, at + n, &out);
+                        copy_write_out(fd, at + block.size, &out);
         }
-        free(bytes);
         hash_free(hash);
         return error;
 }
