@@ -155,7 +155,7 @@ static void drop(struct look *l, const char *dir, struct row *r)
 static void vanish(struct look *l, const char *dir, struct row *r)
 {
         if (r->missing)
-                screen_deletion(l, r);
+                screen_deletion(l, dir, r);
         if ((r->missing && !l->needs_timeline) || !l->line) {
                 drop(l, dir, r);
                 return;

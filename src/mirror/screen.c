@@ -176,19 +176,42 @@ bool screen_withholds(struct look *l, const struct row *old, const struct stat *
         return true;
 }
 
-static bool find_present_name(void *user, const char *dir, const struct row *r)
+struct removal {
+        char path[ITEM_PATH]; /* of the file or directory that is gone */
+        bool affected;        /* the damaged file had that name, or a name below it */
+        bool present;         /* it still has another name */
+};
+
+static bool classify_name(void *user, const char *dir, const struct row *r)
 {
-        *(bool *)user = !r->missing;
-        return r->missing;
+        struct removal *x = user;
+        size_t n = strlen(x->path);
+        char path[ITEM_PATH];
+        bool gone = item_path(dir, r->name, path) && strncmp(path, x->path, n) == 0 &&
+                    (path[n] == '\0' || path[n] == '/');
+
+        x->affected |= gone;
+        x->present |= !gone && !r->missing;
+        return !x->present;
 }
 
-void screen_deletion(struct look *l, const struct row *r)
+static void screen_removal(struct look *l, struct removal *x, uint64_t inode)
 {
-        bool present = false;
-
-        if (!l->line || r->is.kind != ITEM_FILE || damage_count() == 0)
-                return;
-        manifest_with_inode(l->manifest, r->inode, find_present_name, &present);
-        if (!present && protect(l, r->inode, NULL) && !l->opening)
+        x->affected = x->present = false;
+        manifest_with_inode(l->manifest, inode, classify_name, x);
+        if (x->affected && !x->present && protect(l, inode, NULL) && !l->opening)
                 l->needs_timeline = true;
+}
+
+void screen_deletion(struct look *l, const char *dir, const struct row *r)
+{
+        struct removal x;
+        struct damage d = {0};
+
+        if (!l->line || damage_count() == 0 || !item_path(dir, r->name, x.path))
+                return;
+        if (r->is.kind == ITEM_FILE)
+                screen_removal(l, &x, r->inode);
+        while (r->is.kind == ITEM_DIRECTORY && damage_next(d.inode, &d))
+                screen_removal(l, &x, d.inode);
 }

@@ -16,4 +16,4 @@ bool screen_unreadable(int fd, const char *dir, const char *name, const struct s
 bool screen_withholds(struct look *l, const struct row *old, const struct stat *st, const struct item *is);
 /* The name `r` has disappeared. If it was the last known name of a damaged file, the file may have been renamed and changed, and the
  * scan may not have read it yet. The deletion is then withheld in the same way, by `l->needs_timeline`. */
-void screen_deletion(struct look *l, const struct row *r);
+void screen_deletion(struct look *l, const char *dir, const struct row *r);

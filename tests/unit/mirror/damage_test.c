@@ -159,6 +159,20 @@ static void deleting_a_damaged_file_keeps_the_intact_copies(void **state)
         expect_kept_after("rm a/x", "test ! -e a/x");
 }
 
+static void deleting_the_directory_of_a_damaged_file_keeps_the_intact_copies(void **state)
+{
+        expect_kept_after("cp -a a new; rm -r a", "test ! -e a");
+}
+
+static void renaming_the_directory_of_a_damaged_file_quarantines_nothing(void **state)
+{
+        (void)damage_on(0);
+        sh(0, "mv a new; sleep 0.05");
+        play_level(&p);
+        sh(1, "grep -q one new/x");
+        assert_false(is_aside(1, "one"));
+}
+
 static void renaming_a_damaged_file_quarantines_nothing(void **state)
 {
         (void)damage_on(0);
@@ -389,6 +403,8 @@ int main(int argc, char **argv)
                 CASE(editing_a_damaged_file_keeps_the_intact_copies),
                 CASE(renaming_and_writing_a_damaged_file_keeps_the_intact_copies),
                 CASE(deleting_a_damaged_file_keeps_the_intact_copies),
+                CASE(deleting_the_directory_of_a_damaged_file_keeps_the_intact_copies),
+                CASE(renaming_the_directory_of_a_damaged_file_quarantines_nothing),
                 CASE(renaming_a_damaged_file_quarantines_nothing),
                 CASE(restoring_a_damaged_file_quarantines_nothing),
                 CASE(a_primary_that_stops_publishes_the_write_to_a_damaged_file),
