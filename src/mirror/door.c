@@ -167,7 +167,8 @@ static bool has_twin(const struct door *d)
 
         if (fd == -1)
                 return true;
-        bool twin = connect(fd, (struct sockaddr *)&name, size) == 0 && is_ours(fd);
+        /* A hung haven-mirror has a full backlog, which hides its owner. */
+        bool twin = connect(fd, (struct sockaddr *)&name, size) == 0 ? is_ours(fd) : errno != ECONNREFUSED;
         close(fd);
         return twin;
 }
