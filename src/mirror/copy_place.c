@@ -346,6 +346,7 @@ struct staging {
         int fd;
         char name[COPY_FILE + 16];
         bool linked;
+        bool exchanged; /* `name` may be the application's file now */
 };
 
 static bool link_other_name(void *user, const char *dir, const struct row *r)
@@ -381,6 +382,7 @@ static int exchange_across(struct staging *s, uint64_t number, uint64_t told)
                 return -EBUSY;
         if (renameat2(s->fd, s->name, s->fd, w->name, RENAME_EXCHANGE) == -1)
                 return -errno;
+        s->exchanged = true;
         int error = exchange_confirm(c, s->fd, s->name, s->fd, w->name);
         bool known = manifest_get(c->manifest, w->dir, w->name, &old);
         c->ahead |= put_away_across(c, s->fd, s->name, number, path, known ? &old : NULL, &before, &w->is,
@@ -408,7 +410,8 @@ static int place_across(struct copy *c, int fd, const struct wanted *w, uint64_t
                 return error;
         if (!error && (c->expected || renameat2(fd, s.name, fd, w->name, RENAME_NOREPLACE) == -1))
                 error = c->expected || errno == EEXIST ? exchange_across(&s, number, told) : -errno;
-        unlinkat(error ? fd : at, error ? s.name : file, kind);
+        bool unused = error && !s.exchanged;
+        unlinkat(unused ? fd : at, unused ? s.name : file, kind);
         if (!error && w->is.shared) { /* its other names in this round must find it */
                 struct placed placed = see(c, fd, w->name);
                 copy_note(c, w, &placed);
