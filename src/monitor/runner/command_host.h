@@ -12,7 +12,7 @@
  * is killed in any case.
  *
  * Commands with a `user` setting have their own checker (CHECKER_AS_USERS), whose host remains root. That checker opens no
- * network connection, so a process that parses the responses of servers can never request a privileged command. */
+ * network connection, and reads only the output of its commands. The host runs any command that this checker requests. */
 #pragma once
 
 #include <stdbool.h>
