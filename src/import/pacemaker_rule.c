@@ -89,7 +89,7 @@ static int expression_matches(const struct pcm *p, const struct directive *x, in
                 return has(x, "operation", "ne");
         bool text = has(x, "type", "") ? has(x, "operation", "eq") || has(x, "operation", "ne")
                                        : has(x, "type", "string");
-        double difference = text ? strcasecmp(value, wanted) : atof(value) - atof(wanted);
+        double difference = text ? (double)strcasecmp(value, wanted) : atof(value) - atof(wanted);
         return (accepts & (difference < 0 ? 1 : difference > 0 ? 4 : 2)) != 0;
 }
 
