@@ -93,13 +93,11 @@ static void a_large_file_does_not_displace_smaller_shares(void **state)
 /* The files of a deleted directory are held back, and can arrive after it. A new minute would make the directory the oldest entry. */
 static void a_deleted_directory_outlasts_the_files_of_its_share(void **state)
 {
-        time_t minute = time(NULL) / 60;
-
+        while (time(NULL) % 60 >= 45)
+                usleep(100000);
         trash_keep_directory(trash, &p.node[0].m.tree, NULL, "large/late",
                              &(struct item){.kind = ITEM_DIRECTORY, .mode = 0750, .uid = 33});
         flood("large", 33);
-        if (time(NULL) / 60 != minute)
-                skip();
         sh(0, "test -d " KEPT "/*/large/late");
 }
 
