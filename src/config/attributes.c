@@ -196,10 +196,11 @@ void attributes_apply(struct tree *t, const struct entry *section, const struct 
         for (size_t i = 0; !listed && i < c->node_count; i++)
                 g->node[g->node_count++] = (uint8_t)i;
         if (g->preference_count && (g->prefer || !listed))
-                tree_mistake(
-                        t, entry_find(section, "preference")->place,
-                        "group %s: 'preference' gives a score to each node of the 'nodes' setting, so it needs that setting and cannot be combined with 'prefer'; add 'nodes' and remove 'prefer', or remove 'preference'",
-                        g->name);
+                tree_mistake(t, entry_find(section, "preference")->place,
+                             "group %s: 'preference' requires a 'nodes' list (one score per node) and cannot "
+                             "be combined with 'prefer'; either remove 'preference', or make sure that the "
+                             "group has 'nodes' and no 'prefer'",
+                             g->name);
         size_t before = g->node_count;
         keep_required(c, g);
         sort_preferred(c, g);

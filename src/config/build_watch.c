@@ -182,8 +182,8 @@ static void watch_check(struct tree *t, const struct entry *e, const struct conf
         if (w->host_count > 1 && !check_names_host(e))
                 tree_mistake(
                         t, e->place,
-                        "check %s would test the same target for every host of the watch; in the settings of "
-                        "the check, use %s as a placeholder for the host",
+                        "check %s would test the same target for every host of the watch; in the settings "
+                        "of the check, write %s where the host's name or address belongs",
                         k->name, HOST_SIGN);
         for (size_t i = 0; i + 1 < s->check_count; i++)
                 if (strcmp(s->check[i].name, k->name) == 0)

@@ -60,19 +60,19 @@ static void judge_least(struct tree *t, const struct config *c)
         if (!c->pace)
                 tree_mistake(
                         t, place,
-                        "dead-least applies only to automatic tuning, where it is the lower limit of the "
-                        "failure timeout; either set profile = auto, or remove dead-least and set a fixed "
-                        "failure timeout with 'dead'");
+                        "dead-least applies only to automatic tuning of the failure timeout; set profile "
+                        "= auto, or remove 'dead-least'");
         else if (c->dead_least.us < span_ms(30).us)
                 tree_mistake(t, place,
                              "dead-least: %s is out of range; this lower limit of the "
                              "automatically tuned failure timeout must be 30ms to 1s",
                              wanted);
         else if (config_dead_least(c).us > c->dead_least.us)
-                tree_mistake(
-                        t, place,
-                        "dead-least: %s is too short as the lower limit of the automatically tuned failure timeout; this configuration needs at least %s because of its arbiter, fencing, watchdog, databases or number of virtual services; increase 'dead-least'",
-                        wanted, span_format(config_dead_least(c), possible));
+                tree_mistake(t, place,
+                             "dead-least: %s is too short; this configuration needs a failure timeout of at "
+                             "least %s, so increase 'dead-least' to that value. The minimum depends on the "
+                             "arbiter, fencing, watchdog, databases and number of virtual services",
+                             wanted, span_format(config_dead_least(c), possible));
 }
 
 /* Measured, an address's lifetime of one second ends after up to 1.24 s; by the kernel's source, up to two.
@@ -87,14 +87,16 @@ static void judge_gate(struct tree *t, const struct config *c)
         if (c->ungated_wait.us == 0)
                 return;
         if (c->gate == GATE_WISH_REQUIRE)
-                tree_mistake(
-                        t, place,
-                        "ungated-wait has no effect with gate = require; remove 'ungated-wait'. It delays a failover only if the failed node lacks the packet filter that blocks a hung node's virtual IPs; with gate = require, every node has that filter");
+                tree_mistake(t, place,
+                             "ungated-wait has no effect with gate = require; remove 'ungated-wait'. This "
+                             "extra failover delay is only for nodes without haven's eBPF packet filter, and "
+                             "gate = require makes that filter mandatory");
         else if (c->ungated_wait.us < UNGATED_WAIT_LEAST.us)
-                tree_mistake(
-                        t, place,
-                        "ungated-wait: %s is too short; a hung node might still be using its virtual IP when this extra failover delay ends; use at least %s, or 0s to accept the risk of a duplicate IP address",
-                        span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_LEAST, least));
+                tree_mistake(t, place,
+                             "ungated-wait: %s is too short; use at least %s, so that a hung node's virtual "
+                             "IPs expire before another node takes them over. To disable this failover delay "
+                             "and risk a duplicate IP address, use 0s",
+                             span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_LEAST, least));
 }
 
 /* --- addresses --- */
@@ -322,10 +324,11 @@ static void judge_group(struct tree *t, const struct config *c, size_t index)
                              "of nodes (%zu); specify one value per node",
                              g->name, g->preference_count, g->node_count);
         if (g->exclusive == EXCLUSIVE_ADDRESS && g->accept_split && !config_copy(g))
-                tree_mistake(
-                        t, g->place,
-                        "group %s: the 'accept-split' setting (accept the risk of split brain) applies only to a group with exclusive = data or a replicated database; remove the setting",
-                        g->name);
+                tree_mistake(t, g->place,
+                             "group %s: the 'accept-split' setting applies only to a group with exclusive = "
+                             "data or a replicated database, where split brain could damage data; remove the "
+                             "setting",
+                             g->name);
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
                 if (r->kind == RESOURCE_ADDRESS && r->ip.family)
@@ -432,9 +435,9 @@ static void judge_plugs(struct tree *t, const struct config *c, const struct con
                 if (node < 0 || !memchr(f->node, node, f->node_count))
                         tree_mistake(
                                 t, f->place,
-                                "fence %s: the 'plug' entry %s refers to '%s', which is not in the node list "
-                                "of this device; correct the node name, or add the node to the 'node' "
-                                "setting of this section",
+                                "fence %s: the 'plug' entry %s refers to '%s', which is not in the node list of "
+                                "this device; correct the name, or add the node to the 'node' setting of this "
+                                "fence section",
                                 f->name, *p, name);
         }
 }
@@ -460,10 +463,11 @@ static void judge_pill(struct tree *t, const struct config *c, const struct conf
                              "with agent = disk must use the same disk",
                              f->name, own, device);
         if (!c->watchdog.present)
-                tree_mistake(t, f->place,
-                             "fence %s: agent = disk relies on a watchdog to reset a node that cannot read "
-                             "its poison pill (the reset request on the shared disk); add watchdog { }",
-                             f->name);
+                tree_mistake(
+                        t, f->place,
+                        "fence %s: agent = disk relies on a watchdog to reset a node that cannot read its "
+                        "poison pill (the reset request on the shared disk); add a watchdog { } section",
+                        f->name);
         else if (f->timeout.us < least.us)
                 tree_mistake(t, f->place,
                              "fence %s: timeout %s is too short for agent = disk; use at least %s (twice the "
@@ -473,7 +477,9 @@ static void judge_pill(struct tree *t, const struct config *c, const struct conf
         if (f->action == FENCE_ACTION_OFF || c->arbiter.kind == ARBITER_FENCE)
                 tree_mistake(
                         t, f->place,
-                        "fence %s: agent = disk reboots a node and cannot keep it powered off, so it cannot be used with action = off or with an 'arbiter fence' section; use a fence agent that switches the power off",
+                        "fence %s: agent = disk reboots a node and cannot keep it powered off, but action "
+                        "= off and 'arbiter fence' both require the node to stay off; use a fence agent "
+                        "that switches the power off",
                         f->name);
 }
 

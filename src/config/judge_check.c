@@ -84,12 +84,11 @@ static void judge_http(struct tree *t, const struct config_check *k)
                         "check %s: the '%s' setting requires TLS, but the URL starts with http://; use https://",
                         k->name, h->verify ? "verify" : "certificate");
         if (tls && numeric && h->host && ip_parse(h->host, &ip) < 0)
-                tree_note(
-                        t, k->place,
-                        "check %s: the URL contains an IP address, so the host name %s is sent only in the Host "
-                        "header and not in the TLS handshake (SNI); to send it in both, put the host name in "
-                        "'url' and the IP address in the 'address' setting",
-                        k->name, h->host);
+                tree_note(t, k->place,
+                          "check %s: the URL contains an IP address, so the host name %s is sent only in "
+                          "the Host header and not in the TLS handshake (SNI); if the server requires SNI, "
+                          "put the host name in 'url' and the IP address in the 'address' setting",
+                          k->name, h->host);
 }
 
 /* A certificate for a number is rare. */
@@ -258,8 +257,8 @@ static void judge_words(struct tree *t, const struct config_check *k)
                           k->name, span_format(k->timeout, timeout));
         if (k->kind == CHECK_FTP && k->login.expect && !k->login.path)
                 tree_mistake(t, k->place,
-                             "check %s: 'expect' requires a file to download, because the pattern is matched "
-                             "against the file's contents; specify the file with the 'path' setting",
+                             "check %s: 'expect' is matched against a downloaded file, but no file is "
+                             "specified; set 'path' to the file to download",
                              k->name);
         judge_certificates(t, k);
         if ((k->kind == CHECK_POSTGRESQL || k->kind == CHECK_MYSQL) && k->sql.password &&

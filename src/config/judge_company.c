@@ -107,9 +107,9 @@ static void judge_with(struct tree *t, const struct config *c, const struct clus
                         if (!is_listed(o, own->node[i]))
                                 tree_mistake(
                                         t, place,
-                                        "group %s must run with group %s, which is not allowed to run on "
-                                        "node %s; list that node in the 'nodes' setting of both groups or of "
-                                        "neither",
+                                        "group %s must run with group %s, which is not allowed to run on node %s; add "
+                                        "that node to the second group's 'nodes' setting, or remove it from the first "
+                                        "group's",
                                         group->name, o->name, s->node_name[own->node[i]]);
         }
 }
@@ -190,11 +190,12 @@ static void judge_everywhere(struct tree *t, const struct config *c, const struc
                 return;
         for (size_t i = 0; i < group->resource_count; i++)
                 if (group->resource[i].kind == RESOURCE_ADDRESS)
-                        tree_mistake(t, group->resource[i].place,
-                                     "address %s: a virtual IP can be active on only one node, but group %s "
-                                     "runs on all of its nodes (everywhere = yes); move the address to a "
-                                     "separate group that sets with = {%s}",
-                                     group->resource[i].name, group->name, group->name);
+                        tree_mistake(
+                                t, group->resource[i].place,
+                                "address %s: a virtual IP can be active on only one node, but group %s runs on "
+                                "all of its nodes (everywhere = yes); move the address to a separate group, and "
+                                "set with = {%s} in that group",
+                                group->resource[i].name, group->name, group->name);
         if (group->exclusive == EXCLUSIVE_DATA)
                 tree_mistake(t, judge_place(t, group, "exclusive"),
                              "group %s: exclusive = data lets the group run on only one node at a time, "
@@ -204,7 +205,9 @@ static void judge_everywhere(struct tree *t, const struct config *c, const struc
         if (s->group[g].follows)
                 tree_mistake(
                         t, judge_place(t, group, "with"),
-                        "group %s runs on all of its nodes (everywhere = yes), so it cannot follow group %s to one node; remove its 'with' setting, and set with = {%s} in group %s instead",
+                        "group %s runs on all of its nodes (everywhere = yes), so its 'with' setting "
+                        "cannot tie it to the node of group %s; remove that setting, and set with = {%s} "
+                        "in group %s instead",
                         group->name, group->with[0], group->name, group->with[0]);
         if (s->group[g].apart)
                 tree_mistake(

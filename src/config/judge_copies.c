@@ -26,13 +26,12 @@ static void judge_second(struct tree *t, const struct config_group *g, const str
                                 resource_kind_name(r->kind), r->name, g->name, resource_kind_name(copy->kind),
                                 copy->name);
                 else
-                        tree_mistake(t, r->place,
-                                     "%s %s: group %s already has %s %s on %s; each replicated resource "
-                                     "fails over separately and requires its own group, so move one of the "
-                                     "two to a new group",
-                                     resource_kind_name(r->kind), r->name, g->name,
-                                     resource_kind_name(copy->kind), copy->name,
-                                     tree_place(t, r->place.file, copy->place, place));
+                        tree_mistake(
+                                t, r->place,
+                                "%s %s: group %s already has %s %s on %s; a group can contain only one replicated "
+                                "database or DRBD resource, so move one of the two to a new group",
+                                resource_kind_name(r->kind), r->name, g->name, resource_kind_name(copy->kind),
+                                copy->name, tree_place(t, r->place.file, copy->place, place));
         }
 }
 
@@ -70,12 +69,12 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
                         "%s %s has only one node, so its data is not replicated; add a second node to the group's 'nodes' setting",
                         kind, copy->name);
         if (copy->kind == RESOURCE_MARIADB && g->node_count > MARIADB_SET + copy->replica_count)
-                tree_note(
-                        t, copy->place,
-                        "mariadb %s: a write is acknowledged once two of the %zu nodes have it: the primary "
-                        "and one synchronous replica. The other replicas are asynchronous. If the primary or "
-                        "the synchronous replica fails, an asynchronous replica becomes synchronous. No action is needed",
-                        copy->name, g->node_count);
+                tree_note(t, copy->place,
+                          "mariadb %s: a write is acknowledged once two of the %zu nodes have it: the "
+                          "primary and one synchronous replica. The other replicas are asynchronous. If "
+                          "either of the two nodes fails, haven makes another replica synchronous. No "
+                          "action is needed",
+                          copy->name, g->node_count);
 }
 
 static void judge_tls(struct tree *t, const struct config_resource *copy)
@@ -106,10 +105,11 @@ static void judge_group(struct tree *t, const struct config *c, const struct con
         judge_tls(t, copy);
         judge_replicas(t, c, g, copy);
         if (g->everywhere)
-                tree_mistake(
-                        t, copy->place,
-                        "%s %s: only one node can be the primary, but group %s runs on all of its nodes (everywhere = yes); remove 'everywhere' (haven runs the replicas on the other nodes without it)",
-                        kind, copy->name, g->name);
+                tree_mistake(t, copy->place,
+                             "%s %s: only one node can be the primary, but group %s runs on all of its nodes "
+                             "(everywhere = yes); remove 'everywhere'. The replicas run on the other nodes "
+                             "even without that setting",
+                             kind, copy->name, g->name);
         if (g->exclusive == EXCLUSIVE_DATA)
                 tree_mistake(
                         t, judge_place(t, g, "exclusive"),

@@ -34,10 +34,11 @@ static void judge_server(struct tree *t, const struct config_virtual *v, const s
                              "for both, or set forward = tunnel",
                              r->name, v->name);
         if (!masq && !v->mark && r->port && r->port != v->port)
-                tree_mistake(t, place,
-                             "real %s: only forward = masq (NAT) can change the destination port; to serve "
-                             "virtual %s, give the real server port %u or no port",
-                             r->name, v->name, v->port);
+                tree_mistake(
+                        t, place,
+                        "real %s: only forward = masq (NAT) can change the destination port; for virtual "
+                        "%s, either set forward = masq, or give the real server port %u or no port",
+                        r->name, v->name, v->port);
         if (r->lower > r->upper)
                 tree_mistake(
                         t, place,
@@ -92,7 +93,9 @@ static void judge_numbers(struct tree *t, const struct config_virtual *v)
         if (v->quorum_down > v->quorum)
                 tree_mistake(
                         t, v->place,
-                        "virtual %s: quorum-down (%d) must not be greater than quorum (%d); 'quorum' is the number of healthy real servers that brings the service up, and the service goes down below 'quorum-down'",
+                        "virtual %s: quorum-down (%d) must not be greater than quorum (%d); decrease "
+                        "'quorum-down' (the healthy real servers needed to stay up) or increase 'quorum' "
+                        "(the number needed to come up)",
                         v->name, v->quorum_down, v->quorum);
 }
 
@@ -251,16 +254,16 @@ static void judge_alone(struct tree *t, const struct config *c)
                         if (first && (sweep || r->director->sweep))
                                 tree_mistake(
                                         t, r->place,
-                                        "'sweep' cannot be used with more than one director, because it "
-                                        "deletes every virtual service that this director did not create, "
-                                        "including those of the director defined on %s; remove 'sweep'",
+                                        "'sweep' cannot be used with more than one director, because a director with "
+                                        "sweep = yes deletes the virtual services of all others; remove 'sweep' (another "
+                                        "director is defined on %s)",
                                         tree_place(t, r->place.file, first->place, place));
                         if (sync && r->director->sync_interface[0])
                                 tree_mistake(
                                         t, r->place,
-                                        "sync-interface can be set in only one director, because that one "
-                                        "setting synchronizes the connections of all directors; remove the "
-                                        "setting from this director");
+                                        "sync-interface can be set in only one director, and another director already "
+                                        "sets it; remove the setting here, because the connections of all directors are "
+                                        "synchronized together");
                         first = r;
                         sync |= r->director->sync_interface[0] != '\0';
                         sweep |= r->director->sweep;

@@ -59,10 +59,11 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
                                 n->address_count == 1 ? "" : "es");
                 else if (r->link > 1 && n->address[r->link - 1].family == AF_INET6 &&
                          ip_is_link_local(&n->address[r->link - 1]))
-                        tree_mistake(t, r->place,
-                                     "drbd %s: link = %d selects a link-local address of node %s, which can "
-                                     "carry only heartbeats; choose another link",
-                                     r->name, r->link, n->name);
+                        tree_mistake(
+                                t, r->place,
+                                "drbd %s: link = %d selects a link-local address of node %s, which DRBD cannot "
+                                "use; set 'link' to the position of another address in the node's 'address' list",
+                                r->name, r->link, n->name);
         }
 }
 
@@ -88,12 +89,10 @@ static void judge_filesystem(struct tree *t, const struct config_group *g, const
                              "%s, or move the filesystem to a separate group",
                              o->name, o->disk, r->name, r->data);
         else if (g == og && o->guard != DISK_GUARD_CLUSTER)
-                tree_mistake(
-                        t, o->place,
-                        "filesystem %s: the 'guard' setting (protection against writes from a failed node) "
-                        "applies only to shared disks, but drbd %s uses a separate disk on each node; remove "
-                        "'guard'",
-                        o->name, r->name);
+                tree_mistake(t, o->place,
+                             "filesystem %s: the 'guard' setting applies only to shared disks, but drbd %s "
+                             "uses a separate disk on each node; remove 'guard'",
+                             o->name, r->name);
 }
 
 static void judge_other(struct tree *t, const struct config_group *g, const struct config_resource *r,

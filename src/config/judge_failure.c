@@ -53,7 +53,8 @@ static void judge_providers(struct tree *t, const struct config *c, const struct
                 if (!local)
                         tree_mistake(
                                 t, judge_place(t, g, "restart-with"),
-                                "group %s cannot restart with group %s, which runs on several nodes at once but not on every node of group %s; use 'after' instead of 'restart-with'",
+                                "group %s cannot restart with group %s, which has everywhere = yes but might not "
+                                "run on every node of group %s; use 'after' instead of 'restart-with'",
                                 g->name, *name, g->name);
         }
 }
@@ -64,10 +65,10 @@ void judge_instances(struct tree *t, const struct config *c, const struct config
 
         judge_providers(t, c, g);
         if (g->instances && !g->everywhere)
-                tree_mistake(
-                        t, place,
-                        "group %s: the 'instances' setting applies only to a group with everywhere = yes, where it limits the number of nodes that run the group at once; add everywhere = yes, or remove 'instances'",
-                        g->name);
+                tree_mistake(t, place,
+                             "group %s: the 'instances' setting applies only to a group that runs on several "
+                             "nodes at once; add everywhere = yes, or remove 'instances'",
+                             g->name);
         for (size_t i = 0; g->instances && i < g->resource_count; i++)
                 if (g->resource[i].kind == RESOURCE_GLUSTER)
                         tree_mistake(
@@ -79,7 +80,8 @@ void judge_instances(struct tree *t, const struct config *c, const struct config
                 if (other >= 0 && c->group[other].instances)
                         tree_mistake(
                                 t, judge_place(t, g, "with"),
-                                "group %s cannot run with group %s, which runs on only some of its nodes (setting 'instances'); use 'after' instead of 'with', or remove 'instances' from that group",
+                                "group %s cannot run with group %s, which the 'instances' setting limits to some "
+                                "of its nodes; use 'after' instead of 'with', or remove 'instances'",
                                 g->name, *name);
         }
 }

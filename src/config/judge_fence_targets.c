@@ -146,8 +146,9 @@ static void judge_tiebreaker(const struct reporter *to, const struct config *c, 
                 if (level_switches_power(c, f->level, f->node[i]))
                         continue;
                 report(to, f,
-                       "fence %s: %s disconnects node %s but leaves it running, and the 'arbiter fence' section requires that the node is powered off; add a power fence device at level %d, or use "
-                       "arbiter witness, disk or etcd",
+                       "fence %s: %s disconnects node %s but leaves it running, whereas 'arbiter fence' "
+                       "requires the node to be powered off; add a fence section with level = %d that "
+                       "cuts the power, or use arbiter witness, disk or etcd",
                        f->name, fence_agent_name(f->agent), c->node[f->node[i]].name, f->level);
                 return;
         }

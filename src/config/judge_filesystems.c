@@ -68,7 +68,7 @@ static void judge_group(struct tree *t, const struct config *c, const struct con
                 tree_mistake(
                         t, judge_place(t, g, "exclusive"),
                         "group %s: exclusive = address protects only virtual IPs, so %s could briefly be "
-                        "mounted on two nodes; remove the 'exclusive' setting",
+                        "mounted on two nodes; remove the 'exclusive' setting or set exclusive = data",
                         g->name, r->name);
         else
                 judge_split(t, c, g, r);
@@ -94,9 +94,8 @@ static void judge_words(struct tree *t, const struct config_resource *r)
                              "/srv/data");
         if (r->guard == DISK_GUARD_LEASE && !r->lease[0])
                 tree_mistake(t, r->place,
-                             "filesystem %s: guard = lease requires a small shared partition for the disk "
-                             "heartbeat (periodic writes that show which node has the file system mounted); "
-                             "add lease = /dev/disk/by-id/...",
+                             "filesystem %s: guard = lease requires a small shared partition, on which the "
+                             "active node writes a disk heartbeat; add lease = /dev/disk/by-id/...",
                              r->name);
         else if (r->guard != DISK_GUARD_LEASE && r->lease[0])
                 tree_mistake(
@@ -117,8 +116,9 @@ static void judge_words(struct tree *t, const struct config_resource *r)
                 if (strcmp(r->fstype, shared[i]) == 0)
                         tree_mistake(
                                 t, r->place,
-                                "filesystem %s: type %s is not supported, because this section is for disk file systems that one node mounts at a time; mount the file system through /etc/fstab, or use ocf NAME "
-                                "{ agent = heartbeat:Filesystem }",
+                                "filesystem %s: type %s is not supported, because a filesystem section is only "
+                                "for disk file systems that one node mounts at a time; mount the file system "
+                                "through /etc/fstab, or use ocf NAME { agent = heartbeat:Filesystem }",
                                 r->name, r->fstype);
         for (size_t i = 0; i < COUNT(wrong); i++)
                 if (text_has_word(r->mount_options, wrong[i][0]))

@@ -10,10 +10,11 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
                       const struct config_resource *r)
 {
         if (!g->everywhere)
-                tree_mistake(
-                        t, r->place,
-                        "gluster %s must be mounted on all nodes at once, but group %s runs on one node at a time; set everywhere = yes to run the group on all of its nodes. Its virtual IPs then need a separate group",
-                        r->name, g->name);
+                tree_mistake(t, r->place,
+                             "gluster %s must be mounted on all nodes at once, but group %s runs on one node "
+                             "at a time; set everywhere = yes in the group, and move any virtual IPs to a "
+                             "separate group",
+                             r->name, g->name);
         if (g->node_count < COPIES)
                 tree_mistake(t, r->place,
                              "gluster %s: three nodes are required to prevent split brain, but group %s has "

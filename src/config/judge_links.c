@@ -93,13 +93,11 @@ static void judge_pairing(struct tree *t, const struct config *c, size_t node, i
         if (ours.count != theirs.count) {
                 tree_mistake(
                         t, n->place,
-                        "node %s has %zu %s%s, but node %s has %zu; the first addresses of all nodes form "
-                        "the first heartbeat link, and so on, so every node must list the same number of "
-                        "addresses",
+                        "node %s has %zu %s%s, but node %s has %zu; every node must list the same number "
+                        "of addresses, one for each heartbeat link",
                         n->name, ours.count, ours.word,
-                        ours.count == 1 ? ""
-                        : which == 0    ? "es"
-                                        : "s",
+                        which == 0 ? (ours.count == 1 ? "" : "es")
+                                   : (ours.count == 1 ? " address" : " addresses"),
                         first->name, theirs.count);
                 return;
         }

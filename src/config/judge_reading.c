@@ -23,10 +23,10 @@ static const struct config_group *find_read(struct tree *t, const struct config 
                 return NULL;
         }
         if (config_copy(&c->group[o])->kind == RESOURCE_DRBD) {
-                tree_mistake(
-                        t, judge_place(t, group, "reads"),
-                        "group %s: reads = %s, but the replica of drbd %s is not readable; remove the 'reads' setting",
-                        group->name, group->reads, config_copy(&c->group[o])->name);
+                tree_mistake(t, judge_place(t, group, "reads"),
+                             "group %s: reads = %s requires a readable database replica, but the replica of "
+                             "drbd %s is not readable; remove the 'reads' setting",
+                             group->name, group->reads, config_copy(&c->group[o])->name);
                 return NULL;
         }
         return &c->group[o];

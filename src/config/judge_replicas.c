@@ -35,8 +35,9 @@ static void judge_reader(struct tree *t, const struct config *c, const struct co
                 if (delay.us != 0 && delay.us >= reader->lag.us)
                         tree_mistake(
                                 t, judge_place(t, reader, "reads"),
-                                "group %s: the replica of %s on %s is delayed by at least the maximum lag that this group accepts (setting 'lag'), so the group could never use that replica; remove %s from the group's "
-                                "'nodes' setting, or raise 'lag'",
+                                "group %s: the replica of %s on %s is delayed too much for this group to use; set "
+                                "the group's 'lag' higher than the replica's 'delay', or remove %s from the "
+                                "group's 'nodes' setting",
                                 reader->name, reader->reads, node, node);
         }
 }

@@ -130,12 +130,12 @@ static void judge_addresses(struct tree *t, const struct config *c, const struct
         for (uint8_t i = 0; i < s->node_count; i++) {
                 size_t most = most_addresses(c, s, i);
                 if (strict() && most > FLOATING_MAX)
-                        tree_mistake(t, c->node[i].place,
-                                     "node %s could receive %zu virtual IPs when other nodes fail, but the "
-                                     "maximum per node is %d; remove the node from the 'nodes' setting of "
-                                     "some groups, or limit the number of its groups with the node's "
-                                     "'capacity' setting",
-                                     s->node_name[i], most, FLOATING_MAX);
+                        tree_mistake(
+                                t, c->node[i].place,
+                                "node %s could receive %zu virtual IPs when other nodes fail, but the maximum per "
+                                "node is %d; remove the node from the 'nodes' setting of some groups, or set the "
+                                "node's 'capacity' so that it runs fewer groups",
+                                s->node_name[i], most, FLOATING_MAX);
         }
 }
 

@@ -32,7 +32,8 @@ static int exclude_set(const struct word *w, const struct target *to, const char
 
         if (!text_is_clean(text)) {
                 text_copy(why, size,
-                          "contains a control character or is not UTF-8; match such a byte with ?");
+                          "contains a control character or is not UTF-8; use the wildcard '?' in place of "
+                          "each such byte");
                 return -EINVAL;
         }
         if (!body[strspn(body, "/ ")]) {

@@ -59,18 +59,18 @@ static void judge_places(struct tree *t, const struct config_group *g, const str
                 for (size_t i = 0; i < g->resource_count && &g->resource[i] != r; i++)
                         moves |= g->resource[i].kind == RESOURCE_FILESYSTEM && is_in(*e, g->resource[i].name);
                 if (!moves)
-                        tree_mistake(t, r->place,
-                                     "nfs %s: export %s is not on a filesystem that group %s mounts before "
-                                     "it starts the NFS server, so the exported files would differ between "
-                                     "nodes; export a directory of one of the group's filesystem sections, "
-                                     "and put that section before the nfs section",
-                                     r->name, *e, g->name);
+                        tree_mistake(
+                                t, r->place,
+                                "nfs %s: export %s is not on a filesystem that group %s mounts before it starts "
+                                "the NFS server, so the exported files would differ between nodes; put a "
+                                "filesystem section that contains this directory before the nfs section",
+                                r->name, *e, g->name);
                 if (is_in(*e, "/run"))
-                        tree_mistake(t, r->place,
-                                     "nfs %s: cannot export %s, because the NFS server runs with its own "
-                                     "/run directory and does not see that of the host; choose another "
-                                     "directory",
-                                     r->name, *e);
+                        tree_mistake(
+                                t, r->place,
+                                "nfs %s: cannot export %s, because the NFS server has a private /run directory; "
+                                "export a directory outside /run",
+                                r->name, *e);
         }
         if (!disk && !r->data[0] && g->node_count > 1)
                 tree_mistake(

@@ -193,8 +193,8 @@ static int pattern_set(const struct word *w, const struct target *to, const char
                 return perl_set(w, to, text, why, size);
         if (!regex_is_modest(text)) {
                 snprintf(why, size,
-                         "has repetition counts that expand to more than 1000 repetitions; use * "
-                         "or + instead of {...}");
+                         "has {...} counts that expand to more than 1000 repetitions; use smaller counts, "
+                         "or use * or + instead");
                 return -EINVAL;
         }
         int r = regcomp(&regex, text, REG_EXTENDED | REG_NOSUB);

@@ -69,16 +69,16 @@ static const struct word words[] = {
         {"cluster", "dead", &type_span, .offset = CONFIG(dead), .least = 30 * MS, .most = 300 * SECOND,
          .fallback = "500ms", .help = "failure timeout"},
         {"cluster", "dead-least", &type_span, .offset = CONFIG(dead_least), .least = 0, .most = SECOND,
-         .fallback = "0s", .at_first = "", .help = "lower bound for automatic tuning of dead"},
+         .fallback = "0s", .at_first = "", .help = "lower limit of the automatically tuned failure timeout"},
         {"cluster", "warn", &type_span, .offset = CONFIG(warn), .least = 1 * MS, .most = 300 * SECOND,
          .fallback = "<60% of dead>", .help = "time without heartbeats on a link before a warning"},
         {"cluster", "start-wait", &type_span, .offset = CONFIG(start_wait), .least = 0, .most = HOUR,
          .fallback = "10s", .help = "how long a starting node waits for the others"},
         {"cluster", "port", &type_port, .offset = CONFIG(port), .fallback = "694", .help = "UDP port"},
         {"cluster", "gate", &type_choice, .choices = gate_wishes, .offset = CONFIG(gate), .fallback = "try",
-         .help = "whether the lease filter blocks virtual IPs when the lease expires"},
+         .help = "whether an eBPF filter blocks the virtual IPs of a hung node"},
         {"cluster", "ungated-wait", &type_span, .offset = CONFIG(ungated_wait), .most = 60 * SECOND,
-         .fallback = "0s", .help = "extra failover delay if nodes may lack the lease filter"},
+         .fallback = "0s", .help = "extra failover delay for nodes without the eBPF filter (see gate)"},
 
         {"cluster", "multicast-group", &type_ips, .list = true, .offset = CONFIG(multicast_group),
          .count_offset = CONFIG(multicast_group_count), .most = 2, .fallback = "<239.255.6.94 and ff12::694>",
@@ -91,10 +91,10 @@ static const struct word words[] = {
          .help = "users and @groups besides root that may control the cluster"},
         {"cluster", "viewers", &type_people, .list = true, .offset = CONFIG(viewers),
          .count_offset = CONFIG(viewer_count), .fallback = "", .at_first = "",
-         .help = "users and @groups besides the operators that may read the status, or everybody"},
+         .help = "additional users and @groups that may read the status, or 'everybody'"},
         {"cluster", "lockers", &type_people, .list = true, .offset = CONFIG(lockers),
          .count_offset = CONFIG(locker_count), .fallback = "", .at_first = "",
-         .help = "users and @groups besides the operators that may take locks, or everybody"},
+         .help = "additional users and @groups that may take locks, or 'everybody'"},
 
         {"web", "address", &type_ips, .list = true, .offset = WEB(address),
          .count_offset = WEB(address_count), .most = WEB_ADDRESSES_MAX, .fallback = "<127.0.0.1>",
@@ -169,7 +169,7 @@ static const struct word words[] = {
         {"fence", "node", &type_nodes, .list = true, .required = true, .offset = FENCE(node),
          .count_offset = FENCE(node_count), .most = NODES_MAX, .help = "nodes that this device can fence"},
         {"fence", "level", &type_int, .offset = FENCE(level), .least = 1, .most = 9, .fallback = "1",
-         .help = "devices of one level are used together; the next level is used if they fail"},
+         .help = "order in which fence devices are tried; equal levels are used together"},
         {"fence", "option", &type_environment, .list = true, .offset = FENCE(option),
          .help = "KEY=VALUE options for the agent"},
         {"fence", "plug", &type_environment, .list = true, .offset = FENCE(plug),
@@ -191,7 +191,7 @@ static const struct word words[] = {
          .help = "network interface; default: the one in the same subnet"},
         {"address", "verify", &type_ips, .list = true, .offset = RESOURCE(verify),
          .count_offset = RESOURCE(verify_count), .most = TARGETS_MAX,
-         .help = "hosts used to verify that the network has learned of a move"},
+         .help = "hosts used to verify that the address is reachable after it moves"},
         {"address", "probe", &type_probe, .offset = RESOURCE(skip_probe), .fallback = "", .at_first = "",
          .help = "whether to check that no other host uses the address before a failover"},
         {"address", "label", &type_label, .offset = RESOURCE(label), .most = 16, .fallback = "",
@@ -234,7 +234,7 @@ static const struct word words[] = {
 #define RUNNABLE(section)                                                                                    \
         {section,          "warm",                                                                           \
          &type_bool,       .offset = RESOURCE(warm),                                                         \
-         .fallback = "no", .help = "whether it may start before the old owner has stopped it"},              \
+         .fallback = "no", .help = "whether the resource may start before it has stopped on the old node"},  \
                 {section,          "start-timeout", &type_span,        .offset = RESOURCE(start_timeout),    \
                  .least = 10 * MS, .most = HOUR,    .fallback = "60s", .help = "timeout for starting"},      \
         {                                                                                                    \
@@ -266,38 +266,39 @@ static const struct word words[] = {
                                         __VA_ARGS__                                                          \
         }
 
-#define COPY(section, owner)                                                                                 \
-        {section,                                                                                            \
-         "data",                                                                                             \
-         &type_path,                                                                                         \
-         .required = true,                                                                                   \
-         .offset = RESOURCE(data),                                                                           \
-         .most = 256,                                                                                        \
-         .help = "the data directory, which is the same on every node"},                                     \
-                OPTIONAL(section, "port", type_int, port, "0", .least = 0, .most = 65535,                    \
-                         .help = "TCP port; 0 uses the server's own configuration"),                         \
-                OPTIONAL(section, "config", type_path, settings, "", .most = 256,                            \
-                         .help = "server configuration file; default: derived from data"),                   \
-                OPTIONAL(section, "programs", type_path, programs, "", .most = 256,                          \
-                         .help = "directory of the server programs; default: by the data's version"),        \
-                OPTIONAL(section, "user", type_user, user, owner, .most = 32,                                \
-                         .help = "user that runs the server"),                                               \
-                OPTIONAL(section, "replication-tls", type_later_choice, replication_tls, "",                 \
-                         .choices = replication_tls,                                                         \
-                         .help = "encryption of replication connections; default: prefer"),                  \
-                OPTIONAL(section, "replication-ca", type_path, replication_ca, "", .most = 256,              \
-                         .help = "trusted certificates for replication-tls = verify"),                       \
-                OPTIONAL(section, "hang-timeout", type_span, status_timeout, "20s", .least = 0,              \
-                         .most = HOUR,                                                                       \
-                         .help = "a primary that does not respond for this long fails over; 0s: never"),     \
-                TIMED(section, "start-timeout", start_timeout, HOUR, "1m", "timeout for becoming writable"), \
+#define COPY(section, owner)                                                                                    \
+        {section,                                                                                               \
+         "data",                                                                                                \
+         &type_path,                                                                                            \
+         .required = true,                                                                                      \
+         .offset = RESOURCE(data),                                                                              \
+         .most = 256,                                                                                           \
+         .help = "the data directory, which is the same on every node"},                                        \
+                OPTIONAL(section, "port", type_int, port, "0", .least = 0, .most = 65535,                       \
+                         .help = "TCP port; 0 uses the server's own configuration"),                            \
+                OPTIONAL(section, "config", type_path, settings, "", .most = 256,                               \
+                         .help = "server configuration file; default: derived from the data directory"),        \
+                OPTIONAL(                                                                                       \
+                        section, "programs", type_path, programs, "", .most = 256,                              \
+                        .help = "directory of the server programs; default: chosen by data directory version"), \
+                OPTIONAL(section, "user", type_user, user, owner, .most = 32,                                   \
+                         .help = "user that runs the server"),                                                  \
+                OPTIONAL(section, "replication-tls", type_later_choice, replication_tls, "",                    \
+                         .choices = replication_tls,                                                            \
+                         .help = "encryption of replication connections; default: prefer"),                     \
+                OPTIONAL(section, "replication-ca", type_path, replication_ca, "", .most = 256,                 \
+                         .help = "trusted certificates for replication-tls = verify"),                          \
+                OPTIONAL(section, "hang-timeout", type_span, status_timeout, "20s", .least = 0,                 \
+                         .most = HOUR,                                                                          \
+                         .help = "time without a response from the primary before a failover; 0s: never"),      \
+                TIMED(section, "start-timeout", start_timeout, HOUR, "1m", "timeout for becoming writable"),    \
                 TIMED(section, "stop-timeout", stop_timeout, HOUR, "1m", "timeout for stopping")
         COPY("postgresql", "postgres"),
         COPY("mariadb", "mysql"),
 
 #define REPLICAS(section)                                                                                    \
         OPTIONAL(section, "asynchronous", type_asynchronous, replica, "", .list = true,                      \
-                 .help = "nodes for which commits never wait"),                                              \
+                 .help = "nodes whose replicas are always asynchronous"),                                    \
                 OPTIONAL(section, "delay", type_delays, replica, "", .list = true,                           \
                          .help = "NODE=DURATION pairs: replicas that apply changes later"),                  \
                 OPTIONAL(section, "never-promote", type_never_promote, replica, "", .list = true,            \
@@ -314,7 +315,7 @@ static const struct word words[] = {
         {"drbd", "port", &type_int, .offset = RESOURCE(port), .least = 1, .most = 65535, .fallback = "7789",
          .at_first = "", .help = "TCP port for replication"},
         {"drbd", "link", &type_int, .offset = RESOURCE(link), .least = 1, .most = LINKS_MAX, .fallback = "1",
-         .at_first = "", .help = "position of the node address used for replication"},
+         .at_first = "", .help = "which entry of each node's address list is used for replication"},
         {"drbd", "keep", &type_bool, .offset = RESOURCE(keep), .fallback = "yes", .at_first = "",
          .help = "whether to snapshot diverged data before it is overwritten"},
         TIMED("drbd", "start-timeout", start_timeout, HOUR, "1m", "timeout for becoming writable"),
@@ -331,9 +332,9 @@ static const struct word words[] = {
         {"ocf", "check-level", &type_int, .offset = RESOURCE(check_level), .least = 0, .most = 100,
          .fallback = "0", .at_first = "", .help = "depth of the monitor action, usually 0, 10 or 20"},
         {"ocf", "promotable", &type_bool, .offset = RESOURCE(promotable), .fallback = "no", .at_first = "",
-         .help = "whether it runs on all nodes and is promoted on the group's owner"},
+         .help = "whether the resource runs on all nodes and is promoted on the active node"},
         {"ocf", "warm", &type_bool, .offset = RESOURCE(warm), .fallback = "no", .at_first = "",
-         .help = "whether it may start before the old owner has stopped it"},
+         .help = "whether the resource may start before it has stopped on the old node"},
         {"ocf", "start-timeout", &type_span, .offset = RESOURCE(start_timeout), .least = 0, .most = HOUR,
          .fallback = "0s", .at_first = "", .help = "timeout for starting; 0s: as the agent recommends"},
         {"ocf", "stop-timeout", &type_span, .offset = RESOURCE(stop_timeout), .least = 0, .most = HOUR,
@@ -403,7 +404,7 @@ static const struct word words[] = {
         TIMED("gluster", "monitor-timeout", status_timeout, HOUR, "2m", "timeout for one health check"),
         TIMED("gluster", "start-timeout", start_timeout, HOUR, "5m", "timeout for becoming usable"),
         TIMED("gluster", "stop-timeout", stop_timeout, HOUR, "1m",
-              "timeout for healing the other replicas and stopping"),
+              "timeout for bringing the other replicas up to date and stopping"),
 
         {"nfs", "export", &type_exports, .list = true, .required = true, .offset = RESOURCE(argv),
          .most = 512, .help = "directories that clients may mount"},

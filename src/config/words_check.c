@@ -378,7 +378,7 @@ const struct word check_words[] = {
         {"check", "interval", &type_span, .offset = CHECK(interval), .least = 50 * MS, .most = 24 * HOUR,
          .fallback = "1s", .help = "interval between checks"},
         {"check", "quick", &type_span, .offset = CHECK(quick), .least = 50 * MS, .most = 24 * HOUR,
-         .fallback = "<interval>", .help = "interval between checks while the state may be changing"},
+         .fallback = "<interval>", .help = "interval between rechecks that confirm a failure or recovery"},
         {"check", "timeout", &type_span, .offset = CHECK(timeout), .least = 10 * MS, .most = HOUR,
          .fallback = "1s", .help = "timeout for one check"},
         {"check", "fall", &type_int, .offset = CHECK(fall), .least = 1, .most = 64, .fallback = "3",

@@ -36,7 +36,8 @@ const struct word group_words[] = {
         {"group", "forgive", &type_span, .offset = GROUP(forgive_after), .least = 0, .most = 365 * DAY,
          .fallback = "0s", .help = "time after which a recorded failure is cleared; 0s is never"},
         {"group", "exclusive", &type_choice, .choices = exclusive_kinds, .offset = GROUP(exclusive),
-         .fallback = "address", .help = "what must never be active on two nodes"},
+         .fallback = "address",
+         .help = "whether only virtual IPs or also data access must be limited to one node"},
         {"group", "accept-split", &type_bool, .offset = GROUP(accept_split), .fallback = "no",
          .help = "whether to accept the risk of split brain"},
         {"group", "on-failure", &type_later_choice, .choices = failure_actions, .offset = GROUP(on_failure),
@@ -60,13 +61,14 @@ const struct word group_words[] = {
          .help = "whether the group runs on all of its nodes at once"},
         {"group", "instances", &type_later_int, .offset = GROUP(instances), .least = 1, .most = NODES_MAX,
          .fallback = "", .at_first = "",
-         .help = "number of nodes on which an everywhere group runs; default: all"},
+         .help = "number of nodes that run the group if everywhere = yes; default: all"},
         {"group", "notify", &type_command, .offset = GROUP(notify), .fallback = "",
          .help = "command to run on a node when its role changes", .at_first = ""},
         {"group", "reads", &type_name, .offset = GROUP(reads), .most = NAME_SIZE, .fallback = "",
          .at_first = "", .help = "database group on whose replicas this group runs"},
         {"group", "lag", &type_lag, .offset = GROUP(lag), .least = 5 * SECOND, .most = HOUR,
-         .fallback = "10s", .at_first = "", .help = "maximum replication lag of that replica"},
+         .fallback = "10s", .at_first = "",
+         .help = "maximum replication lag of a replica that this group uses"},
 };
 
 const size_t group_words_count = COUNT(group_words);

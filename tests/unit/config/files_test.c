@@ -326,8 +326,8 @@ static void a_node_gets_no_more_addresses_than_the_ledger_holds(void **state)
         fclose(to);
 #define TOO_MANY                                                                                             \
         "could receive 1056 virtual IPs when other nodes fail, but the maximum per node is 1024; remove "    \
-        "the node from the 'nodes' setting of some groups, or limit the number of its groups with the "      \
-        "node's 'capacity' setting\n"
+        "the node from the 'nodes' setting of some groups, or set the node's 'capacity' so that it "         \
+        "runs fewer groups\n"
         assert_string_equal(said, "bad:2: node a " TOO_MANY "bad:3: node b " TOO_MANY
                                   "unbounded:3: node b " TOO_MANY);
         free(said);
