@@ -175,7 +175,7 @@ static void begin(const char *engine)
         if (message != DATA_MESSAGE_SETTINGS) {
                 text_format(
                         why, sizeof(why),
-                        "internal error: cannot manage the replicated data, because havend passed invalid settings to its helper process: %s; if haven was upgraded, restart havend",
+                        "internal error: the replication helper haven-data received invalid settings from havend: %s; if haven was upgraded, restart havend",
                         read.why);
                 fail(why);
         }
@@ -191,7 +191,7 @@ static void begin(const char *engine)
                         why, sizeof(why), "cannot load the replication state from %s: %s",
                         data.settings.memory,
                         r == -EBADMSG
-                                ? "the state file is damaged, or belongs to another node or group; if another node is the primary, move the file away so that this node can rejoin as a replica"
+                                ? "the file is damaged, or belongs to another node or group. If another node is the primary, move the file away so that this node can rejoin as a replica"
                                 : data_error_text(-r));
                 fail(why);
         }

@@ -82,7 +82,7 @@ static const char *obstacle(const struct data *d, const struct data_call *call, 
         if (operation == DATA_OP_RESUME)
                 return NULL;
         if (operation == DATA_OP_ADOPT && !call->accept_loss)
-                return "'adopt' discards any writes that are newer than this node's data; to confirm, set accept_loss in the request";
+                return "'adopt' discards any writes that are newer than this node's data; to confirm, set accept_loss to true in the API request";
         if (operation == DATA_OP_ADOPT)
                 return w->goal == DATA_DOWN
                                ? NULL
@@ -100,9 +100,9 @@ static const char *obstacle(const struct data *d, const struct data_call *call, 
         if (w->alone)
                 return "maintenance mode is on; run 'haven maintenance off' first";
         if (data_pause_is_active())
-                return "replay is paused on this replica; run 'haven database resume' first";
+                return "replay is paused on this replica; run 'haven database resume GROUP' first";
         if (operation == DATA_OP_REBUILD && call->delayed && !call->accept_loss)
-                return "this is a delayed replica, so it might still have data that was deleted on the primary; to discard that data and rebuild, add --accept-loss";
+                return "this delayed replica might still have data that was deleted on the primary, and a rebuild would discard that data; to rebuild anyway, add --accept-loss";
         return NULL;
 }
 
@@ -165,8 +165,8 @@ static void continue_pause(struct data *d, enum data_replay replay)
         } else if (primary_has_changed(d)) {
                 fail("the operation was canceled, because the primary failed or changed", "");
         } else if (data_now_ms() > current.began + PAUSE_MS) {
-                fail("the server has not paused within 60 s, but it might still do so",
-                     "; run 'haven database resume' to cancel the pause");
+                fail("the replica did not pause replay within 60 s, but might still pause later",
+                     "; run 'haven database resume GROUP' to cancel the pause");
         } else if (d->is.full) {
                 fail("cannot pause replay, because the disk is almost full; free space on that node first",
                      "");

@@ -258,7 +258,7 @@ static enum data_step step_to_follow(struct data *d)
         if (order < 0) {
                 data_text(
                         d,
-                        "not replicating from %s, because that node might no longer be the primary; this node has already replicated from a more recently promoted primary; replication resumes when this node has received the current cluster state",
+                        "not replicating from %s, which might no longer be the primary: this node's cluster state is out of date. Replication resumes automatically when the current state arrives",
                         d->settings.node[w->owner].name);
                 return DATA_FAILED;
         }

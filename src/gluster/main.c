@@ -27,7 +27,7 @@
 #define BUSY    10     /* such pauses until who uses the directory loses it */
 
 #define LOST                                                                                                 \
-        ": the brick directory is empty; check that its disk is mounted; for a new disk, see "               \
+        ": the brick directory is empty. Check that its disk is mounted. For a new disk, see "               \
         "gluster in haven-mirror(5)"
 
 void progress(const char *format, ...)
@@ -170,7 +170,7 @@ static void await_healing(const struct work *w)
 
         while (heal_ask(w, &h) && heal_describe(w, &h, text, sizeof(text))) {
                 if (instant_reached(instant_now(), w->end)) {
-                        printf("haven-event:stopping although healing is incomplete: %s; waiting any longer would make the stop time out\n",
+                        printf("haven-event:stopping before the volume has healed, because the stop timeout is about to expire: %s\n",
                                text);
                         return;
                 }

@@ -156,7 +156,7 @@ static void take(const struct work *w, const struct place *p)
 
         if (!end_daemon())
                 fail(AGENT_FAILED,
-                     "this node was reinstalled, and glusterd is started outside haven, so haven cannot restore the node's pool membership; run 'systemctl disable --now glusterd'");
+                     "cannot restore this reinstalled node's membership in the gluster pool, because glusterd is started outside haven; run 'systemctl disable --now glusterd'");
         (void)mkdir(OWN "/peers", 0755);
         put(ANEW, "");
         text_format(text, sizeof(text), "UUID=%s\noperating-version=%d\n", p->self, version());
@@ -231,7 +231,7 @@ bool place_take(const struct work *w)
                         p.silent);
         else if (p.agreeing < p.having || p.agreeing * 2 < w->count)
                 fail(AGENT_FAILED,
-                     "this node was reinstalled, and most other nodes have no brick at %s:%s; check 'gluster volume info %s' on those nodes",
+                     "this reinstalled node cannot rejoin the volume, because most other nodes have no brick at %s:%s; compare this node's address and the setting 'brick' with 'gluster volume info %s' on another node",
                      w->address[w->self], w->brick, w->volume);
         else if (w->self < COPIES && !is_empty(w->brick))
                 fail_for_files(w);

@@ -361,7 +361,7 @@ void volume_prepare(struct work *w)
                                 make(w);
                         else
                                 progress(
-                                        "waiting for %s to create the volume; only that node creates the volume, so check that the node is online",
+                                        "waiting for %s to create the volume; check that it is online, because no other node creates the volume",
                                         w->name[0]);
                 }
                 usleep(PAUSE);
@@ -372,7 +372,7 @@ void volume_prepare(struct work *w)
                 settle(w, info);
         while (!is_made(w, info) || !strstr(info, "Status: Started")) {
                 progress(
-                        "waiting for %s to create the volume; only that node creates the volume, so check that the node is online",
+                        "waiting for %s to create the volume; check that it is online, because no other node creates the volume",
                         w->name[0]);
                 usleep(PAUSE);
         }

@@ -50,7 +50,7 @@ static bool is_exported(const struct server *s, const char *path, char *why, siz
 
         if (status == -1)
                 fail(AGENT_FAILED,
-                     "the NFS server (ganesha) does not answer a lookup of the export %s on port %d; check whether the exported file system hangs",
+                     "the NFS server (ganesha) does not answer a lookup of the export %s on port %d; check whether the exported file system is hung, and look for I/O errors in dmesg",
                      path, s->port);
         /* The probe is an anonymous user, and may not be allowed to reach an export inside another export. */
         if (status == NFS4_OK || status == NFS4ERR_ACCESS || status == NFS4ERR_DELAY ||
@@ -59,7 +59,7 @@ static bool is_exported(const struct server *s, const char *path, char *why, siz
         if (realpath(path, real) && strcmp(path, real) != 0 && !moves_with_group(s, real))
                 text_format(
                         why, size,
-                        "%s is not exported, because the path resolves to %s, outside the group's file systems",
+                        "%s is not exported, because the path resolves to %s, outside the group's file systems; export a directory on one of the group's file systems",
                         path, real);
         else if (status == NFS4ERR_NOENT)
                 text_format(why, size, "the NFS server (ganesha) does not export %s; see %s", path, s->log);

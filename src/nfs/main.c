@@ -245,7 +245,7 @@ static void monitor(const struct server *s)
                 exit(AGENT_NOT_RUNNING);
         if (!ask_null(s, 10000))
                 fail(AGENT_FAILED,
-                     "the NFS server ganesha is running but does not respond on port %d; check whether the exported file system hangs",
+                     "the NFS server ganesha is running but does not respond on port %d; check whether the exported file system is hung, and look for I/O errors in dmesg",
                      s->port);
         if (admits_probe(s) && !exports_check(s, exports, sizeof(exports)))
                 report_problem("nfs-export-unavailable", "", "%s", exports);

@@ -464,16 +464,15 @@ static enum data_step prepare(struct data *d, struct drbd *m)
         if (blank < 0)
                 data_text(d, "cannot read %s: %s", d->settings.disk, data_error_text(-blank));
         else if (data_memory_knows(&d->memory))
-                data_text(d,
-                          "%s contains data but no DRBD metadata at its end. If the disk was "
-                          "enlarged, see \"Growing a disk\" in haven-databases(5). If it is a "
-                          "replacement disk, and only then, run 'drbdadm create-md %s'",
-                          d->settings.disk, d->settings.resource);
+                data_text(
+                        d,
+                        "%s contains data but no DRBD metadata at its end. If the disk was "
+                        "enlarged, see \"Growing a disk\" in haven-databases(5). Run 'drbdadm create-md %s' only if it is a replacement disk",
+                        d->settings.disk, d->settings.resource);
         else
                 data_text(
                         d,
-                        "%s contains data but no DRBD metadata. Run 'drbdadm create-md %s', which explains what "
-                        "will happen to the data before it proceeds",
+                        "%s contains data but no DRBD metadata. To create the metadata, run 'drbdadm create-md %s'; that command explains the effect on the data before it writes to the disk",
                         d->settings.disk, d->settings.resource);
         return DATA_FAILED;
 }
@@ -614,7 +613,7 @@ static enum data_step enter_next(struct data *d, const struct drbd *m, const str
                 data_lead_failed(d);
                 data_text(
                         d,
-                        "cannot remain primary: DRBD is not replicating writes to %s, but the cluster still regards that node as a synchronous replica, so a failover could lose writes; haven stops the group on this node",
+                        "cannot remain primary: DRBD is not replicating to %s, which the cluster still counts as a synchronous replica. A failover could lose writes, so haven stops the group on this node",
                         peer_name(d));
                 return DATA_FAILED;
         }

@@ -121,7 +121,7 @@ static void fail(struct data *d, struct drbd_keep *k, const char *why)
 {
         data_text(
                 d,
-                "split brain: not overwriting data that only this node has, because the snapshot of that data failed: %s",
+                "split brain: this node has data that the primary lacks, and is not resynchronized because the snapshot of that data failed: %s",
                 why);
         if (!k->told)
                 data_event(d, "%s", d->is.text);
@@ -197,7 +197,7 @@ static enum data_step wait_for_operator(struct data *d, struct drbd_keep *k)
 
         text_format(
                 why, sizeof(why),
-                "%s is not an LVM volume. Save the data that you need, then run 'drbdadm invalidate %s' on this node to overwrite it",
+                "%s is not an LVM volume. Back up any data that you need from this node, then run 'drbdadm invalidate %s' here to overwrite the disk with the primary's data",
                 d->settings.disk, d->settings.resource);
         fail(d, k, why);
         return DATA_FAILED;
@@ -242,7 +242,7 @@ static void take_volume(struct data *d, struct drbd_keep *k, uint64_t differs)
         text_format(
                 why, sizeof(why),
                 "volume group %s has %" PRIu64 " MB free, and %" PRIu64
-                " MB are needed. Free some space in the volume group. To discard that data without a snapshot instead, set 'keep = no'",
+                " MB are needed. Free some space in the volume group, or set 'keep = no' in haven.conf to overwrite this node's data without a snapshot",
                 k->volume.group, k->volume.spare / MB, drbd_volume_least(&k->volume, differs) / MB + 1);
         fail(d, k, why);
 }

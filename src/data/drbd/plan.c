@@ -21,7 +21,7 @@ static const char *lacks(const struct drbd_state *s, const struct drbd_wish *w)
         case DRBD_INCONSISTENT:
                 return w->chosen && s->fresh
                                ? NULL
-                               : "cannot become primary: the data on this node is incomplete; it must first be resynchronized from the other node";
+                               : "cannot become primary: the data on this node is incomplete; make sure that the other node is online, so that DRBD can resynchronize the data";
         case DRBD_OUTDATED:
                 return w->chosen
                                ? NULL
@@ -43,7 +43,7 @@ static struct drbd_plan take(const struct drbd_state *s, const struct drbd_wish 
                 return s->link == DRBD_ALONE
                                ? do_it(DRBD_CONNECT)
                                : wait_for(
-                                         "waiting for the other node to connect, or for the cluster to mark that node as out of date");
+                                         "waiting to become primary until the other node connects or the cluster stops counting that node as a synchronous replica");
         if (s->disk >= DRBD_CONSISTENT)
                 return do_it(DRBD_PRIMARY);
         /* A forced promotion changes the disk state and the data generation. During a handshake, the nodes would compare
@@ -69,7 +69,7 @@ static struct drbd_plan keep(const struct drbd_state *s, const struct drbd_wish 
                 if (w->alone && w->unasked)
                         return do_it(DRBD_RESUME);
                 return wait_for(
-                        "writes are suspended until the replica reconnects or the cluster marks the replica as out of date");
+                        "writes are suspended until the replica reconnects or the cluster decides to continue without the replica");
         }
         if (s->link == DRBD_LINKED && w->alone && w->dropped)
                 return do_it(DRBD_CUT);
@@ -98,7 +98,7 @@ static struct drbd_plan follow(const struct drbd_state *s, const struct drbd_wis
                 return do_it(DRBD_DOWN);
         if (stays_away(s, w))
                 return wait_for(
-                        "waiting to reconnect to the primary; the cluster must first mark this replica as out of date");
+                        "this replica might lack recent writes; it reconnects to the primary as soon as the cluster stops counting it as synchronous");
         if (s->link == DRBD_ALONE)
                 return do_it(w->yields ? DRBD_YIELD : DRBD_CONNECT);
         return do_it(DRBD_REST);

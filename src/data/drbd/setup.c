@@ -101,10 +101,11 @@ static int write_resource(struct data *d, struct drbd_setup *m, const struct drb
                 return 0;
         if (had != -ENOENT && (had < (ssize_t)strlen(DRBD_FILE_HEAD) ||
                                memcmp(there, DRBD_FILE_HEAD, strlen(DRBD_FILE_HEAD)) != 0))
-                return fail(d,
-                            "%s was not written by haven. Move it out of " FILES
-                            ", so that haven can write its own file",
-                            path);
+                return fail(
+                        d,
+                        "cannot write the DRBD configuration: %s already exists and was not written by haven. Move that file out of " FILES
+                        ", so that haven can write its own file",
+                        path);
         int r = file_replace(path, text, n, 0600);
         if (r != 0)
                 return fail(d, "cannot write %s: %s", path, data_error_text(-r));

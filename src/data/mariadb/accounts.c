@@ -110,7 +110,7 @@ static bool begin_changes(struct pass *p)
         p->changed = strcmp(count, "0") != 0;
         if (!p->changed)
                 text_copy(m->sql_error, sizeof(m->sql_error),
-                          "the table mysql.global_priv, which holds MariaDB's accounts, is empty");
+                          "MariaDB's account table mysql.global_priv is empty");
         return p->changed;
 }
 
@@ -287,7 +287,7 @@ static bool repair_now(struct data *d)
         else if (good && created)
                 data_event(
                         d,
-                        "created haven's database accounts again, because some were missing or changed; do not drop or alter the accounts whose names begin with 'haven:'");
+                        "created haven's database accounts again, because some had been dropped or changed; do not drop or alter the accounts whose names begin with 'haven:'");
         else if (created && m->sql_code != m->accounts.error)
                 data_event(
                         d,

@@ -352,7 +352,7 @@ static enum data_step finish(struct data *d)
         if (good && !has_position(&d->settings)) {
                 data_text(
                         d,
-                        "the copied data has no binary log position file; this version of mariadb-backup is not supported; install the mariadb-backup release that matches the server on all nodes");
+                        "mariadb-backup did not write the binary log position file that haven needs; on all nodes, install the mariadb-backup release that matches the server");
                 good = false;
         }
         if (good) {
@@ -419,14 +419,14 @@ static enum data_step begin(struct data *d, const char *why)
         if (m->clones >= CLONES_MOST) {
                 data_text(
                         d,
-                        "replication is stopped for up to 30 minutes, because the last %u full copies of the primary's data did not fix this problem: %s",
+                        "replication is stopped, and haven retries within 30 minutes; the last %u full copies of the primary's data did not fix this problem: %s",
                         m->clones, why != NULL ? why : "the data directory is empty");
                 return DATA_FAILED;
         }
         if (m->config.outside[0] != '\0') {
                 data_text(
                         d,
-                        "cannot copy the data from %s: the MariaDB option %s stores part of the data outside the data directory %s; remove that option",
+                        "cannot copy the data from %s: the MariaDB option %s stores part of the data outside the data directory %s; move those files into the data directory, and remove that option",
                         owner, m->config.outside, d->settings.data);
                 return DATA_FAILED;
         }

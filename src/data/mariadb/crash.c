@@ -192,10 +192,9 @@ bool maria_crash_announce(struct data *d)
         maria_crash_forget(&d->settings);
         if (!crashed)
                 return true;
-        data_event(d,
-                   "the server is becoming the primary after a crash, so its "
-                   "non-transactional tables might lack recent changes or contain the "
-                   "changes of a partly executed statement; verify these tables: %s",
-                   m->table_names);
+        data_event(
+                d,
+                "the server is becoming the primary after a crash. Its non-transactional tables might lack recent changes or contain incomplete ones; verify these tables: %s",
+                m->table_names);
         return true;
 }

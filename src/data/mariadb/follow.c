@@ -229,8 +229,10 @@ static enum data_step see_to_receiving(struct data *d)
                 break; /* it asks again */
         case SAME_NUMBER:
                 if (!maria_do(m, "set global server_id = %u", maria_number())) {
-                        data_text(d, "cannot give this replica a server_id that differs from that of %s: %s",
-                                  owner, m->sql_error);
+                        data_text(
+                                d,
+                                "this replica has the same server_id as %s, and haven cannot change the value: %s",
+                                owner, m->sql_error);
                         return DATA_FAILED;
                 }
                 break;

@@ -89,7 +89,7 @@ static void find_outside_tables(const struct data_settings *s, struct obstacles 
                 return;
         text_format(
                 next_obstacle(o), DATA_TEXT,
-                "tables with DATA DIRECTORY are not supported, because a replica keeps all files in %s; recreate them without that option (see, for example, %s; tables affected: %zu)",
+                "tables with DATA DIRECTORY are not supported, because a replica keeps all files in %s. Recreate these tables without that option. Each has an .isl file, such as %s (tables affected: %zu)",
                 s->data, found.gl_pathv[0], found.gl_pathc);
         globfree(&found);
 }
@@ -206,8 +206,7 @@ static void print_other_changes(struct data *d, const struct maria_file_options 
         char path[MARIA_PATH];
 
         if (address != NULL)
-                printf("haven limits the server's DNS lookups to one second for each name server, because a "
-                       "DNS outage would otherwise stop replication; to avoid these lookups, add the nodes' "
+                printf("haven limits the server's DNS lookups to one second for each name server, so that a DNS outage does not stop replication. To avoid these lookups, add the nodes' "
                        "addresses (such as %s) to /etc/hosts, or set skip-name-resolve\n",
                        address);
         if (!has_binary_log(file) && !is_on(maria_option_value(file, "log-bin-trust-function-creators")))

@@ -173,13 +173,13 @@ static void describe_primary(struct data *d)
         if (tables[0] != '\0')
                 data_warn(d, DATA_WARN_TABLES, tables + strlen("; "));
         if (m->now.foreign_confirms)
-                data_warn(d, DATA_WARN_EXTERNAL,
-                          "no replica can be synchronous while an external replica acknowledges commits");
+                data_warn(
+                        d, DATA_WARN_EXTERNAL,
+                        "an external replica (outside the cluster) acknowledges commits, so no cluster node can be a synchronous replica");
         if (m->now.foreign_confirms)
                 data_text(
                         d,
-                        "primary; no replica can be synchronous while an external replica acknowledges commits; set "
-                        "rpl_semi_sync_slave_enabled = 0 on the external replica and restart its replication");
+                        "primary; no synchronous replica, because an external replica (outside the cluster) acknowledges commits. On that replica, set rpl_semi_sync_slave_enabled = 0 and restart replication");
         else if (m->now.sleeping > 0)
                 data_text(d, "primary; the disk is full: writes are waiting for free space");
         else if (d->want.strict && (d->want.wait & ~d->want.may_join) == 0)

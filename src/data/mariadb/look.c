@@ -313,8 +313,7 @@ static void tell_leader(struct data *d, uint32_t confirm_threads)
         if (bypassed && !m->killed_commits)
                 data_event(
                         d,
-                        "%llu commits completed without the replica's acknowledgment, because a KILL statement "
-                        "interrupted their wait for it; a failover could lose these commits",
+                        "a KILL statement caused %llu commits to complete without the replica's acknowledgment; a failover could lose these commits until the replica has received them",
                         (unsigned long long)(m->now.alone - m->alone));
         if (waits != m->waits || waits == 0 || bypassed)
                 note_begin_of_waiting(m, waits);

@@ -168,7 +168,7 @@ void maria_note_judge_crash(struct data *d)
         if (!may_have_replicated || !m->unclean || (strcmp(n.boot, boot) == 0 && strcmp(boot, UNKNOWN) != 0))
                 return;
         log_warning(
-                "data directory %s: this node crashed while it was a replica, so its relay log might be incomplete; this replica cannot be promoted until it has caught up with the primary",
+                "data directory %s: this node crashed while it was a replica, so its relay log might be incomplete. The node cannot be promoted until it has caught up with the primary",
                 d->settings.data);
         data_copy_void(d);
 }

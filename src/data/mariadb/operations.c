@@ -82,7 +82,7 @@ static bool rebuild_begin(struct data *d, bool accept_loss)
         if (m->config.outside[0] != '\0') {
                 data_text(
                         d,
-                        "the MariaDB option %s stores part of the data outside the data directory %s; remove that option",
+                        "the MariaDB option %s stores part of the data outside the data directory %s; move those files into the data directory, and remove that option",
                         m->config.outside, d->settings.data);
                 return false;
         }

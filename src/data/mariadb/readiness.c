@@ -133,7 +133,7 @@ static void check_server(struct data *d)
                     maria_listener_lacks(&d->settings, (uint16_t)atoi(row[2]), lacking))
                         text_format(
                                 r->restart, sizeof(r->restart),
-                                "the server does not listen on %s until it is restarted, because it was started without that address in bind-address",
+                                "the server does not listen on %s, because that address was not in bind-address when the server started; a restart is required",
                                 lacking);
                 else if (r->server != m->now.pid)
                         r->restart[0] = '\0';

@@ -257,11 +257,11 @@ static enum data_step give_up(struct data *d, const char *why)
         if (!m->relay_lost)
                 data_event(
                         d,
-                        "cannot apply the relay log, so this replica might lack acknowledged transactions: %s; %s",
+                        "cannot apply the relay log, so this replica might lack acknowledged transactions: %s. %s",
                         why,
                         loss_is_accepted(d)
-                                ? "continuing, because an operator has accepted the loss"
-                                : "haven fetches them from a primary again, and until then promotes this replica only with --accept-loss");
+                                ? "haven continues, because an operator has accepted the loss"
+                                : "haven will fetch the transactions from a primary again. Until then, promoting this replica requires --accept-loss");
         m->relay_lost = true;
         if (loss_is_accepted(d) || !data_memory_knows(&d->memory))
                 return DATA_DONE;
@@ -327,6 +327,6 @@ bool maria_relay_may_discard(struct data *d)
                 return true;
         data_event(
                 d,
-                "discarding a relay log that is not fully applied; this replica cannot be promoted until it has received the discarded transactions again, which happens automatically");
+                "discarding a relay log that is not fully applied. haven will fetch its transactions from the primary again; until then, this replica cannot be promoted");
         return maria_invalidate(d);
 }

@@ -361,7 +361,7 @@ enum data_step maria_demote(struct data *d)
         if (data_now_ms() > m->since + DEMOTE_MS) {
                 data_event(
                         d,
-                        "killing the server: it cannot become read-only while commits are waiting for a replica's acknowledgment; the clients of these commits get an error");
+                        "killing the server, because commits that are waiting for a replica's acknowledgment prevent it from becoming read-only; the waiting clients get an error");
                 maria_kill(d);
         }
         return DATA_AGAIN;

@@ -75,7 +75,7 @@ static enum data_step restore_variables(struct data *d)
         }
         data_event(
                 d,
-                "reset the server variable %s to the value that haven requires, because a failover could lose data with another value; see haven-databases(5)",
+                "haven reset the server variable %s, because its value had been changed to one that could lose data in a failover; see haven-databases(5)",
                 m->now.changed);
         return DATA_DONE;
 }

@@ -114,8 +114,8 @@ bool maria_strict_unblock(struct data *d)
                 return false;
         data_event(
                 d,
-                "disconnecting all clients, because their waiting commits keep a replica from %s; these commits are not acknowledged, but take effect even though the clients see an error",
-                copy ? "being copied" : "becoming synchronous");
+                "disconnecting all clients, because their blocked commits prevent a replica from %s. The clients get an error, but their commits still take effect",
+                copy ? "copying the primary's data" : "becoming synchronous");
         disconnect_clients(d);
         m->confirmed_at = data_now_ms();
         m->killed_commits = true;

@@ -372,8 +372,8 @@ static void report_on_primary(struct data *d)
                 0, NULL, NULL);
 
         if (PQntuples(r) == 1 && has_status(d, pg_value(r, 0, 0), READY))
-                pg_warn(d, PG_WARN_ARCHIVE, "archiving fails for WAL file %s; see %s", pg_value(r, 0, 0),
-                        pg_of(d)->place.log);
+                pg_warn(d, PG_WARN_ARCHIVE, "archiving fails for WAL file %s; see %s for the error",
+                        pg_value(r, 0, 0), pg_of(d)->place.log);
         else if (r != NULL)
                 pg_warn_clear(d, PG_WARN_ARCHIVE);
         PQclear(r);

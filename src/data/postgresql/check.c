@@ -62,8 +62,7 @@ static void check_rules(const struct data *d)
                " from the addresses of the group's nodes\n",
                path);
         if (notes.hidden != 0)
-                printf("haven overrides %s line %u with the rule 'local all %s peer', because haven connects as %s without "
-                       "a password; other operating system users must then use TCP to log in as %s\n",
+                printf("haven overrides %s line %u with the rule 'local all %s peer', because haven connects as %s without a password. Other operating system users must then use TCP to log in as %s\n",
                        path, notes.hidden, user, user, user);
         else if (notes.added)
                 printf("haven adds the rule 'local all %s peer', because haven connects as %s\n", user, user);
@@ -88,7 +87,7 @@ static void check_port(const struct data *d)
                        "port = %u in haven.conf\n",
                        pg->running.port, port, pg->running.port);
         else if (port != 5432 && strcmp(pg->place.config, pg_path(d, "postgresql.conf", path)) == 0)
-                printf("incompatible: port is %u in %s, but a new replica needs the port before it has a copy of that file; set port = %u in haven.conf\n",
+                printf("incompatible: the nondefault port %u is set only in %s, a file that a new replica does not have yet; also set port = %u in haven.conf\n",
                        port, path, port);
 }
 

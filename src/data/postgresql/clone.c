@@ -211,7 +211,7 @@ static const char *reason_to_keep(const struct data *d)
         return pg_is_foreign(d)
                        ? "that directory might contain changes that were made while haven was not managing PostgreSQL"
                : pg_is_unique(d)
-                       ? "that directory was in use before haven managed the database, was restored from a backup, or has commits that no replica acknowledged"
+                       ? "that directory might contain data that no other node has (from before haven managed the database, from a restored backup, or from unreplicated commits)"
                        : "that directory has diverged from the primary and cannot be rewound with pg_rewind";
 }
 

@@ -94,7 +94,7 @@ static void report_exceptions(struct data *d)
                 pg_names_add(&names, pg_value(r, i, 0));
         if (names.text[0] != '\0')
                 pg_warn(d, PG_WARN_COMMIT,
-                        "a failover can lose acknowledged commits: synchronous_commit is %s",
+                        "a failover can lose acknowledged commits, because synchronous_commit is %s",
                         pg_names_text(&names, text));
         else if (r != NULL)
                 pg_warn_clear(d, PG_WARN_COMMIT);

@@ -84,7 +84,7 @@ static bool prepare_data(struct data *d, struct pg_destination *to)
         if (pg_is_mount_point(pg_layout_data(d, NULL, path))) {
                 data_text(
                         d,
-                        "cannot replace %s with a new copy, because that directory and its parent are on different file systems; set 'data' in haven.conf to a subdirectory of the mount point",
+                        "cannot replace %s with a new copy, because that directory is a mount point and cannot be renamed; set 'data' in haven.conf to a subdirectory of the mount point",
                         path);
                 return false;
         }

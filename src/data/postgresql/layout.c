@@ -380,7 +380,7 @@ static bool settle(struct data *d, struct part *p)
                 return false;
         data_event(
                 d,
-                "the %s files stay in %s until a later start of the server, because they cannot be moved to %s now: %s",
+                "the %s files remain in %s, because they cannot be moved to %s: %s; haven tries again at a later start of the server",
                 title_of(p), to, home,
                 r == -EEXIST ? "that directory contains files of a previous data directory" : strerror(-r));
         return true;

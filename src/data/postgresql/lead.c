@@ -309,7 +309,7 @@ enum data_step pg_lead(struct data *d)
         if (pg->replacing) {
                 data_text(
                         d,
-                        "cannot become the primary: the data is incomplete, because a rewind was interrupted (pg_rewind did not finish); make another node the primary, so that this node can copy the data from it");
+                        "cannot become the primary: the data is incomplete, because pg_rewind was interrupted. Make another node the primary; this node then copies the data from that node");
                 return DATA_FAILED;
         }
         if (pg->restart) {

@@ -90,7 +90,10 @@ static bool check(struct data *d, bool *ret_lowers_limits)
         if (!pg_programs_fit(d))
                 return false;
         if (!pg_would_start(d, why)) {
-                data_text(d, "the server would not start again: %s; correct the configuration first", why);
+                data_text(
+                        d,
+                        "not restarting the server, because it would fail to start: %s; correct that error first",
+                        why);
                 return false;
         }
         *ret_lowers_limits = d->is.role == DATA_ROLE_LEADER && lowers_limits(d);

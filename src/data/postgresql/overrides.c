@@ -186,8 +186,7 @@ static void override_retention(const struct data *d)
         if (pg_conf_find(conf_of(d), "max_slot_wal_keep_size") == NULL)
                 override(
                         d, "max_slot_wal_keep_size", "-1", text, IF_DIFFERENT,
-                        "WAL kept for a failed node must not fill the disk; the limit also applies to your own "
-                        "replication slots, and you can set another value in postgresql.conf");
+                        "WAL kept for a failed node must not fill the disk. The limit also applies to your own replication slots; to change it, set the parameter in postgresql.conf");
 }
 
 static void override_recovery(const struct data *d)
@@ -251,7 +250,7 @@ bool pg_prevents_start(const struct data *d, char to[static DATA_TEXT])
         if (e != NULL && !e->altered && !pg_is_same_file(e->value, d->settings.data)) {
                 text_format(
                         to, DATA_TEXT,
-                        "data_directory is %s in %s line %u, but the setting 'data' is %s; correct one of them",
+                        "data_directory is %s in %s line %u, but the setting 'data' in haven.conf is %s; set both to the same directory",
                         e->value, e->file, e->line, d->settings.data);
                 return true;
         }

@@ -491,7 +491,7 @@ static enum data_step find_out(struct data *d)
                 }
                 data_text(
                         d,
-                        "%s contains another database, not a copy of the database on %s, and haven does not discard it. To make this node a replica, stop havend here and move the directory away",
+                        "%s contains another database, not a copy of the database on %s. haven does not overwrite an unrelated database. To make this node a replica, stop havend on this node, move the directory away, and start havend again",
                         d->settings.data, owner);
                 return DATA_FAILED;
         default: return DATA_AGAIN;
@@ -645,7 +645,7 @@ static enum data_step follow(struct data *d)
                 data_text(
                         d,
                         pg->replacing
-                                ? "a rewind was interrupted (pg_rewind did not finish), so the data is incomplete; waiting for a primary to copy the data from"
+                                ? "pg_rewind was interrupted, so the data is incomplete; waiting for a primary to copy the data from"
                                 : "this node has no data yet; waiting for a primary to copy the data from");
                 return DATA_DONE;
         }

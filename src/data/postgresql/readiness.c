@@ -60,7 +60,7 @@ static void check_files(struct data *d)
         char why[DATA_TEXT];
 
         if (find_file_error(d, why))
-                pg_warn(d, PG_WARN_CONFIG, "the server would not start again: %s", why);
+                pg_warn(d, PG_WARN_CONFIG, "the server is running, but its next start would fail: %s", why);
         else
                 pg_warn_clear(d, PG_WARN_CONFIG);
 }
@@ -177,7 +177,7 @@ static void check_restart(struct data *d)
                 pg_warn(d, PG_WARN_RESTART, "the server does not use the configured value of %s yet; %s",
                         pg_names_text(&names, text),
                         raised != 0
-                                ? "a value lower than the primary's takes effect only after a switchover to this node"
+                                ? "a replica cannot use a lower value than the primary, so the value takes effect only after a switchover to this node"
                                 : "a restart is required");
 }
 

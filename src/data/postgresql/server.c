@@ -321,7 +321,7 @@ enum data_step pg_start_as_primary(struct data *d)
         if (pg_state_read(d, &state, &checkpoint) != 0 || state != PG_SHUT_DOWN) {
                 data_text(
                         d,
-                        "cannot apply a lowered value of max_connections or a similar limit, because the server did not shut down cleanly; run 'haven database restart' later to apply the value");
+                        "cannot apply a lowered value of max_connections or a similar limit, because the server did not shut down cleanly; run 'haven database restart GROUP' later to apply the value");
                 return DATA_FAILED;
         }
         int r = pg_mark(d, PG_MARK_PROMOTING);

@@ -139,7 +139,8 @@ void pg_unlogged_reindex(struct data *d, bool search)
                 PQclear(r);
                 if (failed) {
                         pg_reason(u->reindex, why, sizeof(why));
-                        pg_warn(d, PG_WARN_REINDEX, "cannot rebuild the GiST indexes of UNLOGGED tables: %s",
+                        pg_warn(d, PG_WARN_REINDEX,
+                                "cannot rebuild the GiST indexes of UNLOGGED tables: %s; run REINDEX on these indexes",
                                 why);
                 } else if (ended && PQstatus(u->reindex) == CONNECTION_OK) {
                         pg_warn_clear(d, PG_WARN_REINDEX);

@@ -198,7 +198,8 @@ static void report_missing(struct data *d, const PGresult *here, const PGresult 
                 pg_names_add(&names, text);
         }
         if (names.text[0] != '\0')
-                pg_warn(d, PG_WARN_SLOTS_MISSING, "a failover to this node would lose replication slots: %s",
+                pg_warn(d, PG_WARN_SLOTS_MISSING,
+                        "a failover to this node would lose these replication slots of the primary: %s",
                         pg_names_text(&names, text));
         else
                 pg_warn_clear(d, PG_WARN_SLOTS_MISSING);
