@@ -282,7 +282,8 @@ int area_identify(const struct area *a, const char *cluster, uint8_t node_count,
         if (is == DISK_OK)
                 return judge_header(a, ret_header, cluster, node_count, why);
         if (has_mark(a, what))
-                snprintf(why, AREA_TEXT, "contains %.160s and cannot be used as an arbiter disk", what);
+                snprintf(why, AREA_TEXT,
+                         "contains %.160s and cannot be used as an arbiter disk; use an empty device", what);
         else if (is == DISK_NOT_OURS || is == DISK_BLANK)
                 snprintf(
                         why, AREA_TEXT,

@@ -110,7 +110,7 @@ static void on_exit_of(void *user, int status)
         if (!refused) {
                 snprintf(
                         text, sizeof(text),
-                        "is unavailable, because haven's disk helper process exited (%s); havend's log shows why",
+                        "is unavailable, because the helper process haven-disk exited (%s); havend's log shows why",
                         child_status_format(status, how));
                 set_state(d, DISK_FAULT_ACCESS, text);
         }
@@ -383,7 +383,7 @@ static void on_word(struct disk *d, const struct exchange_word *word)
         case EXCHANGE_WAITING:
                 set_state(
                         d, DISK_FAULT_ACCESS,
-                        "cannot be used yet, because a write that was started before haven's disk helper restarted has not finished; check whether the disk is hung");
+                        "cannot be used yet, because a write by the previous haven-disk process has not finished; check whether the disk is hung");
                 break;
         case EXCHANGE_REFUSED: set_state(d, DISK_FAULT_ACCESS, d->x->why); break;
         case EXCHANGE_OPEN:

@@ -134,7 +134,7 @@ static int take_range(struct asker *a, const json_t *range)
         if (k->revision < 0 || (k->revision && sodium_base642bin(a->reply.bytes, sizeof(a->reply.bytes),
                                                                  k->value64, strlen(k->value64), NULL, &n,
                                                                  NULL, sodium_base64_VARIANT_ORIGINAL) != 0))
-                return fail(a, "invalid response from etcd");
+                return fail(a, "invalid response from etcd; check that the endpoint is an etcd v3 server");
         a->reply.n = (uint32_t)n;
         a->reply.revision = a->seen_revision = k->revision;
         return 0;
@@ -144,19 +144,26 @@ static int take_answer(struct asker *a, const json_t *json)
 {
         if (a->request.op == ETCD_TEST_WRITE) {
                 a->reply.result = ETCD_VALUE;
-                return json_object_get(json, "header") ? 0 : fail(a, "invalid response from etcd");
+                return json_object_get(json, "header")
+                               ? 0
+                               : fail(a,
+                                      "invalid response from etcd; check that the endpoint is an etcd v3 server");
         }
         if (!a->swapping)
                 return take_range(a, json);
         if (!json_is_true(json_object_get(json, "succeeded"))) {
                 const json_t *response = json_array_get(json_object_get(json, "responses"), 0);
                 const json_t *range = json_object_get(response, "response_range");
-                return range ? take_range(a, range) : fail(a, "invalid response from etcd");
+                return range ? take_range(a, range)
+                             : fail(a,
+                                    "invalid response from etcd; check that the endpoint is an etcd v3 server");
         }
         a->reply.result = ETCD_SWAPPED;
         a->reply.revision = number(json_object_get(json, "header"), "revision");
         a->reply.n = 0;
-        return a->reply.revision > 0 ? 0 : fail(a, "invalid response from etcd");
+        return a->reply.revision > 0
+                       ? 0
+                       : fail(a, "invalid response from etcd; check that the endpoint is an etcd v3 server");
 }
 
 /* Both keys, and nothing else of anybody's. */

@@ -217,7 +217,7 @@ static void end_metadata(struct agent_call *call)
         }
         free(xml);
         if (type == FENCE_TYPE_UNKNOWN)
-                end(call, AGENT_FAILED, "the fence agent did not print valid XML metadata");
+                end(call, AGENT_FAILED, "the fence agent did not print valid XML for the action 'metadata'");
         else
                 end(call, type == FENCE_TYPE_POWER ? AGENT_DONE : AGENT_NOT_POWER, "");
 }

@@ -259,7 +259,7 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
         if (d->agent.on_again)
                 text_format(
                         text, size,
-                        "the node is fenced, but its outlet or port stays off, because the agent's metadata is unavailable (%s); make sure that the node is no longer running, then switch the outlet or port on manually",
+                        "the node is fenced, but its outlet or port stays off, because the agent's metadata is unavailable (%s). Make sure that the node is no longer running, then switch the outlet or port on manually",
                         d->text);
         else
                 text_copy(

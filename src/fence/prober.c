@@ -233,9 +233,9 @@ static const char *preparation_remedy(int error)
         case -E2BIG:
                 return "shorten the options in the fence section and run 'haven reload'; make the same change on the other nodes";
         case -ENOSYS:
-                return "check that haven-fence-disk is installed, and look for an error about the key in the log of havend";
+                return "check that haven-fence-disk is installed, and look for an error about the cluster key in the log of havend";
         default:
-                return "install or correct the program, password file or user account that is named in the cause";
+                return "install or correct the program, password file or user account that the error message names";
         }
 }
 

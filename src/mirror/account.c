@@ -161,7 +161,7 @@ static void verify_run(struct mirror *m, uint64_t line)
                 return;
         }
         log_warning(
-                "%s: %llu files are missing or incomplete, because they were not flushed to disk before this machine rebooted; one of them is %s; haven prefers a node that still has these files as the next primary",
+                "%s: %llu files are missing or incomplete (for example, %s), because they were not flushed to disk before this machine rebooted. As the next primary, haven prefers a node that still has these files",
                 m->tree.path, (unsigned long long)v.lost, text_clean(v.first));
         if (manifest_number(m->manifest, "shared") > synced)
                 manifest_set_number(m->manifest, "damaged", line);

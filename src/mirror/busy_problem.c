@@ -47,7 +47,7 @@ static void explain(const char *path, const struct snapshot_file *f)
         else
                 mirror_problem_set(
                         CODE,
-                        "%s changes continuously, and replicating it takes longer than the loss setting allows",
+                        "%s changes continuously, and replicating it takes longer than the allowed replication lag (setting 'loss')",
                         path);
 }
 

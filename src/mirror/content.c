@@ -154,7 +154,7 @@ static enum content_read read_busy(struct look *l, int fd, const char *dir, cons
         if (!alike) {
                 text_format(
                         l->left, sizeof(l->left),
-                        "%s%s%s is modified again each time haven reads it, so haven cannot get a consistent copy of the file to replicate; haven keeps trying; exclude the file if this persists",
+                        "%s%s%s is modified again each time haven reads it, so haven cannot get a consistent copy yet. If this persists, exclude the file from the mirror",
                         dir, dir[0] ? "/" : "", name);
                 return CONTENT_LATER;
         }

@@ -345,7 +345,7 @@ static bool settle_pair(struct copy *c, const char *new, const char *old, bool a
 
         if (error && error != -ECANCELED)
                 log_warning(
-                        "%s: cannot finish renaming %s to %s: %s; both names are hard links to one file for now",
+                        "%s: cannot finish renaming %s to %s: %s; the old name remains on this replica as a hard link to the same file",
                         c->tree->path, old, new, strerror(-error));
         refresh(c, new);
         return !error;

@@ -132,7 +132,7 @@ void damage_abandon(const char *tree)
 
         while (damage_next(d.inode, &d)) {
                 log_warning(
-                        "%s/%s did not match its checksum, and is now replicated as it is, because the manifest (file index) was lost; compare it with a backup or with the versions that the replicas quarantine",
+                        "%s/%s did not match its checksum and might be damaged. haven now replicates the file without repairing it, because the manifest (file index) with the checksums was lost. Compare the file with a backup or with the quarantined versions on the replicas ('haven files')",
                         tree, text_clean(d.path));
                 damage_remove(d.inode);
         }
@@ -211,7 +211,7 @@ void damage_describe(const struct damage *d, char *text, size_t size)
                 [DAMAGE_UNREADABLE] = "is damaged (read error)",
                 [DAMAGE_UNRECORDED] = "is intact, but the other nodes have a different version",
                 [DAMAGE_AMBIGUOUS] =
-                        "does not match its checksum, and is either damaged or was written without a new timestamp"};
+                        "does not match its checksum, so it is damaged or a program changed it without updating its timestamp"};
 
         text_format(text, size, "%s%s%s", phrases[d->kind], d->failure[0] ? "; not repaired: " : "",
                     d->failure);

@@ -100,7 +100,7 @@ void deleted_serve_list(struct mirror_request *r)
         if (error)
                 request_fail(
                         r,
-                        "the list is incomplete, because some of the kept deleted files cannot be read: %s",
+                        "the list is incomplete, because some of the saved copies of deleted files cannot be read: %s",
                         strerror(-error));
         close(trash);
 }
@@ -157,7 +157,9 @@ void deleted_serve_fetch(struct mirror_request *r)
         int trash = r->wire ? open_trash(r, false) : -1;
 
         if (trash == -1) {
-                request_fail(r, "this node cannot open its kept deleted files; see 'haven mirror deleted'");
+                request_fail(
+                        r,
+                        "this node cannot open the directory in which it keeps deleted files; see 'haven mirror deleted'");
                 return;
         }
         for (size_t i = 0; i < json_array_size(entries) && !r->closed; i++) {

@@ -138,7 +138,7 @@ static int hear_older(struct follow *f, bool older)
         f->older_ms = f->older_ms ? f->older_ms : now;
         mirror_say(
                 m,
-                "replication is paused, because the primary has older files than this replica; after one minute, this replica copies the primary's files anyway and quarantines its own newer files");
+                "replication is paused, because the primary has older files than this replica. After one minute, this replica will copy the primary's files and move its own newer files to quarantine (see 'haven files')");
         if (now - f->older_ms < OLDER)
                 return -EHOSTDOWN;
         f->copy.mine = (struct lines){0};

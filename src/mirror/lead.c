@@ -415,7 +415,9 @@ bool lead_end_timeline_if_needed(struct lead *l)
 {
         if (!l->look.needs_timeline)
                 return false;
-        serve_end(l->m->serve, "is restarting replication, because a damaged file was changed");
+        serve_end(
+                l->m->serve,
+                "is restarting replication, because a damaged file was changed; this replica reconnects automatically");
         busy_wake(l->m->busy); /* the first scan must read the file */
         l->begun = false;
         return true;

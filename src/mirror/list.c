@@ -60,7 +60,8 @@ static bool send_change(void *user, const char *dir, const struct row *r)
                                     r->is.kind == ITEM_GONE
                                             ? "the replica has not confirmed the deletion yet"
                                             : "the replica has not confirmed the latest change yet");
-        send_pending(l, l->request->path, "the replica has more unconfirmed changes than are listed");
+        send_pending(l, l->request->path,
+                     "the list is truncated: further changes are waiting for the replica's confirmation");
         return false;
 }
 

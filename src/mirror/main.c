@@ -131,7 +131,7 @@ static bool judge_mark(void)
         self.mark = MIRROR_LOST;
         text_format(
                 self.why, sizeof(self.why),
-                "%s is not the directory that was mirrored; mount the disk that holds the mirrored files, or run '%s --force %s' if the disk is new",
+                "%s is not the directory that was mirrored before (its haven ID is missing or different); mount the disk that holds the mirrored files, or run '%s --force %s' if the disk is new",
                 m->tree.path, m->node_count > 0 ? "haven-mirror" : "haven files", m->tree.path);
         return false;
 }

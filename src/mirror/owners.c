@@ -282,7 +282,7 @@ static uint32_t check_id(void *user, bool is_group, uint32_t id)
         else if (result == IDENTITY_FOUND)
                 text_format(
                         c->why, c->size,
-                        "its %s ID %u had no name, but now belongs to %s on the primary; copy the file manually (see haven-mirror(5), COMMANDS)",
+                        "its %s ID %u had no name when the file was deleted, but now belongs to %s on the primary; copy the file manually (see haven-mirror(5), COMMANDS)",
                         kind, id, here.name);
         return id;
 }

@@ -195,7 +195,9 @@ static void publish(struct lead *l, const struct batch *b)
         struct mirror *m = l->m;
         struct damage d;
 
-        serve_end(m->serve, "is restarting replication to correct its manifest (file index)");
+        serve_end(
+                m->serve,
+                "is restarting replication to correct its manifest (file index); this replica reconnects automatically");
         l->begun = false;
         shared.publish_at = mirror_now_ms() + PUBLISH_EVERY;
         manifest_begin(m->manifest);

@@ -86,7 +86,7 @@ static void send_content(struct checker *c, struct mirror_request *r, int fd, ui
              (at = hole_end(fd, at, size)) < size && !r->closed && checker_continues(c, 0);) {
                 ssize_t n = pread(fd, c->buffer, BLOCK, (off_t)at);
                 if (n <= 0) {
-                        request_fail(r, "cannot read the file");
+                        request_fail(r, "cannot read the intact copy of the file");
                         return;
                 }
                 if (!is_zero(c->buffer, (size_t)n))
@@ -106,7 +106,7 @@ void repair_serve_content(struct mirror_request *r)
         char why[TREE_WHY] = "the mirrored directory is not available";
 
         if (!hex || sodium_hex2bin(hash, sizeof(hash), hex, strlen(hex), NULL, NULL, NULL) != 0) {
-                request_fail(r, "the checksum is not valid");
+                request_fail(r, "the repair request contains an invalid checksum");
                 return;
         }
         if (!r->node.tree_is_open || !checker_open(&c, r->settings->path, why)) {
@@ -206,8 +206,8 @@ bool repair_fetch(struct checker *c, const char *addresses, const struct damage 
         if (error != -ESTALE)
                 text_copy(why, DAMAGE_REASON, strerror(-error));
         else if (unreachable[0])
-                text_format(why, DAMAGE_REASON, "the replica at %s is offline or runs an earlier release",
-                            unreachable);
+                text_format(why, DAMAGE_REASON,
+                            "the replica at %s is offline or runs an earlier release of haven", unreachable);
         else
                 text_copy(why, DAMAGE_REASON, "no replica has an intact copy");
         repair_drop_replacement(&c->tree, d->inode);

@@ -159,7 +159,7 @@ struct wire *request_call_open(const struct mirror *m, const char *address, cons
         wire_close(call);
         text_format(
                 why, REQUEST_ERROR,
-                "haven-mirror at %s does not accept the request; it might be hung, have another key, or be of a release without 'haven mirror'",
+                "haven-mirror at %s does not accept the request; check that it is not hung, and that both nodes have the same cluster key and the same release of haven",
                 address);
         return NULL;
 }

@@ -90,9 +90,10 @@ static void ask_node(struct restore *s, size_t node)
                 complete &= add_candidate(s, node, row);
         if (why[0] || !complete)
                 request_fail(
-                        r, "files that only %s keeps were not restored: %s", node_member(s, node, "name"),
+                        r, "deleted files that are kept only on node %s were not restored: %s",
+                        node_member(s, node, "name"),
                         why[0] ? why
-                               : "its list of deleted files is invalid, or too large for the available memory");
+                               : "that node's list of deleted files is invalid, or too large for the available memory");
         wire_close(call);
         json_decref(arguments);
 }
@@ -206,11 +207,13 @@ static const char *explain(int error)
 {
         switch (error) {
         case -ENOTUNIQ:
-                return "its user or group ID stood for two different owners on the node that keeps it; copy the file manually (see haven-mirror(5), COMMANDS)";
+                return "the file's owner is ambiguous, because its user or group ID stood for two different owners on the node that keeps the file; copy the file manually (see haven-mirror(5), COMMANDS)";
         case -EAGAIN:
-                return "the name service did not answer a lookup of its user or group; run the command again";
-        case -ENOTCONN: return "the connection to the node that keeps it has failed; run the command again";
-        case -ENOENT: return "its directory could not be restored, or the kept file has just been removed";
+                return "the name service did not answer a lookup of the file's user or group; run the command again";
+        case -ENOTCONN:
+                return "the connection to the node that keeps the deleted file has failed; run the command again";
+        case -ENOENT:
+                return "the parent directory could not be restored, or the saved copy of the file has just been removed";
         default: return strerror(-error);
         }
 }

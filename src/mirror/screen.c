@@ -158,7 +158,7 @@ static bool protect(struct look *l, uint64_t inode, const struct item *is)
         manifest_with_inode(l->manifest, inode, protect_name, &p);
         if (p.found && !logged)
                 log_warning(
-                        "%s/%s was changed or removed while it was damaged; a new content might include the damage, so the replicas quarantine their versions",
+                        "%s/%s was changed or removed while it was damaged. Any new version might still contain the damage, so the replicas keep their previous versions in quarantine (see 'haven files')",
                         l->tree->path, text_clean(p.damage.path));
         return p.found;
 }

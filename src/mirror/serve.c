@@ -406,7 +406,7 @@ static int welcome(struct connection *c)
         else if (!c->guest && strcmp(s->epoch, hello.epoch) != 0)
                 text_copy(
                         why, sizeof(why),
-                        "and this node do not yet agree on the latest assignment of the group to a node; waiting until both have the latest cluster state");
+                        "and this node have different versions of the cluster state; replication resumes automatically when both have the latest version");
         else if (!c->guest && hello.newest > s->line)
                 text_copy(
                         why, sizeof(why),

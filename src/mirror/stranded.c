@@ -97,9 +97,10 @@ static bool stays_read_only(struct search *s, int pid)
         s->cause[0] = '\0';
         unit_paths_restore(pid, s->path, &paths);
         if (paths.read_only[0])
-                text_format(s->cause, sizeof(s->cause),
-                            "of %s cannot write to %s despite ReadWritePaths= or BindPaths=", paths.unit,
-                            paths.read_only);
+                text_format(
+                        s->cause, sizeof(s->cause),
+                        "belongs to the unit %s and cannot write to %s despite ReadWritePaths= or BindPaths=",
+                        paths.unit, paths.read_only);
         return s->cause[0] || has_copied_mount(s, pid, paths.declared);
 }
 
@@ -129,8 +130,9 @@ static bool has_detached_directory(struct search *s, int pid)
                         break;
         }
         if (is_same(&here, &s->root_stat))
-                text_copy(s->cause, sizeof(s->cause),
-                          "has its working directory in a mount that was removed, so getcwd fails");
+                text_copy(
+                        s->cause, sizeof(s->cause),
+                        "has its working directory in a mount that was removed, so it cannot determine its current directory (getcwd fails)");
         return s->cause[0];
 }
 

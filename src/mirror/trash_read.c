@@ -47,7 +47,7 @@ static bool quarantine(const struct tree *tree)
         if (renameat2(aside, "../" TRASH_DIRECTORY, aside, name, RENAME_NOREPLACE) == -1)
                 return false;
         log_warning(
-                "%s: moved the kept deleted files to %s/aside/%s, because another user could change them; they cannot be restored with 'haven mirror restore'",
+                "%s: moved the saved copies of deleted files to %s/aside/%s, because another user could have changed them. 'haven mirror restore' cannot restore these files; check and copy them manually if you need them",
                 tree->path, tree->work, name);
         return true;
 }

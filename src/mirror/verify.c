@@ -39,7 +39,7 @@ static bool report_progress(void *user, uint64_t bytes)
         if (node.role != v->request->node.role || !tree_is_there(&v->checker.tree))
                 return request_fail(
                         v->request,
-                        "the node's role or directory has changed during the verification; run the command again");
+                        "the verification was interrupted, because the node's role (primary or replica) changed or the mirrored directory became unavailable; run the command again");
         return reply(v, "progress", json_pack("{s:I}", "files", (json_int_t)v->files));
 }
 

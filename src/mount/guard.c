@@ -101,7 +101,7 @@ void guard_pass(const struct work *w, int device, char text[static GUARD_TEXT])
                             "protected from a second mount by haven and by multiple mount protection");
         else
                 text_format(
-                        text, GUARD_TEXT, "only the cluster prevents a second node from mounting the disk%s",
+                        text, GUARD_TEXT, "only haven prevents a second node from mounting the disk%s",
                         is_ext ? "; to add multiple mount protection, run 'tune2fs -O mmp' while the file system is unmounted"
                                : "");
 }

@@ -122,8 +122,7 @@ void lease_take(const struct work *w)
         struct sign before = look(w, fd), now = before;
         if (before.claim && before.claim != w->claim && claim_judge(w->claim, before.claim) == CLAIM_NEWER)
                 refuse(w, &before,
-                       "which was assigned the group more recently than this node; if the cluster has "
-                       "been reinitialized since then, erase the disk heartbeat partition (setting 'lease') with 'blkdiscard -z'");
+                       "which was assigned the group more recently than this node. If that claim is left over from before the cluster was reinitialized, erase the disk heartbeat partition (setting 'lease') with 'blkdiscard -z'");
         for (int i = 0; before.claim && before.claim != w->claim && i < SILENT; i += OTHERS_COME) {
                 usleep(OTHERS_COME);
                 now = look(w, fd);
@@ -139,7 +138,7 @@ void lease_take(const struct work *w)
         now = look(w, fd);
         if (now.claim != w->claim)
                 refuse(w, &now,
-                       "which claimed the disk heartbeat partition at the same time as this node; this node does not mount the file system");
+                       "which claimed the disk heartbeat partition at the same time as this node. Check that only one cluster uses this disk");
         close(fd);
 }
 

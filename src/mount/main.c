@@ -95,7 +95,9 @@ void record_write(const char *text)
         off_t n = (off_t)strlen(text);
 
         if (pwrite(record, text, (size_t)n, 0) != n || ftruncate(record, n) == -1)
-                fail(AGENT_FAILED, "cannot write the state file of this mount: %s", strerror(errno));
+                fail(AGENT_FAILED,
+                     "cannot write the state file of this mount: %s; check the free space in haven's run directory",
+                     strerror(errno));
 }
 
 void record_mounted(const struct work *w)
@@ -245,9 +247,10 @@ static void monitor(struct work *w)
                         "cannot write the disk heartbeat to %s; without it, a machine outside this cluster would not see that %s is in use and could mount it",
                         w->lease, w->device);
         if (guard == RESERVATION_UNKNOWN)
-                fail_degraded("filesystem-guard-failing",
-                              "cannot verify the SCSI reservation of %s: the disk does not answer the query",
-                              w->device);
+                fail_degraded(
+                        "filesystem-guard-failing",
+                        "cannot verify the SCSI reservation of %s: the disk does not answer the reservation query",
+                        w->device);
         look_at_faults(w);
 }
 

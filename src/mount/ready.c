@@ -167,7 +167,9 @@ static void check_type(const struct work *w, const char *found)
                           w->device, found, type);
         text_format(helper, sizeof(helper), "/sbin/mount.%s", type);
         if (!kernel_lists(type) && access(helper, X_OK) == -1 && !can_load(type))
-                NOT_READY(TYPE, "the running kernel does not support %s, and has no module for it", type);
+                NOT_READY(TYPE,
+                          "the running kernel does not support %s file systems, and has no module for them",
+                          type);
 }
 
 /* --- the mount point --- */

@@ -91,7 +91,7 @@ static void respect(const struct work *w, const struct paths *p, const struct sc
                 claim_name(keys->key[i], w->nodes, who, sizeof(who));
                 if (kind == CLAIM_NEWER)
                         fail(AGENT_FAILED,
-                             "%s is reserved by %s, which was assigned the group more recently than this node; if the cluster has been reinitialized since then, remove the reservation key 0x%" PRIx64
+                             "%s is reserved by %s, which was assigned the group more recently than this node. If the reservation is left over from before the cluster was reinitialized, remove the reservation key 0x%" PRIx64
                              " with sg_persist(8)",
                              w->device, who, keys->key[i]);
                 fail(AGENT_ARGUMENTS,

@@ -112,7 +112,7 @@ static void take_over(const struct work *w, const struct volume *v)
                      group, v->owner);
         if (!names_host(w->nodes, v->owner))
                 fail(AGENT_ARGUMENTS,
-                     "volume group %s has the system ID %s, which is not a node of this cluster; change the system ID with 'vgchange --systemid'",
+                     "volume group %s has the system ID %s, which does not match any node of this cluster; change the system ID with 'vgchange --systemid'",
                      group, v->owner);
         text_format(before, sizeof(before), "local/extra_system_ids=[\"%s\"]", v->owner);
         if (run(take, said) != 0)

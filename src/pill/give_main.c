@@ -210,7 +210,8 @@ static bool watchdog_suffices(const struct giver *g, const struct disk_life *lif
         char text[DURATION_TEXT], least[SPAN_TEXT];
 
         if (life->watchdog.us == 0)
-                say(1, "the node has no armed watchdog, so a poison pill cannot guarantee a reset");
+                say(1,
+                    "the node has no armed watchdog, so a poison pill cannot guarantee a reset; check the watchdog section and the watchdog device of that node");
         else if (g->told->timeout.us <= needs.us)
                 say(1, "the node's watchdog timeout is %s; set the timeout of the fence device to %s or more",
                     duration_readable(life->watchdog, text),
@@ -246,7 +247,7 @@ static int give(const struct giver *g, struct disk_life *life)
         if (sign == SIGN_ANOTHER)
                 return say(
                         1,
-                        "cannot confirm that the node was reset, because the poison pill (reset request) was addressed to a different boot of that node; the request was erased from the disk");
+                        "cannot confirm that the node was reset, because the poison pill (reset request) was addressed to a different boot ID; the pill was erased from the disk");
         return say(1, "the node did not accept the poison pill (reset request), so it is down or cannot "
                       "reach the disk; the request was erased from the disk");
 }

@@ -471,12 +471,14 @@ static int on_looked(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         r = u->b->lib.sd_bus_message_read(m, "a(ssssssouso)", 1, &id, &about, &load, &state.active,
                                           &state.sub, &follows, &path, &job, &state.job, &job_path);
         if (r < 0) {
-                u->events->on_look_failed(u->user, BUS_REFUSED, "cannot parse the reply of systemd");
+                u->events->on_look_failed(u->user, BUS_REFUSED,
+                                          "cannot parse systemd's reply to a query about the unit");
                 return 0;
         }
         if (r == 0) {
-                u->events->on_look_failed(u->user, BUS_NEVER,
-                                          "systemd does not accept the configured name as a unit name");
+                u->events->on_look_failed(
+                        u->user, BUS_NEVER,
+                        "systemd does not accept the configured name as a unit name; correct the name of the service section");
                 return 0;
         }
         r = take_names(u, id, path);
@@ -520,7 +522,7 @@ static int on_load_state(sd_bus_message *m, void *user, sd_bus_error *ret_error)
                 u->events->on_load_failed(u->user, error->message ? error->message : error->name);
         else if (b->lib.sd_bus_message_read(m, "a(ssssssouso)", 1, NULL, NULL, &load, NULL, NULL, NULL, &path,
                                             NULL, NULL, NULL) < 0)
-                u->events->on_load_failed(u->user, "cannot parse the reply of systemd");
+                u->events->on_load_failed(u->user, "cannot parse systemd's reply to a query about the unit");
         else if (strcmp(load, "loaded") != 0)
                 u->events->on_load_state(u->user, load, &(struct unit_command){0});
         else if (b->lib.sd_bus_call_method_async(b->bus, &u->load_query, MANAGER, path, PROPERTIES, "GetAll",

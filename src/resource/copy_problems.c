@@ -19,7 +19,7 @@ static const struct problem_type server_failing = {
         .code = "data-server-failing",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .remedy =
-                "follow the advice in the cause; if there is none, look for the reason in the logs of havend, the database server and the kernel on that node. haven keeps retrying, except in maintenance mode",
+                "fix the reported error; for details, read the logs of havend, the database server and the kernel on that node. haven keeps retrying, except in maintenance mode",
 };
 
 static const struct problem_type disk_full = {
@@ -83,7 +83,7 @@ static const struct problem_type promotion_blocked = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .delay_s = 10,
         .remedy =
-                "on that node, correct the reported fault in the database server's configuration or files; restart the server if the cause says so",
+                "on that node, correct the reported fault in the database server's configuration or files; restart the server only if the error message asks for a restart",
 };
 
 static const struct problem_type settings_differ = {
@@ -123,8 +123,7 @@ static const struct problem_type slot_missing = {
         .severity = SEVERITY_WARNING,
         .delay_s = 30,
         .remedy =
-                "for a logical slot, use the failover option and sync_replication_slots of PostgreSQL 17, or plan to "
-                "create the slot again after a failover; for a physical slot, raise max_replication_slots",
+                "for a physical slot, raise max_replication_slots. For a logical slot, enable the slot's failover option and sync_replication_slots (PostgreSQL 17 or later), or create the slot again after each failover",
 };
 
 static const struct problem_type connection_refused = {

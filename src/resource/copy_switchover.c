@@ -65,5 +65,5 @@ void copy_switchover_problems(const struct resource *r, const struct problem_sin
         if (r->lesser)
                 problem_raise(
                         to, &replica_lagging,
-                        "the replica is still behind in applying the changes that it has received; an earlier switchover was canceled for this reason");
+                        "the replica is still behind in applying the changes that it has received; this lag caused an earlier switchover to be canceled");
 }

@@ -336,7 +336,7 @@ bool group_run_refuses_change(const struct group_run *g, char *text, size_t size
                         continue;
                 text_format(
                         text, size,
-                        "cannot change the resources of group %s while %s might still be running on %s, because haven would be unable to start the group afterwards. Stop that resource on that node (see 'haven events'), and reload again",
+                        "cannot change the resources of group %s while %s might still be running on %s. Stop that resource on that node (see 'haven events'), and reload again",
                         g->name, named + 1, c->node[node].name);
                 return true;
         }

@@ -348,7 +348,7 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
         if (was_lesser && !has_lesser(g))
                 group_report(
                         g, ENGINE_EQUAL,
-                        "this node is no longer avoided for the group, because a reload has replaced the resource that had a problem");
+                        "this node has its normal priority for the group again, because a reload has replaced the resource that had a problem");
         group_step(g);
         return 0;
 }

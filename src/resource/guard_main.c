@@ -237,7 +237,7 @@ int main(int argc, char **argv)
         sigprocmask(SIG_SETMASK, &all, NULL);
         int signals = signalfd(-1, &all, SFD_NONBLOCK | SFD_CLOEXEC);
         if (signals == -1 || fcntl(g.life_fd, F_SETFD, FD_CLOEXEC) == -1) {
-                say("cannot monitor file descriptor %d, which shows whether haven is still running: %s",
+                say("cannot run the command, because haven-guard cannot set up its monitoring of haven (file descriptor %d): %s",
                     g.life_fd, strerror(errno));
                 return CANNOT_RUN;
         }

@@ -188,7 +188,7 @@ static void admit(struct mirrored *m)
         if (m->said.mark == MIRROR_COPY && m->said.unfinished > 0)
                 resource_say(
                         &m->r, RESOURCE_EV_NOTE,
-                        "becomes the primary without the latest changes to %llu file%s, which did not arrive from the previous primary; when that node returns, 'haven files' there lists its unreplicated versions",
+                        "becomes the primary without the latest changes to %llu file%s, which did not arrive from the previous primary. When the previous primary is back, run 'haven files' on it to find the newer versions",
                         (unsigned long long)m->said.unfinished, m->said.unfinished > 1 ? "s" : "");
 }
 

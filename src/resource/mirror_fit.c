@@ -193,7 +193,7 @@ static void compare(struct mirrored *m)
                              setup->config->node[further].name);
         else
                 resource_say(&m->r, RESOURCE_EV_EQUAL, "%s",
-                             "is up to date on this node, as far as haven can tell");
+                             "is no longer known to have older files than another node");
 }
 
 /* By how much it was behind when its owner was heard last. */

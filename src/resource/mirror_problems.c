@@ -24,7 +24,7 @@ static const struct problem_type replica_ineligible = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .delay_s = 20,
         .remedy =
-                "take the action that the cause names, if any; otherwise wait for the replica to catch up, and run 'haven mirror list' to see the files that are pending or cannot be replicated",
+                "fix the reported error, if any, and wait for the replica to catch up; 'haven mirror list' shows the files that are pending or cannot be replicated",
 };
 
 static const struct problem_type replication_stalled = {
@@ -59,7 +59,7 @@ static const struct problem_type reported[] = {
         {.code = "mirror-program-read-only",
          .severity = SEVERITY_WARNING,
          .remedy =
-                 "restart the program; to prevent this, make the program a resource of the group, or give it access to the parent of the mirrored directory; see haven-mirror(5), WRITE PROTECTION ON REPLICAS"},
+                 "restart the program. To prevent a recurrence, make the program a resource of the group, or give it access to the parent of the mirrored directory; see haven-mirror(5), WRITE PROTECTION ON REPLICAS"},
         {.code = "mirror-owners-differ",
          .severity = SEVERITY_WARNING,
          .delay_s = 5,
@@ -74,17 +74,16 @@ static const struct problem_type reported[] = {
          .severity = SEVERITY_REDUNDANCY_LOST,
          .delay_s = 5,
          .remedy =
-                 "check the disk that holds the manifest for errors and free space; haven rebuilds the manifest by itself"},
+                 "check the disk that holds the manifest (the mirror's file index) for errors and free space; haven rebuilds the manifest automatically"},
         {.code = "mirror-file-busy",
          .severity = SEVERITY_REDUNDANCY_LOST,
          .delay_s = 15,
          .remedy =
-                 "exclude the file from the mirror, make it smaller, or increase the loss setting; on XFS and btrfs, haven can copy a "
-                 "file at any rate of change and needs little free space for it"},
+                 "exclude the file from the mirror, make it smaller, or increase the setting 'loss' (the allowed replication lag). Alternatively, move the directory to XFS or btrfs, where haven can take a snapshot of a file that keeps changing"},
         {.code = "mirror-mass-deletion",
          .severity = SEVERITY_WARNING,
          .remedy =
-                 "if the deletion was a mistake, run 'haven mirror restore PATH'; otherwise the problem ends by itself"},
+                 "if the deletion was a mistake, run 'haven mirror restore PATH'; otherwise no action is needed, and this warning clears automatically"},
         {.code = "mirror-on-change-failed",
          .severity = SEVERITY_WARNING,
          .remedy =
@@ -122,7 +121,7 @@ static void check_replica(const struct mirrored *m, const struct problem_sink *t
         if (m->lacks[0] && !mirror_has_primary(m))
                 problem_set_remedy(
                         problem_raise(to, &replica_ineligible, "%s", m->lacks),
-                        "the mirror has no primary, so this node cannot catch up; first try to bring back the node with the newest files, because --accept-loss gives up the changes that this node lacks");
+                        "the mirror has no primary, so this node cannot catch up. Bring back the node with the newest files. Use 'haven files --accept-loss DIRECTORY' only as a last resort, because it gives up the changes that this node lacks");
         else if (m->lacks[0] || m->switchover_only)
                 problem_raise(to, &replica_ineligible, "%s", m->lacks[0] ? m->lacks : m->text);
         else if (!mirror_has_primary(m) || !instant_reached(to->now, instant_add(m->level, STALLED_AFTER)))

@@ -45,7 +45,7 @@ void mirror_catch_up_step(struct mirrored *m)
                         &m->r, RESOURCE_EV_NOTE, "%s",
                         caught_up
                                 ? "has caught up with the primary"
-                                : "no longer waits for the primary's latest files, because the switchover is no longer pending or the primary is gone");
+                                : "has stopped catching up for the switchover, because the switchover is no longer pending or the mirror has no primary");
         } else if (c->since.us != INSTANT_LONG_AGO.us &&
                    span_between(c->since, now).us > span_min(m->r.config.start_timeout, LONGEST_WAIT).us) {
                 c->since = INSTANT_LONG_AGO;
@@ -151,7 +151,7 @@ static bool publish_result(struct mirrored *m)
                 resource_say(
                         &m->r, RESOURCE_EV_NOTE, "stopped before its last changes were replicated; %s",
                         m->stop.planned
-                                ? "haven will not start the group on a node that is missing these changes, so keep this node available until the group has started here again"
+                                ? "keep this node online until the group has started here again, because haven will not start the group on a node that is missing these changes"
                                 : "if another node takes over, this node will move the unreplicated files to its "
                                   "quarantine directory (see 'haven files')");
         return true;

@@ -60,9 +60,10 @@ static void check_mount_point(struct resource *r)
         const struct mount_entry *below =
                 cover_visible_at(&t, r->config.name) ? NULL : cover_visible_below(&t, r->config.name);
         if (below && !is_configured(r->world->setup.config, below->point))
-                resource_say(r, RESOURCE_EV_UNFIT,
-                             "would hide %s, which is mounted on %s and must be unmounted first",
-                             below->source, below->point);
+                resource_say(
+                        r, RESOURCE_EV_UNFIT,
+                        "cannot be mounted, because it would hide %s, which is mounted on %s and must be unmounted first",
+                        below->source, below->point);
         else
                 resource_say(r, RESOURCE_EV_FIT, "%s", "no longer hides another mount");
         mount_table_free(&t);

@@ -117,7 +117,8 @@ static const struct problem_type check_failed = {
         .code = "storage-check-failed",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .disqualifies = true,
-        .remedy = "check haven's installation on that node, and the node's free memory and process limit",
+        .remedy =
+                "make sure that haven's helper programs are installed on that node, and that the node has not run out of memory or processes",
 };
 
 static const struct problem_type brick_offline = {

@@ -108,7 +108,7 @@ void witness_file_load(struct witness_process *p, struct served *s)
                 return;
         memset(kept, 0, sizeof(*kept));
         log_warning(
-                "%s: %s/%s: %s; this witness cannot vote for now; haven repairs this automatically once more than half of the cluster's nodes are online and connected",
+                "%s: %s/%s: %s; this witness cannot vote for now. The cluster restores the witness's state automatically once more than half of the cluster's nodes are online and connected",
                 s->name, p->state_dir, name, wrong);
 }
 

@@ -93,7 +93,7 @@ static void note_change(const struct served *s)
                         s->name, is->term);
         else if (!is->voter && s->answer.was_voter)
                 log_warning(
-                        "%s: this witness cannot vote for now, because its saved state (election term %u) is outdated, possibly restored from a backup; haven repairs this automatically once more than half of the cluster's nodes are online and connected",
+                        "%s: this witness cannot vote for now, because its saved state (election term %u) is outdated, possibly restored from a backup. The cluster updates the witness's state automatically once more than half of the cluster's nodes are online and connected",
                         s->name, s->answer.was_term);
         else if (is->term != s->answer.was_term || is->vote != s->answer.was_vote)
                 log_info("%s: this witness voted for a node in leader election %u", s->name, is->term);

@@ -18,7 +18,7 @@ static json_t *report_cluster(const struct served *s, instant now)
                 s->trouble[0] ? s->trouble
                 : k->voter
                         ? ""
-                        : "no saved state, so the witness cannot vote; haven repairs this automatically once more than half of the cluster's nodes are online and connected",
+                        : "no saved state, so the witness cannot vote; the cluster initializes it automatically once more than half of the cluster's nodes are online and connected",
                 "term", (json_int_t)k->term, "document", document, "asked", (json_int_t)s->asked, "overtaken",
                 (json_int_t)s->old, "too_many", (json_int_t)s->too_many, "silent_us",
                 (json_int_t)(s->last.us ? span_between(s->last, now).us : -1));
