@@ -141,7 +141,7 @@ static void leader_dies(struct stage *s)
                "a gate closed elsewhere");
         expect_unheld_at_most(s, 0, TAKEN_WITHIN);
         const char *story = world_story(s->w);
-        expect_told(s, story, "beta leader beta: elected leader for term 2\n");
+        expect_told(s, story, "beta leader beta: elected cluster leader (election 2)\n");
         expect_told(
                 s, story,
                 "beta group-moved group0: alpha is unreachable and its permission to run groups has expired; starting failover\n"

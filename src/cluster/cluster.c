@@ -374,7 +374,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
                 c->changed |= c->penalty != event->penalty;
                 c->penalty = event->penalty;
                 note(c, NOTE_LINK, CODE_NODE_PENALTY, node_name(c, c->settings->self),
-                     "%s; this node's preference score for running groups is now lowered by %u (the sum of the 'penalty' settings of its failing checks)",
+                     "%s; failing checks now lower this node's preference score by %u in total (setting 'penalty'); groups prefer the node with the highest score",
                      event->text ? event->text : "", event->penalty);
                 break;
         case CLUSTER_EV_WATCHDOG:

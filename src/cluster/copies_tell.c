@@ -8,7 +8,7 @@ static const char *const copy_texts[COPY_STATES] = {
         [COPY_UNKNOWN] = "has not reported the state of its data yet",
         [COPY_NONE] = "has no data",
         [COPY_FOUND] =
-                "has data from before haven managed the group; haven has not yet chosen which node's data to start from",
+                "has data from before haven managed the group; the data to start from has not been chosen yet",
         [COPY_MARKED] = "has a copy of the data",
         [COPY_STALE] = "has data that was restored or replaced outside haven, and might be outdated",
 };
@@ -224,7 +224,7 @@ void copies_explain(const struct cluster *c, uint8_t g, const struct assignment 
                 owner = copy_on(c, a->owner, g);
         if (owner.asked && owner.asked != a->current && epoch_equal(owner.epoch, a->epoch)) {
                 append(text, size,
-                       "the primary %s has reported that these nodes have caught up, which the cluster leader has yet to record: ",
+                       "waiting for the cluster leader to record which nodes are in sync; the primary %s reports: ",
                        node_name(c, a->owner));
                 append_nodes(c, owner.asked, text, size);
                 append(text, size, "\n");

@@ -50,7 +50,7 @@ void step_down(struct cluster *c, const char *why)
                 /* leading was promising: count it as an answer given now (rule 2) */
                 c->promise.last_answer = c->now;
                 note(c, NOTE_LEADER, CODE_LEADER_STEPPED_DOWN, node_name(c, c->settings->self),
-                     "stepped down as leader of term %u: %s", c->state.term, why);
+                     "stepped down as cluster leader (election %u): %s", c->state.term, why);
         }
         campaign_stop(c);
         c->lead_lease_end = INSTANT_LONG_AGO;
@@ -136,8 +136,7 @@ static void judge_vote(struct cluster *c, uint8_t from, const struct message *m)
         }
         if (leader_forbids(c, from) || c->role == ROLE_LEADER)
                 return;
-        note(c, NOTE_TRACE, CODE_NONE, node_name(c, from),
-             "this node voted for that node in leader election %u, because the cluster has no leader and that node's information about the cluster is up to date",
+        note(c, NOTE_TRACE, CODE_NONE, node_name(c, from), "received this node's vote in leader election %u",
              m->ballot.term);
         assert(c->state.voted_for == NODE_NONE); /* rule 1: one vote in a term */
         c->state.voted_for = from;
@@ -176,7 +175,8 @@ void election_heard(struct cluster *c, uint8_t from, const struct message *m)
 {
         if (from == c->leader && (m->resigned || m->left)) {
                 note(c, NOTE_LEADER, CODE_LEADER_RESIGNED, node_name(c, from),
-                     "resigned as leader of term %u; the remaining nodes elect a new leader", m->term);
+                     "resigned as cluster leader (election %u); the remaining nodes elect a new leader",
+                     m->term);
                 c->leader = NODE_NONE;
                 c->campaign_due = instant_add(c->now, span_times(c->timing.stagger, c->settings->self));
         }

@@ -50,8 +50,7 @@ static void explain_node(const struct cluster *c, const struct placement_query *
         if (own == all)
                 append_place(c, g, node, own, text, size);
         else
-                append(text, size,
-                       "%s (this applies to another group, which must run on the same node as this group)",
+                append(text, size, "%s (for another group that must run on the same node as this group)",
                        place_text(all));
         if (q->penalty[node])
                 append(text, size, ", preference lowered by %u because a node health check is failing",

@@ -322,7 +322,7 @@ static void notice_alive(struct cluster *c, uint8_t node)
                 return;
         document_edit(c)->member[node].fenced = 0;
         note(c, NOTE_SPLIT, CODE_FENCED_NODE_ALIVE, node_name(c, node),
-             "the node sends heartbeats although it was fenced or reported to be off; check its fence device, and whether 'haven confirm-off' was run by mistake");
+             "the node sends heartbeats although it was fenced or reported to be off; check that its fence device controls the right machine, and that 'haven confirm-off' was not run by mistake");
 }
 
 static void settle_result(struct cluster *c, uint8_t node)

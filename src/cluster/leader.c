@@ -81,8 +81,8 @@ static bool accept_leader(struct cluster *c, uint8_t from)
         if (c->role != ROLE_FOLLOWER)
                 step_down(c, "another node is the leader");
         if (c->leader != from)
-                note(c, NOTE_TRACE, CODE_NONE, node_name(c, from),
-                     "is the cluster leader in election term %u", c->state.term);
+                note(c, NOTE_TRACE, CODE_NONE, node_name(c, from), "is the cluster leader (election %u)",
+                     c->state.term);
         c->leader = from;
         return true;
 }
@@ -139,12 +139,12 @@ void document_adopt(struct cluster *c, const struct document *d, uint8_t from)
         if (self_arranged(c, d) && d->member[c->settings->self].boot > c->self.boot && c->valid) {
                 c->valid = false;
                 note(c, NOTE_MEMBER, CODE_STATE_OUTDATED, node_name(c, c->settings->self),
-                     "this node cannot vote, because its state directory is outdated, possibly restored from a backup (havend has started %llu times on this node, but the directory records only %llu starts). Stop havend, run 'haven init --force', and start havend",
+                     "this node cannot vote, because its state directory is outdated, possibly restored from a backup (the cluster has seen this node's start counter at %llu, but the directory has only %llu). Stop havend, run 'haven init --force', and start havend",
                      (unsigned long long)d->member[c->settings->self].boot, (unsigned long long)c->self.boot);
         }
         if (c->alone.n != 0)
                 note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, node_name(c, from),
-                     "a network partition has ended; this node replaces its own record of the cluster's state (version %u.%u.%u) with that of the other nodes (version %u.%u.%u)",
+                     "a network partition has ended; this node discards its own cluster state (version %u.%u.%u) and adopts the state of the other nodes (version %u.%u.%u)",
                      c->alone.term, c->alone.author, c->alone.n, d->version.term, d->version.author,
                      d->version.n);
         c->alone = (struct version){0};
@@ -207,7 +207,7 @@ void leader_begin(struct cluster *c)
                 c->care[g] = (struct care){.refused_node = NODE_NONE};
         c->maintenance_since = c->now;
         note(c, NOTE_LEADER, CODE_LEADER_ELECTED, node_name(c, c->settings->self),
-             "elected leader for term %u", c->state.term);
+             "elected cluster leader (election %u)", c->state.term);
         save(c);
 }
 
@@ -220,7 +220,7 @@ void leader_heard(struct cluster *c, uint8_t from, const struct message *m)
                 /* both led a part of a split, in one term: the newer document's holder must lead, for ours
                  * cannot be given to it */
                 note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, node_name(c, from),
-                     "a network partition has ended, and the cluster leader steps down, because the node that has reconnected has a newer cluster state");
+                     "reconnected after a network partition and has a newer cluster state, so this node steps down as cluster leader");
                 step_down(c, "another node has a newer cluster state");
                 return;
         }
@@ -272,14 +272,14 @@ static void renew_lease(struct cluster *c)
         if (leads_with_lease(c)) {
                 if (!c->quorum_told)
                         note(c, NOTE_QUORUM, CODE_QUORUM_RESTORED, node_name(c, c->settings->self),
-                             "quorum established in election term %u", c->state.term);
+                             "quorum established (leader election %u)", c->state.term);
                 c->quorum_told = true;
                 c->lease_missed_since = c->now;
                 return;
         }
         if (c->quorum_told && c->lead_lease_end.us != 0) {
                 note(c, NOTE_QUORUM_LOST, CODE_QUORUM_LOST, node_name(c, c->settings->self),
-                     "quorum lost in term %u: this node could not reach a majority of the voting members in time, so groups cannot run here; 'haven status' shows which members are unreachable",
+                     "quorum lost (leader election %u): this node could not reach a majority of the voting members in time, so groups cannot run here; 'haven status' shows which members are unreachable",
                      c->state.term);
                 c->quorum_told = false;
         }

@@ -169,7 +169,7 @@ static void govern_timing(struct cluster *c)
         if (!pacing_chooses(c)) /* else it was said why */
                 tell(c, &now, &next,
                      last ? "the new heartbeat timing is in effect"
-                          : "the heartbeat timing is changing to the configured values in several steps; current step");
+                          : "the heartbeat timing is changing to the configured values in several steps, and is now");
 }
 
 /* --- who is there --- */

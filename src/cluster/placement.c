@@ -16,9 +16,9 @@ static const char *const place_texts[] = {
         [PLACE_ELSEWHERE] = "not in the group's list of nodes",
         [PLACE_REFUSED] = "another host uses the group's IP address",
         [PLACE_UNFIT] =
-                "less suitable than the other nodes; 'haven explain' on that node shows why (for example, a check is failing, the database disk is full, or the group should run on a replica)",
+                "less suitable than the other nodes (for example, a check is failing or the database disk is full); run 'haven explain' on that node for the reason",
         [PLACE_UNABLE] =
-                "not ready; a network link, an interface, the node's own IP address or up-to-date data is missing there",
+                "not ready; its network (carrier, interface or own IP address) is missing, or its data is not up to date",
         [PLACE_COPY] = "its copy of the data is not in sync",
         [PLACE_LOOKING] = "has not reported the state of its data yet",
         [PLACE_ENDED] = "the database server has just exited on that node",

@@ -122,7 +122,7 @@ static size_t tolerance_text(const struct survival *s, char *text, size_t size)
         case CODE_QUORUM_MINIMAL:
                 return text_format(
                         text, size,
-                        "no spare vote: the next failure causes the loss of quorum and stops the service");
+                        "no spare vote: the next failure would cause the loss of quorum and stop the groups");
         default: break;
         }
         if (s->votes == s->needed + 1)

@@ -127,7 +127,7 @@ void lease_expire(struct cluster *c)
                         continue;
                 if (!told)
                         note(c, NOTE_LEASE_LOST, CODE_LEASE_EXPIRED, node_name(c, c->settings->self),
-                             "this node stops its groups, because it lost contact with the cluster leader, whose regular permission (lease) it needs to run them; check the quorum with 'haven status'");
+                             "this node stops its groups, because it lost contact with the cluster leader and could not renew its permission to run them (lease); check the quorum with 'haven status'");
                 told = true;
                 tenure_stop(
                         c, g,
@@ -404,7 +404,7 @@ static void settle_group(struct cluster *c, uint8_t g)
                 else if (owes_itself(c, a))
                         tenure_stop(
                                 c, g,
-                                "haven undid its preparations for moving the group here, and tries again once the cluster leader has confirmed the group's earlier stop on this node; no action is needed");
+                                "the move to this node is postponed until the cluster leader has confirmed that the group's previous run here has ended; no action is needed");
                 else if (declines(c, g))
                         tenure_stop(
                                 c, g,

@@ -22,7 +22,7 @@ void unnamed_keep(struct cluster *c, const struct cluster_tenure *t)
         c->unnamed[c->unnamed_count++] = *t;
         if (runs(t))
                 note(c, NOTE_GROUP_BLOCKED, CODE_GROUP_NOT_CONFIGURED, "",
-                     "this node stops all of its groups, because a group that was removed from the configuration (internal ID %08x) still runs here and cannot be stopped separately; in future, run 'haven stop GROUP' before you remove a group",
+                     "a group that was removed from the configuration (internal ID %08x) still runs here. It cannot be stopped separately, so this node stops all of its groups. In the future, run 'haven stop GROUP' before you remove a group",
                      t->group);
 }
 

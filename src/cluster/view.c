@@ -18,7 +18,7 @@ static const char *const order_errors[] = {
         [ORDER_NO_LEADER] = "no leader responded within 5 s; check the quorum with 'haven status', then "
                             "try again",
         [ORDER_UNKNOWN] =
-                "the cluster leader's configuration lacks a name that you gave in the command; check in 'haven status' that all nodes use the same configuration",
+                "the cluster leader does not know the specified group or node; use the same configuration file on all nodes and run 'haven reload'",
         [ORDER_NOT_POSSIBLE] = "the node cannot run the group now; see 'haven explain GROUP'",
         [ORDER_BUSY] = "too many commands are in progress; try again",
         [ORDER_ALIVE] =
@@ -426,7 +426,7 @@ static enum group_state owned(const struct cluster *c, uint8_t g, const struct a
         if (!present(c, a->owner, now)) {
                 set_reason(
                         r, CODE_OWNER_UNREACHABLE,
-                        "%s is unreachable; the group fails over after about one failure timeout, when that node's permission to run groups has expired",
+                        "%s is unreachable; the group fails over as soon as that node's permission to run groups expires (about one failure timeout)",
                         node_name(c, a->owner));
                 return GROUP_STARTING;
         }

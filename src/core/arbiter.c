@@ -20,13 +20,13 @@ void core_arbiter_said(struct core *core, const char *format, ...)
 const char *core_arbiter_result(enum arbiter_ask ask, bool yes, bool lost, bool older)
 {
         if (older)
-                return ", but cannot vote, because its saved state is out of date (haven repairs this when all nodes are online)";
+                return ", but cannot vote, because its saved state is out of date (haven repairs this once a majority of nodes is online)";
         if (lost)
-                return ", but cannot vote, because it has lost its state (haven repairs this when all nodes are online)";
+                return ", but cannot vote, because it has lost its state (haven repairs this once a majority of nodes is online)";
         if (ask == ARBITER_WATCH)
                 return "";
         return yes ? " and votes for this node"
-                   : ", but has not voted for this node; haven keeps asking, and needs this vote only if half of the nodes are unavailable";
+                   : ", but has not voted for this node; its vote is needed only if half of the nodes are unavailable";
 }
 
 static void answer(struct core *core, bool yes, instant asked, const char *text)

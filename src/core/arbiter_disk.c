@@ -138,7 +138,7 @@ void core_arbiter_disk_diagnose(const struct core *core, struct arbiter_diagnosi
         case DISK_FAULT_ACCESS:
                 ret->fault = ARBITER_FAULT_UNREACHABLE;
                 ret->remedy =
-                        "follow the advice in the cause; if it gives none, check that the node can reach the arbiter disk ('haven disk show DEVICE' tests whether the disk is readable); haven keeps retrying";
+                        "fix the reported error on that node, then test access to the arbiter disk with 'haven disk show DEVICE'; haven keeps retrying";
                 break;
         case DISK_FAULT_KEY:
                 ret->fault = ARBITER_FAULT_KEY;
@@ -149,8 +149,7 @@ void core_arbiter_disk_diagnose(const struct core *core, struct arbiter_diagnosi
         case DISK_FAULT_CONTENT:
                 ret->fault = ARBITER_FAULT_INVALID;
                 ret->remedy =
-                        "if the disk was reinitialized, restart havend; otherwise check with 'haven disk show DEVICE' that nothing else "
-                        "writes to it. If it is damaged, stop havend on all nodes and run 'haven disk init DEVICE --force'";
+                        "if the disk was reinitialized, restart havend. Otherwise, make sure that nothing else writes to the disk. If 'haven disk show DEVICE' reports damage, stop havend on all nodes and run 'haven disk init DEVICE --force'";
                 break;
         case DISK_FAULT_WRITE:
                 ret->fault = ARBITER_FAULT_UNWRITABLE;

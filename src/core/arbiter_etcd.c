@@ -73,7 +73,7 @@ static void on_exit_of(void *user, int status)
                     child_status_format(status, how));
         w->fault = ARBITER_FAULT_UNREACHABLE;
         text_format(w->fault_text, sizeof(w->fault_text),
-                    "the helper process haven-etcd exited (%s); see the log", how);
+                    "the helper process haven-etcd exited (%s); see the log of havend", how);
         w->child = NULL;
         forget(w);
 }
@@ -314,7 +314,7 @@ void core_arbiter_etcd_diagnose(const struct core *core, bool responds, struct a
 {
         static const char *const remedies[] = {
                 [ARBITER_FAULT_UNREACHABLE] =
-                        "check that etcd runs, has a quorum ('etcdctl endpoint health'), and accepts the node's requests; if the cause is the helper process haven-etcd, look for its error in havend's log instead",
+                        "check that etcd runs, has a quorum ('etcdctl endpoint health'), and accepts the node's requests. If the helper process haven-etcd has exited or hangs, see the log of havend",
                 [ARBITER_FAULT_INVALID] =
                         "if no other program needs the key, delete the key with 'etcdctl del'; otherwise change the setting 'key-prefix', so that haven uses another key",
                 [ARBITER_FAULT_UNWRITABLE] =

@@ -113,7 +113,7 @@ void core_before_tell(struct core *core)
         core->file_refused = false;
         snprintf(
                 text, sizeof(text),
-                "the previous configuration stays in effect, because %s removes a running group from this node, changes such a group's 'everywhere' setting, or changes resources during maintenance mode; run 'haven reload' to see the group and the remedy",
+                "the previous configuration stays in effect, because %s removes a running group or makes another change that cannot be applied now; run 'haven reload' to see which group is affected and what to do",
                 core->config->path);
         core_tell(core, "config", CODE_CONFIG_REJECTED, "", ALERT_BLOCKED, text);
 }

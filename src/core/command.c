@@ -220,7 +220,7 @@ static const char *refused_move_text(const struct core *core, const struct reque
         else if (code == CODE_REPLICA_NEVER_PROMOTED)
                 text_format(
                         text, size,
-                        "cannot move %s to %s: %s; change that setting and reload. If the primary is lost, you can instead add --accept-loss, which gives up the writes that this replica lacks",
+                        "cannot move %s to %s: %s; make it a normal replica in haven.conf and reload. If the primary is lost, you can instead add --accept-loss, which gives up the writes that this replica lacks",
                         c->group, c->node, why);
         else
                 text_format(text, size, "cannot move %s to %s (%s); see 'haven explain %s'", c->group,

@@ -67,7 +67,7 @@ static void go_back(uv_timer_t *timer)
                 core_tell(
                         core, "config", CODE_REVERT_FAILED, "", ALERT_BLOCKED,
                         fits ? "no operator confirmed the reload in time, but the new configuration stays in effect, because groups that it added are running; to revert it, stop those groups, restore the previous file and run 'haven reload'"
-                             : "no operator confirmed the reload in time, but it cannot be reverted, because the previous groups plus the locks now in use would exceed the limit for both; to revert it, release some locks, restore the previous file and run 'haven reload'");
+                             : "no operator confirmed the reload in time, but it cannot be reverted: there would be too many groups and cluster locks in total. To revert it, release some locks ('haven unlock NAME'), restore the previous file and run 'haven reload'");
                 config_free(before);
                 return;
         }

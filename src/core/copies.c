@@ -124,7 +124,7 @@ void core_copies_recall(struct core *core)
                 if (!name[0])
                         continue;
                 log_warning(
-                        "group %s: %s %s was renamed to %s in %s, but haven identifies its existing data by the old name; haven keeps using the old name %s; restore that name in the file",
+                        "group %s: %s %s was renamed to %s in %s, but its existing data is stored under the old name, so haven keeps using the old name %s; restore that name in the file",
                         g->name, resource_kind_name(r->kind), name, r->name, core->options.config, name);
                 text_copy(r->name, sizeof(r->name), name);
         }

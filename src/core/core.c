@@ -165,7 +165,8 @@ static void on_life(uv_poll_t *poll, int status, int events)
         struct core *core = poll->data;
 
         uv_poll_stop(poll);
-        log_error("the main havend process has exited, so this node is leaving the cluster");
+        log_error(
+                "the main havend process has exited, so this node is leaving the cluster; start havend again to rejoin");
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_LEAVE});
 }
 

@@ -96,7 +96,8 @@ static json_t *serve(const struct core *core, const struct call *call)
         if (strcmp(call->node, core->config->node[core->self].name) != 0)
                 return refusal("the list of nodes has changed; run the command again");
         if (!view || !view->process)
-                return refusal("the node has no copy of the group's database");
+                return refusal(
+                        "the node has no copy of the group's database; 'haven status' shows which nodes have one");
         if (call->data.operation == DATA_OPERATIONS)
                 return refusal(
                         "the release of haven on that node does not support this operation; upgrade haven there");

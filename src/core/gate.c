@@ -53,11 +53,11 @@ void core_gate_open(struct core *core)
         takeover_gate_close(core->takeover, core_gate_instance(core));
         if (wish == GATE_WISH_REQUIRE)
                 log_error(
-                        "this node brings up no virtual IP, because the packet filter that blocks the virtual IPs of a hung node is mandatory ('gate = require') and is unavailable: %s",
+                        "this node brings up no virtual IP, because the mandatory eBPF packet filter ('gate = require') is unavailable: %s; fix this and run 'haven restart', or set 'gate = try' to run without the filter",
                         core->gate_text);
         else if (wish == GATE_WISH_TRY)
                 log_warning(
-                        "the packet filter that blocks virtual IPs if haven hangs is unavailable: %s. If haven hangs, this node might keep its virtual IPs up to 2 s too long",
+                        "the packet filter that blocks virtual IPs if haven hangs is unavailable: %s. Without it, a hung node might still answer on its virtual IPs for up to 2 s after a failover",
                         core->gate_text);
 }
 

@@ -75,7 +75,7 @@ void core_addresses_reload(struct core *core)
         for (size_t g = 0; g < core->config->group_count; g++)
                 if (ledger_state(&entry(core, (int)g)->state) == LEDGER_HELD && !hold_addresses(core, (int)g))
                         log_error(
-                                "group %s: cannot record a virtual IP for cleanup after a crash; if the haven-core process crashes, havend will not remove that address from this node",
+                                "group %s: cannot record a virtual IP for cleanup after a crash; if the haven-core process crashes, havend will not remove that address from this node, and you might have to remove it with 'ip address del'",
                                 core->config->group[g].name);
 }
 
@@ -203,8 +203,9 @@ static void look_anew(struct core *core, const struct config_check *check)
         checker_stop(core->checker, check->id);
         int error = checker_start(core->checker, check->id, check);
         if (error)
-                log_error("check %s cannot be started: %s; this check will not detect any failure",
-                          check->name, strerror(-error));
+                log_error(
+                        "check %s cannot be started: %s; this check will not detect any failure until you fix the cause and run 'haven restart'",
+                        check->name, strerror(-error));
 }
 
 /* One that fails again after its group was started anew is no news, and neither is one that was never missed. */
@@ -295,7 +296,7 @@ static void checks_start(struct core *core, int group)
                 int error = checker_start(core->checker, g->check[i].id, &g->check[i]);
                 if (error)
                         log_error(
-                                "group %s: check %s cannot be started: %s; this check will not detect any failure",
+                                "group %s: check %s cannot be started: %s; this check will not detect any failure until you fix the cause and run 'haven restart'",
                                 g->name, g->check[i].name, strerror(-error));
                 else if (checker_result(core->checker, g->check[i].id, &result, text) &&
                          result.state == VERDICT_UP) /* it went on through a reload */

@@ -168,7 +168,7 @@ void core_health_turn(struct core *core)
                         text, sizeof(text),
                         p ? p->cause
                         : holds_unit(core, g)
-                                ? "the group is already running here, so haven no longer avoids this node because of a problem in 'haven health'"
+                                ? "a problem listed by 'haven health' no longer counts against this node, because the group is already running here"
                                 : "the problem that made this node unsuitable for the group has been resolved");
                 core_health_tell(core, g, text);
         }
@@ -274,7 +274,7 @@ void core_health_open(struct core *core, const struct config *old)
                 int error = checker_start(core->checker, n->check[i].id, &n->check[i]);
                 if (error)
                         log_error(
-                                "node %s: check %s cannot be started: %s; this check will not detect any failure",
+                                "node %s: check %s cannot be started: %s; this check will not detect any failure until you fix the cause and run 'haven restart'",
                                 n->name, n->check[i].name, strerror(-error));
         }
         core_reading_look(core);

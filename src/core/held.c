@@ -33,7 +33,7 @@ static void tell(struct core *core, span took, span work, span quarter)
 
         snprintf(
                 text, sizeof(text),
-                "this node's heartbeats were delayed for %s (haven itself used %s of CPU time%s%s in that period); haven reports delays above %s as an early warning, because much longer delays cause a failover; if this recurs, check the node's load",
+                "this node's heartbeats were delayed for %s (haven itself used %s of CPU time%s%s in that period). The warning threshold is %s; a much longer delay would cause a failover. If this recurs, check the node's load",
                 duration_readable(took, t), duration_readable(work, w), core->held->what ? " for " : "",
                 core->held->what ? core->held->what : "", duration_readable(quarter, q));
         core_tell(core, "held", CODE_HEARTBEATS_DELAYED, core->config->node[core->self].name, 0, text);

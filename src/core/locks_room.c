@@ -63,10 +63,10 @@ static bool differs_from(const char *lock, uint32_t id, const struct config *fre
         for (size_t g = 0; g < fresh->group_count; g++) {
                 if (fresh->group[g].id != id)
                         continue;
-                snprintf(text, sizeof(text),
-                         "the name of group %s has the same hash as the lock '%s', which is in use; "
-                         "choose another name",
-                         fresh->group[g].name, lock);
+                snprintf(
+                        text, sizeof(text),
+                        "the name of group %s has the same hash as the lock '%s', which is in use; rename the group",
+                        fresh->group[g].name, lock);
                 if (to)
                         tell_group(fresh, &fresh->group[g], text, to);
                 return false;

@@ -34,7 +34,7 @@ static const struct problem_type report_missing = {
         .delay_s = 15,
         .unknown = true,
         .remedy =
-                "upgrade haven on that node, or repair its network links (a serial link alone cannot carry these results)",
+                "if that node runs an older release of haven, upgrade it; otherwise repair its network heartbeat links, because the results are not sent over a serial link",
 };
 
 int core_problems_open(struct core *core)

@@ -13,7 +13,7 @@ static const struct problem_type fence_limit = {
         .code = "fence-limit-reached",
         .severity = SEVERITY_REDUNDANCY_LOST,
         .remedy =
-                "find out why the node keeps failing; automatic fencing resumes ten minutes after the first attempt; until then, a failover needs 'haven fence NODE'",
+                "find out why the node keeps failing. Automatic fencing resumes ten minutes after the first attempt. If the node fails before then, run 'haven fence NODE' to allow the failover",
 };
 
 static const struct problem_type watchdog_not_armed = {
@@ -34,7 +34,7 @@ static const struct problem_type filter_incomplete = {
         .severity = SEVERITY_WARNING,
         .delay_s = 10,
         .remedy =
-                "remove the conflicting qdisc, tc filter or eBPF program, or provide the missing kernel module or capability; then run 'haven restart'. Until then, the node might keep its virtual IPs up to 2 s too long if haven hangs",
+                "remove the conflicting qdisc, tc filter or eBPF program, or provide the missing kernel module or capability; then run 'haven restart'. Until then, a hung node might answer on its virtual IPs for up to 2 s after a failover",
 };
 
 static const struct problem_type filter_required = {
@@ -43,7 +43,7 @@ static const struct problem_type filter_required = {
         .delay_s = 10,
         .disqualifies = true,
         .remedy =
-                "fix the reported error and run 'haven restart'. To run virtual IPs without the filter instead, set 'gate = try' in the cluster section; a node that hangs might then keep its virtual IPs up to 2 s too long",
+                "fix the reported error and run 'haven restart'. To run virtual IPs without the filter instead, set 'gate = try' in the cluster section; a hung node might then answer on its virtual IPs for up to 2 s after a failover",
 };
 
 static void check_limit(const struct core *core, uint8_t node, struct problem_sink to)
@@ -59,7 +59,7 @@ static void check_limit(const struct core *core, uint8_t node, struct problem_si
         text_format(object, sizeof(object), "node %s", to.node);
         problem_raise(
                 &to, &fence_limit,
-                "%s has made three attempts to fence %s within ten minutes, and would not make another one automatically",
+                "%s has made three attempts to fence %s within ten minutes, so automatic fencing of that node is suspended",
                 self, to.node);
 }
 
@@ -114,7 +114,7 @@ static void check_watchdog(const struct core *core, struct problem_sink to)
         else if (state >= 0)
                 problem_set_remedy(
                         p,
-                        "run 'haven status' to find the group that is still stopping or is blocked, and wait for it or repair it");
+                        "run 'haven status' to find the group that is still stopping or is blocked, then wait until it has stopped, or stop its resources manually");
 }
 
 static bool needs_filter(const struct config_group *g, int node)

@@ -284,8 +284,8 @@ static void examine_state(const struct core *core, int group, const struct probl
 /* A group that an operator has stopped matters only if this node cannot stop it. */
 static void examine_stopped(const struct core *core, int group, const struct problem_sink *to)
 {
-        static const struct state_reason reason = {CODE_STOP_FAILED,
-                                                   "it could not be stopped; stop it there manually"};
+        static const struct state_reason reason = {
+                CODE_STOP_FAILED, "the group could not be stopped; stop its resources manually on that node"};
 
         if (cluster_group_on(core->brain, (uint8_t)group, (uint8_t)core->self, to->now) == GROUP_BLOCKED)
                 raise_state(core, group, GROUP_BLOCKED, &reason, to)->severity = SEVERITY_REDUNDANCY_LOST;

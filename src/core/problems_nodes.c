@@ -111,7 +111,7 @@ static void raise_cannot_vote(const struct state_reason *reason, const struct pr
         if (reason->code == CODE_STATE_INVALID)
                 problem_set_remedy(
                         p,
-                        "in an existing cluster, bring any offline nodes back, and haven then repairs the node's state automatically; in a new cluster, run 'haven init' and restart havend");
+                        "in an existing cluster, bring any offline nodes back, so that haven can repair the node's state file. In a new cluster, run 'haven init' and restart havend");
         else if (reason->code == CODE_VOTER_REMOVED)
                 problem_set_remedy(
                         p,
@@ -201,7 +201,7 @@ static void examine_quorum(const struct core *core, int online, const struct pro
         } else {
                 struct problem *p = problem_raise(
                         &own, &no_quorum,
-                        "%s cannot run groups, because the cluster leader has not renewed its time-limited permission to do so (lease)",
+                        "%s cannot run groups, because the cluster leader has not renewed that node's lease (its time-limited permission to run groups)",
                         self);
                 p->severity = SEVERITY_REDUNDANCY_LOST;
                 problem_set_remedy(

@@ -35,7 +35,7 @@ static void look(struct core *core, int group)
                 if (!cluster_holds(core->brain, g->id))
                         core_health_read(
                                 core, group, READS_NOT,
-                                "it is not yet known whether this node's database replica, which the group needs (setting 'reads'), is readable");
+                                "the group needs a readable local database replica (setting 'reads'), and the replica has not reported its state yet");
         } else if (v->is.role == DATA_ROLE_LEADER) {
                 snprintf(text, sizeof(text),
                          "this node is the primary of %s, and the group prefers a replica (setting 'reads')",

@@ -139,7 +139,7 @@ struct config *core_put_in_place(struct core *core, struct config *fresh, const 
                 core_confirm_note(core, old, *confirm);
         if (core_checks_open(core) < 0)
                 log_error(
-                        "reload: cannot start haven-checker, the process that runs the health checks; no health checks run on this node; check haven's installation, and reload again");
+                        "reload: cannot start haven-checker, so no health checks run on this node; check that haven-checker is installed, and reload again");
         int error = engine_reload(core->engine, fresh);
         if (error) {
                 /* half of it follows the new file: the next core reads that from the start and adopts what

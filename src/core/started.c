@@ -24,7 +24,7 @@ static void keep(const struct core *core)
                         fprintf(file, LINE, core->config->group[g].id, core->started[g].at.us);
         if (!file || fclose(file) != 0)
                 log_warning(
-                        "cannot write %s/%s, which records the services that have finished starting; if havend restarts while a service is still starting, haven might restart that service unnecessarily",
+                        "cannot write %s/%s; check that the directory is writable and has free space. Without this file, a restart of havend might also restart a service that is still starting",
                         core->options.run_dir, PATH_STARTED);
 }
 

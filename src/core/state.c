@@ -114,7 +114,7 @@ void core_load(struct core *core, struct cluster_start *ret_start)
         }
         if (!config_is_host(s.node, core->config->node[core->self].name)) {
                 log_warning(
-                        "state: ignoring the saved state in %s, because it belongs to node %s and not to this node",
+                        "state: ignoring the saved state in %s, because it belongs to node %s and not to this node; check the node name (havend -n) and the state directory (--state-dir)",
                         core->options.state_dir, s.node);
                 return;
         }

@@ -135,7 +135,7 @@ static void explain_no_target(const struct core *core, int group, struct forecas
                 n += text_format(
                         text + n, sizeof(text) - n, "%s%s: %s", n ? "; " : "", core->config->node[node].name,
                         code == CODE_ELIGIBLE
-                                ? "it lacks the capacity, or runs a group that must not share a node with this one"
+                                ? "not enough capacity, or a group that must be kept apart from this group runs there"
                                 : why);
         }
         conclude(f, SURVIVES_NO, has_problem, "no other node could run the group (%s)", text);

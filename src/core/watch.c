@@ -144,7 +144,7 @@ static void put_record(struct watching *w, size_t i)
                 board_erase(w->board, w->key[i], wall_s());
         else if (board_put(w->board, w->key[i], BOARD_TARGET, bytes, n, wall_s()) == -ENOSPC)
                 log_warning(
-                        "watch: too many monitored services are down for haven to share all failures between the nodes; the other nodes will not learn of some of them");
+                        "watch: too many monitored services are down to report them all to the other nodes; run 'haven checks' on this node for the complete list");
 }
 
 /* What the runner of a watch says of it as a whole: node text, up u16, down u16, unknown u16. */
@@ -452,7 +452,7 @@ static void run_checks(struct watching *w, int watch, bool here)
                         checker_start(core->checker, w->id[i].id, s->check[w->id[i].check].check[t->host]);
                 if (error)
                         log_error(
-                                "watch %s: check %s of %s cannot be started: %s; this check will not detect any failure",
+                                "watch %s: check %s of %s cannot be started: %s; this check will not detect any failure until you fix the cause and run 'haven restart'",
                                 core->config->watch[watch].name, s->check[w->id[i].check].name,
                                 core->config->watch[watch].host[t->host], strerror(-error));
                 checker_count(core->checker, w->id[i].id, watches_counted(w->watches, w->id[i].watched));

@@ -322,8 +322,7 @@ int state_init(const char *dir, const char *node, bool force, char text[static S
         if (state_exists(dir) && !force) {
                 snprintf(
                         text, STATE_TEXT,
-                        "%s: this node is already initialized; --force erases its saved election votes, which "
-                        "is safe only if havend is stopped here and no other node needs this node's vote for a quorum",
+                        "%s: this node is already initialized; --force would erase its saved state. Use --force only if havend is stopped here and the other nodes have a quorum without this node",
                         dir);
                 return -EEXIST;
         }

@@ -64,7 +64,7 @@ void daemon_ready(struct supervisor *s)
                 stdio_detach();
                 if (write(s->parent, "", 1) != 1)
                         log_warning(
-                                "cannot notify the process that started havend that startup is complete, because that process has exited");
+                                "the parent process exited before havend could report its successful start; havend keeps running");
                 close(s->parent);
                 s->parent = -1;
         }

@@ -131,7 +131,9 @@ void release_everything(struct supervisor *s, const char *why)
                   why, groups, groups == 1 ? "" : "s", removed, removed == 1 ? "" : "es", left,
                   core ? ", including haven-core" : "", error ? " (some could not be killed)" : "");
         if (error)
-                log_error("cgroup %s: cannot kill its processes: %s", l->cgroup_root, strerror(-error));
+                log_error(
+                        "cgroup %s: cannot kill its processes: %s; services might still be running on this node, so stop them manually",
+                        l->cgroup_root, strerror(-error));
 }
 
 void release_watch(struct supervisor *s, instant now)

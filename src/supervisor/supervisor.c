@@ -114,7 +114,9 @@ static void finish(struct supervisor *s)
         if (root[0] != '\0') {
                 int error = cgroup_clear(root);
                 if (error)
-                        log_warning("cgroup %s: cannot remove it: %s", root, strerror(-error));
+                        log_warning(
+                                "cannot remove cgroup %s during shutdown: %s; check whether processes are still running in it",
+                                root, strerror(-error));
         }
         release_gate(s);
         lock_drop(s);
@@ -141,7 +143,8 @@ static int become_witness(char **argv)
                 execv(path, argv);
                 error = -errno;
         }
-        fprintf(stderr, "havend: cannot run haven-witness: %s\n", strerror(-error));
+        fprintf(stderr, "havend: cannot run haven-witness: %s; check that haven-witness is installed\n",
+                strerror(-error));
         return HAVEND_EXIT_FAILURE;
 }
 

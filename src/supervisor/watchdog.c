@@ -127,7 +127,7 @@ static void give_up(struct supervisor *s, const char *what, int error, instant n
 {
         if (write(s->watchdog, "V", 1) != 1)
                 log_warning(
-                        "watchdog: cannot be disarmed after its setup failed, and might reset this machine");
+                        "watchdog: setup failed and the device cannot be disarmed, so it might reset this machine; move the groups to other nodes ('haven standby NODE')");
         failed(s, what, error, now);
 }
 
@@ -135,8 +135,7 @@ static void say_armed(const struct ledger *l, enum watchdog_closing closing)
 {
         static const char *const then[] = {
                 [WATCHDOG_GOES_ON] =
-                        "; the watchdog cannot be disarmed, so the machine is also reset if havend stays "
-                        "stopped for longer than this timeout",
+                        "; the watchdog cannot be disarmed, so it also resets the machine if you stop havend for longer than that",
                 [WATCHDOG_NEEDS_V] = "",
                 [WATCHDOG_DISARMED] =
                         ("; the driver disarms the watchdog if havend is killed, so the other nodes cannot "
