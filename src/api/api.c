@@ -141,7 +141,7 @@ static void answer_events(struct api *api, struct client *c, const struct reques
                         c,
                         api_refusal(
                                 API_ERROR_NOT_SUPPORTED,
-                                "this daemon does not record events (it might be a witness); run the command on a cluster node"));
+                                "this havend does not record events (it might be a witness, which only breaks quorum ties); run the command on a cluster node"));
                 return;
         }
         journal_read(api->journal, r->after, r->count, send_event, c);
@@ -395,7 +395,9 @@ static void judge(struct api *api, struct client *c)
                         c, API_ERROR_PERMISSION_DENIED,
                         "permission denied: only root and the users listed under 'operators' or 'viewers' in haven.conf may query the cluster");
         else if (c->right == API_MAY_LOOK && !has_place(api))
-                client_refuse(c, API_ERROR_BUSY, "too many read-only clients are connected; try again");
+                client_refuse(
+                        c, API_ERROR_BUSY,
+                        "too many read-only clients are connected; try again later, or close one (such as 'haven watch')");
 }
 
 static void on_connection(uv_stream_t *server, int status)

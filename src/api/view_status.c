@@ -91,7 +91,7 @@ static void print_gate(const struct page *p, const struct view *v)
         text_print(p->to, v->gate_text);
         fputs(in_force
                       ? "; this packet filter blocks the node's virtual IPs if haven hangs"
-                      : "; without this packet filter, the node might keep its virtual IPs up to 2 s too long if haven hangs",
+                      : "; without this packet filter, a node on which haven hangs might keep its virtual IPs for up to 2 s after a failover",
               p->to);
         fputc('\n', p->to);
 }
@@ -245,9 +245,9 @@ static void print_node(const struct page *p, const struct view_node *n, int widt
         }
         if (n->config_differs) {
                 fputs(before, p->to);
-                print_tinted(p, TINT_WARN,
-                             "its configuration differs from this node's; use the same file on both and "
-                             "run 'haven reload'");
+                print_tinted(
+                        p, TINT_WARN,
+                        "its configuration differs from this node's; use the same file on both nodes and run 'haven reload'");
         }
         fputc('\n', p->to);
         if (!n->self && !links_all_up(n))
@@ -460,9 +460,9 @@ const char *view_refusal_hint(const char *reason)
         } hints[] = {
                 {"stranger", "the sender's address does not belong to any configured node"},
                 {"not haven", "a program other than haven sends packets to the heartbeat port"},
-                {"future version", "the sender runs a newer release"},
+                {"future version", "the sender runs a newer release of haven; upgrade this node"},
                 {"other cluster", "the sender has a different cluster name"},
-                {"unknown key", "the sender uses a different cluster key"},
+                {"unknown key", "the sender uses a different cluster key; all nodes need the same key file"},
                 {"broken seal", "authentication failed: a different cluster key, or a damaged packet"},
                 {"bad document",
                  "the packet contains invalid cluster state data; check that both nodes run compatible haven releases"},
@@ -471,10 +471,12 @@ const char *view_refusal_hint(const char *reason)
                 {"noise on the line", "a serial line delivered damaged data; check its cable and its speed"},
                 {"value out of range",
                  "the packet contains an invalid value; check that both nodes run compatible haven releases"},
-                {"other membership", "the sender has a different list of nodes"},
-                {"not for us", "the packet is addressed to another node"},
+                {"other membership",
+                 "the sender has a different list of nodes; use the same configuration on all nodes"},
+                {"not for us",
+                 "the packet is addressed to another node; check the node addresses in the sender's configuration"},
                 {"old incarnation",
-                 "the packet seems to have been sent before the sender's last restart; either the network delayed it, or the sender has lost its state file"},
+                 "the packet appears to date from before the sender's last restart; this is harmless if it is rare, and otherwise suggests that the sender has lost its state file"},
         };
 
         for (size_t i = 0; i < COUNT(hints); i++)

@@ -15,9 +15,9 @@ static const struct {
         {"up", "yes", "yes", NULL},
         {"late", "late", "yes", "the link is slow or loses packets, or the node is overloaded"},
         {"one-way-in", "yes", "no",
-         "that node does not receive this node's heartbeats; check its firewall, the cable and any filter in between"},
+         "that node does not receive this node's heartbeats; check its firewall and the network between the two nodes"},
         {"one-way-out", "no", "yes",
-         "this node receives no heartbeats from that node; check the local firewall, the cable and any filter in between"},
+         "this node receives no heartbeats from that node; check the local firewall and the network between the two nodes"},
         {"down", "no", "no",
          "no heartbeats in either direction; check that the node is running, then the "
          "cable, switch, address and firewall"},

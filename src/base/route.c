@@ -38,8 +38,8 @@ static int parse_network(const char *text, struct route *r, char *why, size_t si
                         "network such as 10.9.0.0/16");
         network = ip_network(&r->to, r->bits);
         if (!ip_equal(&network, &r->to)) {
-                snprintf(why, size, "has host bits set in its network; write %s/%u", ip_format(&network, ip),
-                         r->bits);
+                snprintf(why, size, "has host bits set in its network address; write %s/%u",
+                         ip_format(&network, ip), r->bits);
                 return -EINVAL;
         }
         return 0;

@@ -239,7 +239,7 @@ static void say_missing(const struct subject *s, const char *why)
         else
                 say(s, r->place,
                     "ocf %s: agent %s is not installed on this machine, so its parameters were not "
-                    "checked; the agent is expected at %s",
+                    "checked; install the agent as %s, or correct the 'agent' setting",
                     r->name, r->agent, agent_path(r->agent, path));
         agents_free(installed);
 }

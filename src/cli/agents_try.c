@@ -112,11 +112,11 @@ static enum cli_status run_steps(struct trial *t)
                                 "stop it first");
                 if (i > 0 && call(t, "stop", text) != AGENT_SUCCESS)
                         return cli_fail(
-                                "cannot stop the resource after the failed test, so the resource might still be running on this machine: %s; stop it manually",
+                                "cannot stop the resource after the failed test: %s. The resource might still be running on this machine; stop it manually",
                                 text);
-                return cli_fail("agent %s failed the test and is not safe to use in a cluster; the "
-                                "resource is not running now",
-                                t->resource->agent);
+                return cli_fail(
+                        "agent %s failed the test and is not safe to use in a cluster; the output above shows the action that failed. The resource is not running now",
+                        t->resource->agent);
         }
         printf("agent %s passed all tests for %s on this machine\n", t->resource->agent, t->resource->name);
         return CLI_DONE;

@@ -102,8 +102,7 @@ static void print_told(const struct config_group *g, const struct config_directo
         printf("established connections survive a failover (they are synchronized over %s)",
                d->sync_interface);
         if (early)
-                printf("; to also keep all connections when the group moves back to its preferred node, set "
-                       "failback = \"after 15s\"");
+                printf("; a quick failback can lose connections that are not yet synchronized to the returning node, so set failback = \"after 15s\" in the group");
 }
 
 static void print_untold(const struct config_director *d)

@@ -157,7 +157,7 @@ static void look_at_trees(const struct config_group *g, int self)
                                 path, path);
                 else if (stat(path, &st) == 0 && !S_ISDIR(st.st_mode))
                         fprintf(stderr,
-                                "on this machine: mirror %s: this path is not a directory; name a directory in the mirror section\n",
+                                "on this machine: mirror %s: this path is not a directory; only directories can be mirrored, so correct the path of the mirror section\n",
                                 path);
                 else
                         check_tree(&g->resource[i]);
@@ -170,7 +170,7 @@ static void look_at_people(const char *what, const struct config_person *list, s
         for (size_t i = 0; i < count; i++)
                 if (list[i].id == -1 && strcmp(list[i].name, PEOPLE_ALL) != 0)
                         fprintf(stderr,
-                                "on this machine: %s: %s is not listed in /etc/%s, so the entry has no effect here; create the account, or give its numeric ID if it comes from a directory service such as LDAP\n",
+                                "on this machine: %s: %s is not listed in /etc/%s, so the entry has no effect here; create the account, or use the numeric ID for an account from a directory service such as LDAP\n",
                                 what, list[i].name, list[i].name[0] == '@' ? "group" : "passwd");
 }
 
@@ -187,7 +187,7 @@ static void look_at_web(const struct config_web *w)
                                         : "; install the file, or correct its path in the web section");
                 else if (path[i][0] && stat(path[i], &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0)
                         fprintf(stderr,
-                                "on this machine: web section: %s is empty; HTTPS requires a certificate and its key, and logins require entries from 'haven password NAME'\n",
+                                "on this machine: web section: %s is empty; if it is the certificate or the key, install that file; if it is the password file, add a user with 'haven password NAME'\n",
                                 path[i]);
 }
 

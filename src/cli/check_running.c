@@ -74,7 +74,7 @@ static bool compare_addresses(struct comparison *c, const struct config_group *g
         }
         if (missing && found)
                 differs(c, g,
-                        "this machine currently has virtual IP %s but not %s; haven would keep all virtual IPs of the group together on one node",
+                        "this machine currently has virtual IP %s but not %s; haven would keep all virtual IPs of the group together on one node, so put addresses that must run on different nodes into separate groups",
                         found, missing);
         return found && !missing;
 }

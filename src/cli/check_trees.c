@@ -74,7 +74,7 @@ void check_tree(const struct config_resource *mirror)
                 } else if (e->fts_info == FTS_F && is_sqlite(e)) {
                         say(path, e->fts_path,
                             "is an SQLite database; haven replicates it from temporary snapshots, which need free "
-                            "disk space; see haven-mirror(5), LIMITS");
+                            "disk space; see LIMITS in haven-mirror(5)");
                 } else if (e->fts_info == FTS_D && foreign_is_database(AT_FDCWD, e->fts_path)) {
                         say(path, e->fts_path, FOREIGN_DATABASE);
                         fts_set(tree, e, FTS_SKIP);

@@ -27,7 +27,7 @@ void here_say(const char *directory, const char *group, int error)
                 cli_fail("group '%s' does not exist; 'haven status' lists the groups", group);
         else if (error && isatty(STDERR_FILENO)) /* a timer asks each minute, also where havend is stopped */
                 cli_fail(
-                        "havend is not running on this machine (run directory %s), so group %s is not active here",
+                        "havend is not running on this machine (checked in %s), so group %s is not active here",
                         directory, group);
 }
 

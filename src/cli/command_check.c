@@ -101,7 +101,7 @@ static void print_replicas(const struct config *c, const struct config_group *g,
                 printf(", and is never promoted automatically\n");
         }
         if (database->synchronous_strict)
-                printf("  synchronous-strict: commits wait for as long as there is no synchronous replica\n");
+                printf("  synchronous-strict: if no synchronous replica is available, commits wait until one is\n");
 }
 
 /* What the failure of a node costs a group with a database. */
@@ -121,7 +121,7 @@ static void print_copy(const struct config *c, const struct config_group *g,
                 printf(", unless a network partition lets both sides accept writes (split brain), which "
                        "loses the writes of one side");
         print_span("; writes pause for about ", span_add(c->dead, c->heartbeat));
-        printf(", or until the failover is complete if the primary failed\n");
+        printf(" if a replica fails, or until the failover is complete if the primary fails\n");
         print_replicas(c, g, copy);
 }
 
@@ -133,7 +133,7 @@ static void print_mirrors(const struct config_group *g)
                         continue;
                 printf("  mirror %s: a switchover (planned move) loses no changes", g->resource[i].name);
                 print_span("; a failover can lose the changes of the last ", g->resource[i].loss);
-                printf(", and the group does not fail over to a replica that lags by more than this limit (setting 'loss')\n");
+                printf(" (setting 'loss'); the group does not fail over to a replica that lags by more than that\n");
         }
 }
 
@@ -203,9 +203,9 @@ static void print_promise(const struct config *c)
                        kind);
         else if (c->arbiter.kind == ARBITER_NONE)
                 printf("arbiter none (weak): a network partition can run a group on both sides (split "
-                       "brain); to prevent this, add a node or a witness, disk, etcd or fence arbiter\n");
+                       "brain); to prevent this, add a node, or add an arbiter (tiebreaker) of type witness, disk, etcd or fence\n");
         else
-                printf("arbiter %s (weak): a network partition can run a group on both sides (split brain), because both sides might reach the ping targets; to prevent this, add a node or use a witness, disk, etcd or fence arbiter\n",
+                printf("arbiter %s (weak): a network partition can run a group on both sides (split brain), because both sides might reach the ping targets; to prevent this, add a node, or use an arbiter (tiebreaker) of type witness, disk, etcd or fence\n",
                        kind);
 }
 
@@ -221,7 +221,7 @@ static void print_takeover(const struct config *c)
                 print_span(" to ", PACE_MOST);
                 print_span("; this timeout is tuned automatically (initially ", c->dead);
                 if (c->no_times)
-                        printf("; automatic tuning is off in a cluster that was created with a fixed timeout or by an earlier release, until you set profile = auto in the cluster section");
+                        printf("; a cluster that was created with a fixed timeout or by an earlier release needs profile = auto to enable tuning");
                 printf("; 'haven status' shows the current value)");
         } else if (c->dead.us <= PACE_MOST.us && config_dead_least(c).us < c->dead.us) {
                 printf(" (the setting profile = auto would tune this timeout automatically)");
@@ -236,13 +236,14 @@ static void print_disk(const struct config *c)
 
         if (c->arbiter.kind != ARBITER_DISK)
                 return;
-        printf("disk %s: after a node failure, groups are interrupted unless the surviving node can write to this arbiter disk and read from it in less than",
+        printf("disk %s: to keep its groups running after a node failure, the surviving node must write and read this arbiter disk in less than",
                c->arbiter.device);
         print_span(" ", need.first);
-        print_span("; while the node is down, each further write and read can take up to ", need.each);
-        print_span("; a failover takes up to ", span_add(c->dead, c->heartbeat));
+        print_span(". While the failed node is down, each further write and read must take at most ",
+                   need.each);
+        print_span(".\n  A failover takes up to ", span_add(c->dead, c->heartbeat));
         print_span(
-                " plus the time for two or three disk writes and reads; if the failed node was the cluster leader and was relying on the disk's vote, the failover takes ",
+                " plus the time for two or three disk writes and reads. If the failed node was the cluster leader and needed the disk's vote for its quorum, the failover takes ",
                 need.dead);
         putchar('\n');
 }
@@ -262,7 +263,7 @@ static void print_lines(const struct config *c)
                                        config_link_serial(c, l, m, n)->device, s->baud);
                                 print_span(" ", span_us(takes.us / 1000 * 1000));
                                 if (takes.us > c->heartbeat.us)
-                                        printf(", which is longer than the heartbeat interval, so this serial line cannot carry every heartbeat and sends only the newest one each time");
+                                        printf(", which is longer than the heartbeat interval, so this serial line skips some heartbeats; to avoid that, use a higher baud rate or a longer heartbeat interval");
                                 putchar('\n');
                         }
 }
@@ -309,7 +310,7 @@ static void print_watch(const struct config_watch *w)
         if (w->group[0])
                 printf("the node that runs group %s", w->group);
         else
-                printf("the leader");
+                printf("the cluster leader");
         print_depends("; no alerts while one of these dependencies is down: ", w->depends);
         putchar('\n');
         for (size_t i = 0; i < w->service_count; i++)

@@ -298,7 +298,7 @@ static void show_text(const char *path, const struct disk_header *h, const struc
                         continue;
                 }
                 int64_t seconds = (int64_t)now - (int64_t)r->written;
-                printf("node %u: last wrote a %s record in leader election %u (write number %llu), %s ago; the record holds version %u.%u.%u of the cluster state (%u bytes)\n",
+                printf("node %u: last wrote a %s record (leader election %u, write number %llu) %s ago; the record contains version %u.%u.%u of the cluster state (%u bytes)\n",
                        i + 1u, kind_names[r->kind], r->term, (unsigned long long)r->seq,
                        duration_readable(span_s(seconds > 0 ? seconds : 0), age), r->version.term,
                        r->version.author, r->version.n, r->document_n);

@@ -204,7 +204,7 @@ enum cli_status command_drill(const struct command *command, const struct argume
         if (status == CLI_DONE)
                 status = fail_over(&d);
         if (status == CLI_DONE) {
-                printf("failover complete: the outage lasted %s; after a real node failure, the outage would be longer by the time needed to detect the failure (setting 'dead')\n",
+                printf("failover complete: the outage lasted %s; a real node failure would add the time needed to detect the failure (the failure timeout, setting 'dead')\n",
                        duration_readable(d.outage, outage));
                 fflush(stdout);
                 status = go_back(&d);

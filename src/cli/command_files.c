@@ -95,7 +95,7 @@ static enum cli_status order(const char *path, const char *word)
 {
         int error = apart_order(path, word);
 
-        return error ? cli_fail("cannot save the --force or --accept-loss request for mirror %s: %s%s", path,
+        return error ? cli_fail("cannot apply --force or --accept-loss to mirror %s: %s%s", path,
                                 strerror(-error), error == -EPERM ? "; run as root" : "")
                      : CLI_DONE;
 }

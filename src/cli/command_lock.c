@@ -36,11 +36,11 @@ static int say_why(const struct run *r, const char *directory, int error)
                 cli_fail("%s", haven_lock_refusal(r->haven, name));
         else if (error == -ENOTCONN)
                 cli_fail(
-                        "cannot request the lock: havend is not running, or is too old to support locks (run directory %s); check with 'haven version'",
+                        "cannot request the lock: havend is not running (checked in %s), or is too old to support locks; start havend, or see its version with 'haven version'",
                         directory);
         else if (!r->role.node[0])
                 cli_fail(
-                        "timed out waiting for lock %s; check with 'haven status' that the cluster has a quorum",
+                        "timed out waiting for lock %s; the cluster grants locks only while it has a quorum, so check the quorum with 'haven status'",
                         name);
         else if (isatty(STDERR_FILENO))
                 cli_fail("lock %s is held on node %s; the command was not run", name, r->role.node);

@@ -118,7 +118,7 @@ static enum cli_status run_on_paths(const struct operation *o, const struct argu
                         o->run(&run);
                 else
                         run.status = cli_fail(
-                                "%s is not in a mirrored directory of %s; specify a path inside the directory of a mirror section",
+                                "%s is not in a mirrored directory; specify a path that belongs to a mirror section in %s",
                                 a->word[i], c->path);
                 status = status == CLI_DONE ? run.status : status;
         }

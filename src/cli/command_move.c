@@ -105,7 +105,7 @@ static bool is_hopeless(const struct view *v, const struct wish *w, const struct
         if (!g)
                 snprintf(
                         text, size,
-                        "group %s is no longer in the configuration, so it cannot be moved; a reload has removed it",
+                        "group %s is no longer in the configuration: a reload removed the group before the move was complete",
                         w->group);
         else if (v->maintenance)
                 snprintf(text, size, "%s will move when maintenance ends ('haven maintenance off')", g->name);

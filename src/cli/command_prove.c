@@ -43,7 +43,7 @@ static bool any_lost(const struct report *r, const struct prove_case *c)
 static const char *why_lost(const struct prove_case *c, uint8_t g)
 {
         if (c->quorum && c->group[g].to != NODE_NONE)
-                return "a group in its 'after' or 'restart-with' setting cannot run";
+                return "it depends on a group that cannot run (setting 'after' or 'restart-with')";
         return c->quorum ? placement_reason_text(c->group[g].why) : "no quorum";
 }
 
@@ -142,7 +142,7 @@ static void print_end(const struct report *r)
                                ? "one node. If two nodes fail, groups can stop, as shown in the table above"
                                : "two nodes, one after the other");
         if (r->by_hand)
-                printf("the groups that are described above as blocked do not fail over automatically; they need a manual 'haven confirm-off NODE'\n");
+                printf("the groups listed above as blocked do not fail over automatically; after a node fails, make sure that it is powered off, then run 'haven confirm-off NODE'\n");
 }
 
 /* --- for programs --- */

@@ -59,6 +59,9 @@ enum cli_status command_restart(const struct command *command, const struct argu
                         return CLI_DONE;
                 }
         } while (instant_before(instant_now(), end));
-        return core == -1 ? cli_fail("havend does not respond after the restart; see the system log")
-                          : cli_fail("havend was not restarted; see the system log for the cause");
+        return core == -1
+                       ? cli_fail(
+                                 "havend does not respond after the restart; see the system log ('journalctl -u havend')")
+                       : cli_fail(
+                                 "havend was not restarted; see the system log ('journalctl -u havend') for the cause");
 }

@@ -186,7 +186,7 @@ enum cli_status command_try(const char *text, bool as_json)
                 cli_fail("haven-checker exited before the check had a result; run the command again");
         else if (error)
                 cli_fail(
-                        "no response from haven-checker: %s; the check has no result, so run the command again",
+                        "no response from haven-checker: %s; the check was not completed; run the command again",
                         strerror(-error));
         else
                 show(check, &report, as_json);

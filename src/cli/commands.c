@@ -77,7 +77,7 @@ const struct command commands[] = {
          "lists the snapshots that hold changes that were never replicated.\n\n"
          "  haven files\n"
          "  haven files --accept-loss /srv/www   continue with this node's files; newer ones are lost\n"
-         "  haven files --force /srv/www         the disk was replaced: copy the files to it again\n"
+         "  haven files --force /srv/www         after a disk replacement: copy the files again\n"
          "  haven files --receiver web3          print /etc/haven/mirror.conf for web3 (not a node)\n",
          command_files},
         {"active", "GROUP", 1, 1, 0, "test whether a group runs on this node",

@@ -245,8 +245,10 @@ enum cli_status say_refused(const json_t *answer)
         char release[RELEASE_TEXT];
         bool differs = why && is_unknown(answer, why) && release_differs(answer, release);
 
-        return cli_fail("%s%s%s%s", why ? why : "havend rejected the request without giving a reason",
-                        differs ? " (" : "", differs ? release : "", differs ? ")" : "");
+        return cli_fail(
+                "%s%s%s%s",
+                why ? why : "havend rejected the request without giving a reason; see 'journalctl -u havend'",
+                differs ? " (" : "", differs ? release : "", differs ? ")" : "");
 }
 
 enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t **ret_answer)

@@ -24,7 +24,7 @@ static bool select_nodes(struct database_run *run, const char *node, struct plan
         if (strcmp(g->state, "started") != 0)
                 return database_fail(
                         run, "",
-                        "the group is %s; a restart requires a running primary; see 'haven explain %s'",
+                        "the group is %s, but a restart requires a running primary; see 'haven explain %s'",
                         g->state, run->group);
         for (size_t i = 0; i < g->node_count; i++) {
                 p->selected[i] = !node || strcmp(node, g->node[i]) == 0;
@@ -129,7 +129,7 @@ static bool lower_replicas(struct database_run *run, const struct plan *p)
                 return false;
         database_progress(
                 run, "",
-                "a limit such as max_connections was lowered; restarting the replicas again, because a replica can use the lower limit only after the primary has restarted with it");
+                "restarting the replicas again to apply a lowered limit (such as max_connections); a replica can lower such a limit only after the primary has done so");
         for (size_t i = 0; i < p->group.node_count; i++)
                 if (p->selected[i] && strcmp(p->group.node[i], now.primary) != 0 &&
                     wait_until_ready(run, p->group.node[i]) == -1)

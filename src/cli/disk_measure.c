@@ -96,7 +96,7 @@ static enum cli_status judge(const struct config *c, span slowest)
         span twice = span_times(slowest, 2);
 
         duration_readable(span_ms(span_to_ms(slowest)), took);
-        printf("with the timeouts in %s, the first write and read of the arbiter disk after a node failure can take up to %s, and each further one up to %s\n",
+        printf("with the timeouts in %s, the first write and read of the arbiter disk after a node failure must take at most %s, and each later write and read at most %s\n",
                c->path, duration_readable(need.first, first), duration_readable(need.each, each));
         if (need.first.us < slowest.us)
                 return cli_fail(
@@ -108,8 +108,7 @@ static enum cli_status judge(const struct config *c, span slowest)
                                     better));
         if (need.each.us < twice.us)
                 return cli_fail(
-                        "the disk is too slow (its slowest write and read took %s): groups would stop if a disk operation took twice "
-                        "that long; to increase the disk timeout, set dead = %s or more in the arbiter disk section",
+                        "the disk is too slow (its slowest write and read took %s): there is too little safety margin, because groups would stop if a disk operation took twice that long; to increase the disk timeout, set dead = %s or more in the arbiter disk section",
                         took,
                         span_format(span_s((twice.us * 5 / 2 + c->heartbeat.us) / 1000000 + 1), better));
         return CLI_DONE;

@@ -74,9 +74,10 @@ enum cli_status files_print_receiver(const struct config *c, const char *receive
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
                         count += has_receiver(&c->group[g].resource[i], receiver);
         if (count == 0)
-                return cli_fail("%s has no mirror with receivers = {%s}; add that setting and run 'haven "
-                                "reload'",
-                                c->path, receiver);
+                return cli_fail(
+                        "%s has no mirror with receivers = {%s}; add that setting to a mirror section and run 'haven "
+                        "reload'",
+                        c->path, receiver);
         if (key_load(c->key_path, &keys, why) < 0)
                 return cli_fail("%s", why);
         key_for_data(&keys, data);

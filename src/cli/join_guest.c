@@ -46,7 +46,9 @@ static bool add_node(struct invitation *v, const char *name, char *const *addres
         v->text = join_edit(v->config, v->old_text, name, address, count);
         struct config *with = config_parse(v->text, v->path, on_mistake, NULL);
         if (!with) {
-                cli_fail("adding node %s would cause the errors above; nothing was changed", name);
+                cli_fail(
+                        "adding node %s would cause the errors above; nothing was changed; correct those errors and repeat the command",
+                        name);
                 return false;
         }
         config_free(v->config);
@@ -116,7 +118,7 @@ bool invite_choose(struct invitation *v, const struct arguments *a, const char *
         if (config_find_node(v->config, self) < 0)
                 cli_fail("%s has no node '%s'; specify the local node with -n", v->path, self);
         else if (a->count > 0 && config_is_host(self, a->word[0]))
-                cli_fail("cannot invite %s: it is the local node", self);
+                cli_fail("cannot invite %s: it is the local node; specify the name of the new server", self);
         else if (a->count > 0)
                 return choose_named(v, a->word[0], a->word + 1, a->count - 1);
         else if (v->config->node_count == 1)

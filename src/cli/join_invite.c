@@ -106,8 +106,7 @@ static enum cli_status welcome(const struct invitation *v, int node)
                                                     : "; run 'haven invite' again for each remaining node");
         if (v->text && !write_text(v))
                 return cli_fail(
-                        "%s was modified in the meantime or is not writable, so the new node was not added to "
-                        "this file; copy the section of node %s from the configuration on %s, then run 'haven reload'",
+                        "%s was modified in the meantime or is not writable, so the new node was not added to it. Copy the section 'node %s' into that file from the configuration on %s, then run 'haven reload'",
                         v->path, name, name);
         if (v->text) {
                 printf("added node %s to %s\n", name, v->path);
@@ -150,7 +149,7 @@ static enum cli_status wait_for_guest(const struct invitation *v, int fd)
                 else if (m.kind == JOIN_LOST)
                         cli_fail(
                                 "the connection to %s was lost after that server received the key and the "
-                                "configuration; run 'haven check' on that server; nothing was changed on this node",
+                                "configuration. Run 'haven check' on that server to see whether it installed them; nothing was changed on this node",
                                 text);
                 else if (m.kind == JOIN_LATE)
                         cli_fail(
@@ -189,7 +188,7 @@ static bool open_door(struct invitation *v)
                 error = errno;
         if (error) {
                 cli_fail(
-                        "cannot listen on %s, the address of node %s: %s; run 'haven invite' on that node, and check that the address is configured there",
+                        "cannot listen on %s, the address of node %s: %s; check that this machine has that address, and that no other 'haven invite' is running",
                         self->address_text[0], self->name, strerror(error));
                 return false;
         }

@@ -119,11 +119,11 @@ static bool put_configuration(struct taking *t)
         }
         t->config = config_load(first, on_mistake, NULL);
         if (!t->config)
-                return fail(t,
-                            "haven " HAVEN_VERSION
-                            " rejects the received configuration; check whether that version is "
-                            "older than the version of haven on %s",
-                            t->parcel->from);
+                return fail(
+                        t,
+                        "haven " HAVEN_VERSION
+                        " rejects the received configuration (see the errors above); if %s runs a newer version of haven, install that version on this machine",
+                        t->parcel->from);
         return true;
 }
 
@@ -183,8 +183,7 @@ static enum cli_status take(const struct join_message *m, int fd)
 
         if (join_parcel_decode(m->bytes, m->n, &p) != 0)
                 return cli_fail(
-                        "cannot decode the received data; haven on this machine might be an older version "
-                        "than on the inviting node; install the same version on both");
+                        "cannot decode the received data; this machine might have an older version of haven than the inviting node; install the same version on both");
         bool good = put_configuration(&t) && put_key(&t) && forget_other_cluster(&t) && check(&t);
         if (!good)
                 places_undo(&t.places);

@@ -72,7 +72,7 @@ static void print_standing(const json_t *service, FILE *to)
                         "; this standby node is itself a real server, so the other real servers are added only when this node takes over the group");
         else if (strcmp(cli_text(service, "standing"), "out") == 0)
                 fprintf(to,
-                        "; the virtual service is added to the kernel's table when this node takes over the group, because this standby node already has the service's IP address");
+                        "; this standby node already has the service's IP address, so the virtual service is added to the kernel's table only when this node takes over the group");
 }
 
 /* `there`: in the kernel, if all is well. */

@@ -33,7 +33,7 @@ static void print_deleted(const struct mirror_run *run, const json_t *row)
 void mirror_deleted(struct mirror_run *run)
 {
         mirror_print_rows(run, new_request(run, "deleted"), print_deleted,
-                          "the nodes keep no matching deleted files");
+                          "no matching deleted files are kept on any node");
 }
 
 static json_t *list_nodes(const struct mirror_run *run)
@@ -98,8 +98,8 @@ void mirror_restore(struct mirror_run *run)
                         run->error, sizeof(run->error), "nothing was restored at %s/%s: %s",
                         run->mirror->name, run->path,
                         existing
-                                ? "the name is in use, and haven does not overwrite files; move the current file away first"
-                                : "the nodes keep no matching deleted files; see 'haven mirror deleted'");
+                                ? "a file of that name exists, and haven does not overwrite files; rename the existing file first"
+                                : "no matching deleted files are kept on any node; see 'haven mirror deleted'");
         else if (succeeded)
                 return;
         mirror_report_error(run, MIRROR_PRIMARY);

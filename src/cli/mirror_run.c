@@ -34,7 +34,8 @@ static int connect_to_mirror(struct mirror_run *run)
                         run->group->name);
         } else {
                 text_format(run->error, sizeof(run->error), "cannot connect to haven-mirror: %s",
-                            error ? strerror(error) : "its socket belongs to another user");
+                            error ? strerror(error)
+                                  : "its socket belongs to another user and is therefore not trusted");
         }
         if (fd >= 0)
                 close(fd);
@@ -69,10 +70,10 @@ static json_t *receive_message(struct mirror_run *run, int fd, span silence)
                 text_copy(
                         run->error, sizeof(run->error),
                         ready == 0
-                                ? "haven-mirror does not answer; it might be hung; check the mirrored directory's disk and havend's log"
+                                ? "haven-mirror does not answer and might be hung; look for disk errors in 'dmesg' and in havend's log"
                         : geteuid() != 0
                                 ? "haven-mirror has refused the request; run the command as root"
-                                : "haven-mirror has ended before it completed the request; see havend's log, and run the command again");
+                                : "haven-mirror exited before it completed the request; see havend's log, and run the command again");
         return message;
 }
 

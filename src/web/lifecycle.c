@@ -34,7 +34,7 @@ void lifecycle_open(const char *run_dir)
         pid_fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
         if (pid_fd == -1)
                 log_warning(
-                        "web: the dashboard server cannot open its pid file %s: %s. It needs the file to restart without downtime, so a restart of havend will briefly interrupt the dashboard",
+                        "web: the dashboard server cannot open its pid file %s: %s; the dashboard works, but a restart of havend will briefly interrupt it",
                         path, strerror(errno));
 }
 

@@ -120,7 +120,7 @@ static void open_at(struct server *s, const struct ip *ip, uint16_t port, bool t
                 lifecycle_fail(
                         "cannot listen on %s port %u: %s", ip_format(ip, text), port,
                         fd < 0 ? privilege_explain(CAP_NET_BIND_SERVICE, fd, cause)
-                               : "the HTTP library failed to start; check the certificate and key if this is the TLS port, and the limits on open files and threads");
+                               : "the HTTP library failed to start; check the limits on open files and threads and, for HTTPS, the certificate and key");
 }
 
 bool serve_open(struct server *s)
@@ -163,8 +163,9 @@ static void take_secret(struct server *s, const struct secret_news *news)
                         "web: the password file %s is missing; all logins are disabled; create its entries with 'haven password NAME'",
                         path);
         } else if (news->error) {
-                log_warning("web: cannot read %s: %s; its previous contents stay in effect", path,
-                            strerror(news->error));
+                log_warning(
+                        "web: cannot read %s: %s; the last version that could be read, if any, stays in effect",
+                        path, strerror(news->error));
         } else if (news->which == SECRET_USERS) {
                 int count = people_take(news->text);
                 log_info("web: read the password file %s; users loaded: %d", path, count);

@@ -312,7 +312,7 @@ def test_where_the_kernel_does_not_permit_it_the_status_says_so(cluster):
     c.start()
     gate = gate_of(c, "alpha")
     assert gate["state"] == "impossible" and "CAP_BPF" in gate["text"]
-    assert "might keep its virtual IPs up to 2 s too long" in c["alpha"].haven("status").stdout
+    assert "might keep its virtual IPs for up to 2 s after a failover" in c["alpha"].haven("status").stdout
     c.wait_group("web", "alpha")
     assert pieces(c.machine("alpha")) == ([], [])
 

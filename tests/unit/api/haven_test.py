@@ -443,11 +443,11 @@ def test_check_tells_good_from_bad(good, tmp_path):
     assert "cluster shop, 2 nodes, 1 group" in fine.stdout
     assert "group web: alpha, then beta; fails back automatically as soon as alpha is healthy" in fine.stdout
     assert ("a node failure is detected after 170 ms to 1 s; this timeout is tuned automatically (initially 500 ms; "
-            "automatic tuning is off in a cluster") in fine.stdout
+            "a cluster that was created with a fixed timeout") in fine.stdout
     assert re.search(r"arbiter \w+ \(weak\): a network partition can run a group on both sides", fine.stdout)
     alone = tmp_path / "alone.conf"
     alone.write_text(re.sub(r"(?m)^arbiter .*\n", "", good.read_text()))
-    assert "(split brain); to prevent this, add a node or a witness," in haven("check", str(alone)).stdout
+    assert "(split brain); to prevent this, add a node, or add an arbiter (tiebreaker) of type witness," in haven("check", str(alone)).stdout
     three = tmp_path / "three.conf"
     three.write_text(alone.read_text() + "node gamma { address = {10.0.0.3, fd00::3} }\n")
     assert "prevents split brain; if you change to an even number of nodes, you must add an arbiter" in haven("check", str(three)).stdout
@@ -556,7 +556,7 @@ def test_check_says_what_is_watched(good):
     good.write_text(good.read_text() + WATCHED)
     lines = haven("check", str(good)).stdout.splitlines()
     assert lines[-5:] == [
-        "watch routers: 1 host, checked from the leader", "  bgp: tcp every 1 s, detects a failure within 4 s",
+        "watch routers: 1 host, checked from the cluster leader", "  bgp: tcp every 1 s, detects a failure within 4 s",
         "watch shop: 2 hosts, checked from the node that runs group web; no alerts while one of these dependencies is down: routers:bgp",
         "  web: http page every 5 s, detects a failure within 9 s; alerts during mon-fri",
         "no alert is configured: only 'haven status' and 'haven events' show failures; to be notified of failures, add an alert section "
@@ -579,7 +579,7 @@ group lb {
 """
 DIRECTORS = [  # failback, words of the director, of the first service; what becomes of connections
     ("auto", "sync-interface = eth1", "", "established connections survive a failover (they are synchronized over eth1); "
-     "to also keep all connections when the group moves back to its preferred node, set failback = \"after 15s\""),
+     "a quick failback can lose connections that are not yet synchronized to the returning node, so set failback = \"after 15s\" in the group"),
     ('"after 20s"', "sync-interface = eth1", "", "established connections survive a failover (they are synchronized over eth1)"),
     ("manual", "", "", "established connections are lost in a failover (except TCP connections of services that use scheduler sh or mh), "
      "because sync-interface is not set"),
@@ -655,7 +655,7 @@ def test_prove_says_what_a_disk_waits_for(tmp_path):
     assert proven.returncode == 0, proven
     assert ("group files with filesystem /srv/data: if its node becomes unreachable, the group is blocked until the node returns"
             in proven.stdout)
-    assert proven.stdout.endswith("as blocked do not fail over automatically; they need a manual 'haven confirm-off NODE'\n")
+    assert proven.stdout.endswith("as blocked do not fail over automatically; after a node fails, make sure that it is powered off, then run 'haven confirm-off NODE'\n")
     assert json.loads(haven("prove", "--json", str(conf)).stdout)["data"][0]["by_hand"] is True
     conf.write_text(conf.read_text() + "watchdog { }\n")
     proven = haven("prove", str(conf))
