@@ -275,9 +275,8 @@ static void refused(struct teller *t, const char *why)
         struct desk *d = t->desk;
         char text[DELIVER_REASON + 96];
 
-        log_info(
-                "alert %s: %s; the recipient rejected the message permanently, so its alerts were not delivered (number of alerts: %zu)",
-                t->name, why, t->count);
+        log_info("alert %s: %s; the recipient permanently rejected a message that contained %zu alert(s)",
+                 t->name, why, t->count);
         t->delay = SPAN_ZERO;
         if (t->count > 1) {
                 t->most = (t->count + 1) / 2;
@@ -365,8 +364,9 @@ static void tell(struct teller *t, const struct config_alert *a)
         if (setup.count == 0)
                 return;
         if (t->bare)
-                text_copy(notice[0].text, sizeof(notice[0].text),
-                          "the recipient rejected the text of this alert; see 'haven events'");
+                text_copy(
+                        notice[0].text, sizeof(notice[0].text),
+                        "details omitted, because the recipient rejected the text of this alert; see 'haven events'");
         snprintf(id, sizeof(id), "%016llx", (unsigned long long)t->batch[0]);
         int error = deliver(&setup, &t->delivery);
         if (error != 0) {

@@ -17,7 +17,8 @@ static const struct problem_type alert_undelivered = {
         .severity = SEVERITY_WARNING,
         .delay_s = 10,
         .remedy =
-                "repair the alert's destination or correct its settings; 'haven reload' retries the delivery at once",
+                "make sure that the mail server, URL or program in the alert section is correct and working; "
+                "'haven reload' retries the delivery at once",
 };
 
 static const struct problem_type alert_rate_limited = {
@@ -25,7 +26,8 @@ static const struct problem_type alert_rate_limited = {
         .severity = SEVERITY_WARNING,
         .delay_s = 10,
         .remedy =
-                "run 'haven events --all' to see the failures that have not been sent yet, or raise the rate limit, which is the setting named 'most' in the alert section",
+                "run 'haven events --all' to see the failures that have not been sent yet, or raise the rate "
+                "limit (setting 'most' in the alert section)",
 };
 
 static const struct problem_type alert_dropped = {

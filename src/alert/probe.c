@@ -18,7 +18,8 @@ static const struct problem_type alert_not_ready = {
         .code = "alert-not-ready",
         .severity = SEVERITY_WARNING,
         .remedy =
-                "repair the alert's destination or correct its settings; 'haven reload' repeats the check at once",
+                "make sure that the mail server, URL or program in the alert section is correct and working; "
+                "'haven reload' repeats the check at once",
 };
 
 struct probe {

@@ -98,7 +98,9 @@ void director_start_checks(struct director *d)
         }
         if (error)
                 log_error(
-                        "director %s: cannot start the health checks: %s; failed real servers might keep receiving connections; check that haven-checker is installed and that memory is available, then restart the daemon ('haven restart' for havend)",
+                        "director %s: cannot start the health checks: %s. Failed real servers might keep receiving "
+                        "connections. Check that haven-checker is installed and that memory is available, then run "
+                        "'haven restart' (or restart haven-ldirectord, if you use it)",
                         d->name, strerror(-error));
 }
 

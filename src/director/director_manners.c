@@ -258,7 +258,8 @@ static void on_command_end(void *user, int status)
         d->command = NULL;
         if (status != 0)
                 log_warning(
-                        "director: the fallback command failed: %s; load balancing continues; the command is not retried, so check the program named by 'fallbackcommand'",
+                        "director: the fallback command failed: %s. Load balancing continues, but the command is not "
+                        "retried; check the program named by 'fallbackcommand'",
                         child_status_format(status, text));
         director_look_soon(d);
 }

@@ -336,7 +336,8 @@ int loopback_set(const struct loopback *l, char why[static LOOPBACK_WHY])
         else if (silenced)
                 snprintf(
                         why, LOOPBACK_WHY,
-                        "the sysctl arp_ignore or arp_announce, which hides the virtual IP from ARP, was lowered outside haven");
+                        "the sysctl arp_ignore or arp_announce, which hides the virtual IP from ARP, was lowered by "
+                        "another program or an operator");
         return added || silenced;
 }
 

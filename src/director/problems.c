@@ -28,7 +28,9 @@ static const struct problem_type director_not_forwarding = {
         .severity = SEVERITY_SERVICE_DOWN,
         .delay_s = 5,
         .remedy =
-                "on the active node, follow the advice in the cause, or else look for IPVS or nftables errors with 'dmesg'; haven retries automatically; to restore the service sooner, move the group to another node with 'haven move'",
+                "correct the reported error on the active node ('dmesg' may show IPVS or nftables details); "
+                "haven retries automatically. To restore the service sooner, move the group to another node "
+                "with 'haven move'",
 };
 
 static const struct problem_type director_not_ready = {
@@ -36,7 +38,8 @@ static const struct problem_type director_not_ready = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .disqualifies = true,
         .remedy =
-                "on that node, follow the advice in the cause, or else test the kernel's load balancing with 'ipvsadm -Ln' (IPVS) or 'nft list tables' (nftables); haven repeats the check automatically",
+                "correct the reported error on that node; 'ipvsadm -Ln' (IPVS) or 'nft list tables' "
+                "(nftables) shows whether the kernel supports load balancing. haven repeats the check automatically",
 };
 
 /* ---- the active director ---- */

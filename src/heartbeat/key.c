@@ -37,7 +37,9 @@ void key_wipe(struct keyring *keys)
 static int check_private(const char *path, const struct stat *st, char reason[static KEY_REASON])
 {
         if (!S_ISREG(st->st_mode)) {
-                snprintf(reason, KEY_REASON, "key file %s: not a regular file", path);
+                snprintf(reason, KEY_REASON,
+                         "key file %s: not a regular file; specify the file that 'haven keygen' created",
+                         path);
                 return -EBADMSG;
         }
         if ((st->st_mode & 077) == 0 && (st->st_uid == 0 || st->st_uid == geteuid()))
@@ -74,7 +76,10 @@ static int read_private(const char *path, char *text, size_t size, char reason[s
         if (error)
                 return error;
         if ((size_t)n == size - 1) {
-                snprintf(reason, KEY_REASON, "key file %s: too large for a key file", path);
+                snprintf(
+                        reason, KEY_REASON,
+                        "key file %s: too large for a key file; specify the file that 'haven keygen' created",
+                        path);
                 return -EFBIG;
         }
         text[n] = '\0';
@@ -108,7 +113,7 @@ static const char *parse_key(const char *line, struct key *ret_key)
 static const char *add_key(struct keyring *keys, const char *line)
 {
         if (keys->count == KEYS_MAX)
-                return "a key file can contain at most two keys";
+                return "a key file can contain at most two keys; remove the key that is no longer used";
         const char *wrong = parse_key(line, &keys->key[keys->count]);
         if (!wrong)
                 keys->count++;
@@ -133,7 +138,10 @@ static int parse_keys(const char *path, char *text, struct keyring *keys, char r
         }
         if (keys->count > 0)
                 return 0;
-        snprintf(reason, KEY_REASON, "key file %s: contains no key; create one with 'haven keygen'", path);
+        snprintf(reason, KEY_REASON,
+                 "key file %s: contains no key; copy the key file from another node, or for a new cluster "
+                 "remove this file and run 'haven keygen'",
+                 path);
         return -EBADMSG;
 }
 

@@ -138,8 +138,8 @@ void directive_report(struct import *im, struct directive *root, const struct re
                         r++;
                 if (!r->keyword)
                         remark(im, REMARK_LEFT, d->at, NULL,
-                               "%.100s: the importer does not know this keyword, or haven has no equivalent; "
-                               "check whether you need it",
+                               "%.100s: the importer does not know this keyword, or haven has no equivalent; if you rely on "
+                               "it, look for a similar setting in haven.conf(5)",
                                directive_word(d, 0));
                 else if (r->why)
                         remark(im, REMARK_LEFT, d->at, NULL, "%s: %s", r->keyword, r->why);

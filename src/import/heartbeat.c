@@ -122,7 +122,8 @@ static void draft_timing(struct hb *h, struct item *cluster)
                 item_set(im, cluster, "warn", "%s", time_text(im, warn));
         else if (late)
                 remark(im, REMARK_LEFT, late->at, NULL,
-                       "warntime is not imported, because its value is not between the values of 'keepalive' and 'deadtime'");
+                       "warntime is not imported, because its value is not between the values of 'keepalive' and "
+                       "'deadtime'; to be warned of delayed heartbeats, set 'warn' in the cluster section to a time in that range");
         if (first)
                 item_set(im, cluster, "start-wait", "%s", time_text(im, time_of(first, dead)));
         if (port && strcmp(directive_word(port, 1), "694") != 0)
@@ -178,8 +179,8 @@ static void draft_ping(struct hb *h)
                        "'process' in a group with 'everywhere = yes'%s",
                        directive_word(d, 2),
                        program && strcmp(program, "/dopd") == 0
-                               ? "; however, dopd works only with Heartbeat, so configure another handler "
-                                 "for DRBD's 'fencing'"
+                               ? ". However, dopd works only with Heartbeat; replace it with another fence-peer handler in "
+                                 "the DRBD configuration"
                                : "");
         }
         const char *gives_away =
@@ -287,9 +288,8 @@ static const struct reason reasons[] = {
         {"conn_logd_time", NULL},
         {"memreserve", NULL},
         {"traditional_compression", NULL},
-        {"autojoin",
-         "haven requires every node to be listed in the configuration; add nodes with 'haven invite' and "
-         "'haven join'"},
+        {"autojoin", "nodes cannot join automatically, because haven requires every node to be listed in the "
+                     "configuration; add nodes with 'haven invite' and 'haven join'"},
         {"failfast",
          "define the program as a 'process' in a group with 'everywhere = yes'; if the program fails, haven "
          "restarts the program but does not reboot the node"},

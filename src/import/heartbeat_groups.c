@@ -299,8 +299,8 @@ static void draft_nodes(struct line *l, const char *first)
                         item_add(h->im, l->group, "nodes", h->node[n]);
         if (!found)
                 remark(h->im, REMARK_OTHER, l->d->at, l->group,
-                       "%.60s is not a node in ha.cf, so the imported group prefers the first node listed in "
-                       "ha.cf",
+                       "%.60s is not a node in ha.cf, so the imported group prefers the first node listed in ha.cf; "
+                       "to prefer another node, list it first in the group's 'nodes' setting",
                        first);
 }
 

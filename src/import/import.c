@@ -255,8 +255,9 @@ void import_report_placeholders(struct import *im, const char *text, struct plac
 {
         if (strstr(text, "%h") || strstr(text, "%p"))
                 remark(im, REMARK_WRITE, at, NULL,
-                       "this check contains %%h or %%p, which the old product used literally and haven replaces with "
-                       "the host and port; move the command into a script, or remove these characters");
+                       "this check contains %%h or %%p, which haven would replace with the host or port, although "
+                       "the original configuration meant them literally; move the command into a script, or remove "
+                       "these characters");
 }
 
 /* Whether a shell would do something with it that haven's own splitting does not. */

@@ -43,8 +43,8 @@ const char *ka_command(struct ka *k, const char *text, struct place at)
 
         if (word && word[0] != '<' && is_shell_syntax(word))
                 remark(im, REMARK_OTHER, at, NULL,
-                       "this command begins with shell syntax, which keepalived 1 ran and keepalived 2 disables; "
-                       "haven runs the command with a shell, so check that you want it to run");
+                       "this command begins with shell syntax; keepalived 1 ran such commands, but keepalived 2 "
+                       "does not. haven runs the command with a shell; remove it from the new configuration if it should not run");
         if (!word || is_shell_syntax(word))
                 return import_command(im, text);
         if (word[0] != '/')
@@ -90,16 +90,17 @@ void ka_draft_user(struct ka *k, int node, struct directive *script, struct item
         item_set(k->im, check, "user", "%s%s%s", a.user, *a.group ? ":" : "", a.group);
         if (!a.is_named && has_script_security(k, node))
                 remark(k->im, REMARK_OTHER, script->at, check,
-                       "the script names no user, so with enable_script_security keepalived ran it as keepalived_script, "
-                       "and so does haven; create that user on every node, or change 'user' in the new check");
+                       "the script names no user and enable_script_security is set, so haven runs the script as "
+                       "user keepalived_script, as keepalived did; create that user on every node, or change 'user' "
+                       "in the new check");
         else if (!a.is_named)
                 remark(k->im, REMARK_OTHER, script->at, check,
-                       "the script names no user, so keepalived ran it as keepalived_script if that user exists, and "
-                       "otherwise as root; the new check has 'user = %s', so change that setting if the nodes need "
-                       "another user",
+                       "the script names no user, so keepalived ran it as keepalived_script if that user exists, "
+                       "and otherwise as root. The new check has 'user = %s'; change that setting if the script "
+                       "must run as another user",
                        a.user);
         remark(k->im, REMARK_OTHER, script->at, check,
-               "haven uses only the exit status of the script, and kills the processes that it leaves behind; if the "
-               "script stops keepalived to cause a failover, make it exit with status 1 instead; if it starts a "
-               "daemon, make it use systemctl");
+               "haven uses only the exit status of the script, and kills the processes that it leaves "
+               "behind. To cause a failover, the script must exit with status 1 instead of stopping "
+               "keepalived. To start a daemon, the script must use systemctl");
 }

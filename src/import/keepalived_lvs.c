@@ -99,8 +99,9 @@ static void draft_rhythm(struct lvs *l, struct item *check, struct directive *re
                 item_set(im, check, "quick", "%s", ka_time_text(im, again < 50000 ? 50000 : again));
         if (retries > 0 && again > interval)
                 remark(im, REMARK_OTHER, checker->at, check,
-                       "delay_before_retry is longer than delay_loop, but haven repeats a failed check after at most "
-                       "one interval; a server is therefore removed sooner, unless you increase 'fall'");
+                       "delay_before_retry is longer than delay_loop, but haven never waits longer than the check "
+                       "interval before a retry, so a failing real server is removed sooner; to allow more retries, "
+                       "increase 'fall' in the check");
 }
 
 static struct item *new_check(struct lvs *l, struct item *in, struct directive *checker, const char *kind)
@@ -406,7 +407,8 @@ static void draft_quorum(struct lvs *l, struct item *v)
         if (quorum)
                 remark(im, REMARK_OTHER, quorum->at, v,
                        "quorum: haven compares this value with the number of healthy real servers, whereas "
-                       "keepalived compares it with the sum of their weights; check the imported value");
+                       "keepalived compares it with the sum of their weights; unless all weights are 1, change the "
+                       "imported value to the number of servers that you require");
         if (sorry) {
                 const char *port = directive_word(sorry, 2);
                 const char *forward = method ? forward_word(directive_word(method, 1)) : l->forward;
@@ -562,8 +564,9 @@ static void draft_server(struct lvs *l)
         }
         if (inhibit && removes)
                 remark(k->im, REMARK_OTHER, l->server->at, NULL,
-                       "inhibit_on_failure is set for only some real servers, but haven keeps all failed servers of this "
-                       "virtual server in the table with weight 0; to remove all of them instead, delete 'failed = quiesce'");
+                       "inhibit_on_failure is set for only some real servers, but haven keeps all failed servers of "
+                       "this virtual server in the table with weight 0; to remove failed servers from the IPVS "
+                       "table instead, delete 'failed = quiesce' from the new configuration");
         for (struct directive *d = entries; d; d = d->next) {
                 d->used = true;
                 draft_entry(l, d, 0, inhibit);

@@ -231,8 +231,9 @@ static void draft_work(struct ka *k, const struct ka_group *g, const struct told
         item_set(im, script, "style", "heartbeat");
         remark(im, REMARK_OTHER, told->at, script,
                "this vrrp_instance has no virtual IP, so its notify scripts became a 'script' resource, "
-               "which haven runs with MASTER when the group starts and with BACKUP when it stops; haven never reports "
-               "FAULT or STOP to these scripts, so check that BACKUP undoes everything");
+               "which haven runs with MASTER when the group starts and with BACKUP when it stops. haven "
+               "never reports FAULT or STOP to these scripts, so make sure that their BACKUP action undoes "
+               "their MASTER action");
 }
 
 static void draft_told(struct ka *k, struct ka_group *g)

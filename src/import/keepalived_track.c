@@ -218,8 +218,9 @@ static void add_tracked(struct tracking *t, struct ka_group *g, int node, const 
 
         if (what->counts[node] && what->penalty[node] != abs(e->weight))
                 remark(im, REMARK_OTHER, e->line->at, NULL,
-                       "%.100s is tracked with different weights on node %s, but a check in haven has one penalty for "
-                       "all groups; check the 'penalty' setting of the new check",
+                       "%.100s is tracked with different weights on node %s, but a check in haven has one penalty "
+                       "(its equivalent of a weight) for all groups; set 'penalty' in the new check to a value that "
+                       "suits all of them",
                        what->name, t->k->node[node].name);
         if (names_find(&t->by_name, key))
                 return;
@@ -254,16 +255,16 @@ static bool apply_weight_rules(struct ka *k, const struct ka_instance *i, int no
         }
         if (e->weight && (in_sync || (i && i->priority[node] == KA_OWNER))) {
                 remark(k->im, REMARK_LEFT, e->line->at, NULL,
-                       "%.100s is not imported, because keepalived ignores an entry with a weight %s; its failure never "
-                       "caused a failover, so add a check to the node section if you want one",
+                       "%.100s is not imported, because keepalived ignores an entry with a weight %s; if a failure "
+                       "of the tracked item should cause a failover, add a check for it to the node section",
                        directive_word(e->line, 0),
                        in_sync ? "in a sync group without sync_group_tracking_weight" : "at priority 255");
                 return false;
         }
         if (is_reversed(e)) {
                 remark(k->im, REMARK_UNSAFE, e->line->at, NULL,
-                       "%.100s is not imported, because haven has no 'reverse' option; add a 'check command' to the "
-                       "node section whose exit status is inverted",
+                       "%.100s is not imported, because haven has no 'reverse' option; in the node section, add a "
+                       "'check command' that runs the same test and inverts its exit status",
                        directive_word(e->line, 0));
                 return false;
         }
@@ -342,8 +343,9 @@ static void draft(struct ka *k, struct tracked *what)
                         item_set(k->im, k->node[n].item->last, "penalty", "%d", what->penalty[n]);
                 if (what->groups[n] < k->group_count[n])
                         remark(k->im, REMARK_OTHER, what->of[n]->at, NULL,
-                               "%.100s is tracked by only some vrrp_instances on node %s, but in haven its "
-                               "failure affects all groups (the imported vrrp_instances) on that node; if that is not acceptable, move the check into the group that needs it, where it runs only on the active node",
+                               "%.100s is tracked by only some vrrp_instances on node %s, but in haven its failure affects "
+                               "all groups on that node. To limit the effect to one group, move the check into that group; "
+                               "the check then runs only on the group's active node",
                                what->name, k->node[n].name);
         }
 }

@@ -213,8 +213,8 @@ static void draft_failback(struct ka *k, const struct ka_instance *i, int best)
                 directive_use(i->of[n], "preempt_delay");
                 if (d && n != best && !find_nopreempt(k, i, best))
                         remark(k->im, REMARK_LEFT, d->at, NULL,
-                               "nopreempt on node %s has no effect, because node %s has a higher priority "
-                               "and no nopreempt; that node takes the virtual IP back when it recovers",
+                               "nopreempt on node %s has no effect, because node %s has a higher priority and no nopreempt; "
+                               "the node with the higher priority takes the virtual IP back when it recovers",
                                k->node[n].name, k->node[best].name);
         }
 }
@@ -234,7 +234,8 @@ static void join_failback(struct ka *k, const struct ka_instance *i)
         if (i->of[best] && strcmp(wants, has) != 0 && strcmp(wants, "manual") != 0)
                 remark(k->im, REMARK_OTHER, i->of[best]->at, NULL,
                        "instance %.100s differs from the first instance of sync group %.100s in nopreempt or "
-                       "preempt_delay; the whole group fails back like the first instance, so check its 'failback' setting",
+                       "preempt_delay; the whole group fails back like the first instance; to change that, edit the "
+                       "group's 'failback' setting",
                        i->name, i->group->name);
         for (int n = 0; n < k->node_count; n++) {
                 const struct directive *d = find_nopreempt(k, i, n);

@@ -149,8 +149,9 @@ static const struct reason reasons[] = {
         {"failure_interval",
          "the closest equivalent is the 'quick' setting of a check, which is the check interval while haven "
          "confirms a failure or a recovery"},
-        {"redistribute", "haven runs no program after every check; programs can read the check results with "
-                         "'haven checks --json'"},
+        {"redistribute",
+         "haven cannot run a program after every check; programs can read the check results with "
+         "'haven checks --json'"},
         {"upalertafter", "regardless of how long the failure lasted, haven sends a recovery alert to every "
                          "recipient of the failure alert"},
         {"dep_behavior",

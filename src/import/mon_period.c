@@ -107,8 +107,8 @@ const char *mon_period(struct import *im, const struct directive *period)
                     !take_ranges(open + 1, is_day ? day_of : hour_of, is_day ? &days : &hours) ||
                     close[1] == ',') {
                         remark(im, REMARK_LEFT, period->at, NULL,
-                               "period %.100s is not imported, because haven supports only days of the week "
-                               "and times of day; this alert will be sent at any time of any day",
+                               "period %.100s is not imported, because haven supports only days of the week and times of "
+                               "day; this alert will be sent at any time of any day, unless you set 'period' in its alert section",
                                said);
                         return NULL;
                 }

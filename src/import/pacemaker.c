@@ -296,8 +296,8 @@ static const char *obstacle(const struct pcm_unit *u)
             (u->member->next || strcmp(element_get(u->member->e, "class"), "ocf") != 0))
                 return "haven supports a promotable clone only if the clone consists of a single OCF resource";
         if (!u->node_count)
-                return "its constraints or its utilization allow it on no node of the new configuration; if Pacemaker runs the "
-                       "resource, add a group for it by hand";
+                return "no node of the new configuration satisfies its constraints and its utilization "
+                       "requirements; if Pacemaker runs the resource, add a group for it by hand";
         return NULL;
 }
 

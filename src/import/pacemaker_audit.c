@@ -186,7 +186,7 @@ static void audit_resource(const struct audit *a, struct directive *e)
                 audit_report(
                         a, true, element_is(e, "bundle") ? "bundle" : "resource", e,
                         names_find(&a->p->resources, element_get(e, "id")) != e || !*element_get(e, "id")
-                                ? "its name is missing or is not unique"
+                                ? "its name is missing or is not unique; give it a unique id and repeat the import"
                                 : "the importer could not convert it; add it to the new configuration by hand");
 }
 

@@ -88,7 +88,8 @@ static void audit_level(const struct audit *a, const struct directive *level)
                         if (!is_fenced(a, n, id, index))
                                 remark(a->im, REMARK_UNSAFE, level->at, NULL,
                                        "in the new configuration, fencing level %.10s of node %s does not include fence device "
-                                       "%.200s; check the 'fence' sections for that node and their 'level' settings",
+                                       "%.200s; to keep the fencing order, give that node a 'fence' section for the device with the "
+                                       "matching 'level'",
                                        index, a->p->node[n], id);
         }
 }
@@ -205,9 +206,10 @@ void audit_fencing(struct audit *a)
         if (watchdog && (watchdog[0] == '-' || pcm_time(a->im, watchdog)) && enabled && !devices &&
             !is_self_fencing(a))
                 remark(a->im, REMARK_UNSAFE, p->at, NULL,
-                       "watchdog fencing (stonith-watchdog-timeout = %.30s) is not sufficient for an even number of nodes, because "
-                       "both sides of a network partition can keep running; add 'arbiter witness', and set 'exclusive = data' in the "
-                       "groups, so that failover waits until the watchdog has reset the failed node",
+                       "watchdog fencing (stonith-watchdog-timeout = %.30s) is not sufficient for an even number of "
+                       "nodes, because both sides of a network partition can keep running. Add 'arbiter witness', "
+                       "and set 'exclusive = data' in the groups, so that failover waits until the watchdog has "
+                       "reset the failed node",
                        watchdog);
         if (enabled && !devices && !item_find(&a->im->root, "watchdog"))
                 remark(a->im, REMARK_OTHER, p->at, NULL,

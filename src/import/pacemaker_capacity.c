@@ -149,7 +149,8 @@ void pcm_report_utilization(struct pcm *p, const struct directive *pair, const c
                        "utilization attributes: they have no effect in Pacemaker either, because placement-strategy is 'default'; no action is needed");
         else if (!p->measure || strcmp(name, p->measure) != 0 || (u && (u->user || !u->item)))
                 remark(p->im, REMARK_LEFT, pair->at, NULL,
-                       "utilization of resource %.100s: haven does not count its '%.60s', because a group has a single 'load' of at most %d, and "
-                       "only groups have a load; check the 'load' and 'capacity' settings",
+                       "utilization of resource %.100s: haven does not count its '%.60s' attribute when it places "
+                       "groups. haven supports only one utilization value per group (the setting 'load', at most "
+                       "%d); if this attribute matters, adjust the group's 'load' and the nodes' 'capacity'",
                        id, name, LOAD_MAX);
 }

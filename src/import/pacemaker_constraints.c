@@ -85,7 +85,7 @@ static void pairs(struct pcm *p, const struct directive *e, relation *on_pair)
 static const char *order_obstacle(const struct directive *e, struct side a, struct side b)
 {
         if (pcm_action_stops(a.qualifier) != pcm_action_stops(b.qualifier))
-                return "haven cannot order the start of one group relative to the stop of another";
+                return "haven cannot make the start of one group wait for the stop of another group, or the reverse";
         if (pcm_action_stops(a.qualifier) && pcm_is_false(element_get(e, "symmetrical")))
                 return "haven always stops groups in the reverse of their start order";
         return NULL;
@@ -199,8 +199,9 @@ static void take_order(struct pcm *p, const struct directive *e, const struct di
                        element_get(e, "id"), then->title, first->title);
         else if (why && !one_way)
                 remark(p->im, REMARK_OTHER, e->at, then,
-                       "order %.100s: group %s has 'after = %s' and %s. Unlike Pacemaker, haven does not restart or stop group %s "
-                       "together with group %s; check that its resources tolerate this",
+                       "order %.100s: group %s has 'after = %s' and %s. Unlike Pacemaker, haven does not restart or "
+                       "stop group %s together with group %s; check that the dependent resources can keep running "
+                       "during such a restart or stop",
                        element_get(e, "id"), then->title, first->title, why, then->title, first->title);
 }
 
@@ -220,11 +221,15 @@ static void report_narrowing(struct pcm *p, const struct directive *e, struct si
                                    "Pacemaker accepts any instance of %.100s, and not only the promoted one",
                                    b.unit->id);
         if (pcm_is_later_member(a.unit, a.id))
-                why = arena_format(&p->im->arena,
-                                   "Pacemaker can run the members before %.100s on another node", a.id);
+                why = arena_format(
+                        &p->im->arena,
+                        "Pacemaker can run the members before %.100s in its resource group on another node",
+                        a.id);
         if (*attribute && strcmp(attribute, "#uname") != 0)
-                why = arena_format(&p->im->arena,
-                                   "Pacemaker accepts any node with the same attribute '%.60s'", attribute);
+                why = arena_format(
+                        &p->im->arena,
+                        "Pacemaker allows different nodes if they have the same value of attribute '%.60s'",
+                        attribute);
         if (why)
                 remark(p->im, REMARK_OTHER, e->at, NULL,
                        "colocation %.100s: %s. haven always runs groups %s and %s on the same node; check the result with 'haven prove'",

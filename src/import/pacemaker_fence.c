@@ -43,7 +43,8 @@ static const char *find_agent(struct pcm *p, const struct directive *e)
         if (strcmp(type, "fence_watchdog") == 0)
                 pcm_explain(
                         p, e,
-                        "haven needs no fence device to rely on a watchdog; the 'watchdog' section applies to all nodes");
+                        "haven configures watchdog fencing with a 'watchdog' section, which applies to all nodes, "
+                        "instead of a fence device");
         else if (strcmp(type, "fence_rcd_serial") == 0)
                 pcm_explain(p, e,
                             "fence_rcd_serial can only reset a node, but haven requires a fence agent "

@@ -35,8 +35,8 @@ static void apply(struct pcm *p, const struct directive *e, struct pcm_unit *u, 
                        element_get(e, "id"), u->id);
         if (score < 0 && pcm_is_later_member(u, element_get(e, "rsc")))
                 remark(p->im, REMARK_OTHER, e->at, NULL,
-                       "location %.100s bans only member %.100s, so Pacemaker can still run the earlier members on a banned node; haven "
-                       "keeps all of %.100s away from that node",
+                       "location %.100s bans only member %.100s, so Pacemaker can still run the earlier members of "
+                       "the resource group on a banned node; haven keeps all of %.100s away from that node",
                        element_get(e, "id"), element_get(e, "rsc"), u->id);
         add_score(u, node, score);
         u->placed[node] |= !promoted;
@@ -66,8 +66,8 @@ static void take_rule(struct pcm *p, const struct directive *e, struct pcm_unit 
         }
         if (pcm_rule_tests_ping(p, rule))
                 remark(p->im, REMARK_OTHER, e->at, NULL,
-                       "the ping rule of location %.100s is replaced by the 'check icmp' sections of the nodes; unlike a ban in "
-                       "Pacemaker, those checks stop no group if every node fails them",
+                       "the ping rule of location %.100s is replaced by the 'check icmp' sections of the nodes; if "
+                       "the ping fails on every node, haven keeps the groups running, whereas a ban in Pacemaker stops them",
                        element_get(e, "id"));
 }
 
@@ -80,7 +80,8 @@ static void take_location(struct pcm *p, const struct directive *e)
         if (!u) {
                 pcm_explain(
                         p, e,
-                        "the constraint names a tag, a template, an unsupported pattern or an unknown resource; check the 'nodes' settings of the groups");
+                        "the constraint names a tag, a template, an unsupported pattern or an unknown resource; to "
+                        "keep the restriction, edit the 'nodes' setting of the affected groups by hand");
                 return;
         }
         if (strncmp(element_get(e, "id"), "cli-", 4) == 0)
@@ -154,8 +155,9 @@ void pcm_report_ties(struct pcm *p)
                         grow_text(&names, "%s%.100s", names.text ? ", " : "", u->id);
         if (names.text)
                 remark(p->im, REMARK_OTHER, p->at, NULL,
-                       "several nodes have equal scores for %s: Pacemaker chooses among such nodes by their current load, but haven "
-                       "follows the fixed order of the group's 'nodes' setting; put the node first on which the group should run",
+                       "several nodes have equal scores for %s: Pacemaker chooses among such nodes by their current "
+                       "load, but haven follows the fixed order of the group's 'nodes' setting; list the preferred "
+                       "node first in that setting",
                        names.text);
 }
 

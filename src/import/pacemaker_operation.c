@@ -177,8 +177,9 @@ static void report_action(struct pcm *p, const struct directive *e, struct direc
                        text_has_word("restart,stop", wanted);
         if (!kept)
                 remark(p->im, REMARK_LEFT, op->at, NULL,
-                       "on-fail = %.30s of the %.30s operation of resource %.100s: haven has one failure action for a whole group, and this "
-                       "group has '%s = %s'; check that setting (see haven-groups(5))",
+                       "on-fail = %.30s of the %.30s operation of resource %.100s: haven has one failure action for "
+                       "a whole group, and this group has '%s = %s'; change that setting if you need another action "
+                       "(see haven-groups(5))",
                        wanted, element_get(op, "name"), element_get(e, "id"),
                        stop ? "on-stop-failure" : "on-failure", stop ? on_stop : action);
 }

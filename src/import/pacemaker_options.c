@@ -242,7 +242,7 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
                 return "haven runs the resource on the node of its container, but does not restart the container when the resource fails";
         if (strcmp(name, "collocated") == 0 && !pcm_is_false(value))
                 return NULL;
-        return "haven has no equivalent; check whether you need the setting";
+        return "haven has no equivalent; if you rely on this option, look for an alternative in haven-groups(5)";
 }
 
 /* Pacemaker and its agents keep their own state among the node attributes. */
@@ -259,8 +259,8 @@ static const char *node_advice(const struct pcm *p, const char *name, const char
                                : NULL;
         if (names_find(&p->attributes, name) || strncmp(name, "master-", 7) == 0)
                 return NULL;
-        return "the importer has applied any location rules that test this attribute to the groups' 'nodes' settings, but did not copy "
-               "the attribute; check whether a resource agent reads it";
+        return "this node attribute was not copied, which matters only if a resource agent reads it; "
+               "location rules that test the attribute were converted into the groups' 'nodes' settings";
 }
 
 static void report_pair(struct pcm *p, const struct directive *pair)
@@ -279,8 +279,8 @@ static void report_pair(struct pcm *p, const struct directive *pair)
         if (element_has_rule(set) && !*element_get(owner, "uname") && !element_is(owner, "primitive") &&
             !element_is_set(owner)) {
                 advice =
-                        "a rule limits when or where this default applies, and the importer ignores such defaults; check whether "
-                        "the new configuration needs the value";
+                        "this default depends on a Pacemaker rule, which the importer does not evaluate; if you need "
+                        "the value, set its equivalent in the new configuration by hand";
         } else if (element_is(owner, "op_defaults")) {
                 advice = is_listed(name, "timeout on-fail record-pending")
                                  ? NULL

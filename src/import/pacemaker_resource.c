@@ -96,7 +96,9 @@ static void draft_agent(struct pcm *p, struct item *group, struct directive *e, 
         *ret_data |= owns_data(p->im, agent, element_parameter(e, "fstype"));
         if (strcmp(element_get(e, "provider"), "pacemaker") == 0)
                 remark(p->im, REMARK_OTHER, e->at, r,
-                       "agent %s is part of Pacemaker and might not work unless Pacemaker is running", agent);
+                       "agent %s is part of Pacemaker and might not work unless Pacemaker is running; test the "
+                       "agent without Pacemaker, or replace it",
+                       agent);
 }
 
 /* What is on a disk that DRBD copies is mounted by haven itself. */

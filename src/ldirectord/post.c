@@ -53,7 +53,7 @@ static void on_told(void *user, int status)
         if (child_status_error(status))
                 say("cannot send mail: %s", strerror(child_status_error(status)));
         else if (status != 0)
-                say("cannot send mail: the mail program failed or timed out");
+                say("cannot send mail: the mail program failed or timed out; check the log of the mail server");
         if (status != 0 && post.ending && post.count > 0) {
                 say("discarding %zu queued mails, because the daemon is exiting", post.count);
                 while (post.first)

@@ -45,7 +45,8 @@ static void tell_ready(struct run *r)
                 return;
         if (write(r->ready, "", 1) != 1)
                 log_warning(
-                        "haven-ldirectord: cannot report that the daemon is ready: the process that started the daemon has exited; the daemon keeps running, and no action is needed");
+                        "haven-ldirectord: cannot report that the daemon is ready, because its parent process has "
+                        "already exited; the daemon keeps running, and no action is needed");
         close(r->ready);
         r->ready = -1;
 }

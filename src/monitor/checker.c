@@ -153,7 +153,7 @@ static void process_lost(struct checker *c, const char *why, int error)
         if (instant_reached(instant_now(), instant_add(c->born, lived_well)))
                 c->retry_after = retry_least;
         log_error(
-                "checker: %s; health check results are unknown until haven restarts the haven-checker process in %s",
+                "checker: %s; haven restarts the haven-checker process in %s; until then, health check results are unknown",
                 why, duration_readable(c->retry_after, wait));
         uv_timer_start(c->timer, on_timer, (uint64_t)span_to_ms(c->retry_after), 0);
         c->retry_after = span_min(span_times(c->retry_after, 2), retry_most);

@@ -80,7 +80,8 @@ void announce_defend(struct address *a, const struct heard *heard, instant now)
         wire_announce(a->wire);
         address_emit(
                 a, ADDRESS_EV_CONFLICT,
-                "duplicate IP address: also claimed by %s on %s; haven told the network again that the address belongs to this node; remove the address from the other host",
+                "duplicate IP address: also claimed by %s on %s; haven announced the address again from this "
+                "node; remove the address from the other host",
                 heard->has_mac ? mac_format(heard->mac, mac) : "a host with an unknown MAC address",
                 a->device);
 }

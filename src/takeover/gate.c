@@ -246,7 +246,8 @@ int gate_new(uint32_t instance, struct gate **ret_gate, char reason[static GATE_
                         g, reason, "bpf", r,
                         privilege_in_user_namespace()
                                 ? " (CAP_BPF has no effect in a user namespace; use a privileged container, or set gate = off to run without the filter)"
-                                : " (the filter requires CAP_BPF, CAP_PERFMON and CAP_NET_ADMIN; use --cap-add BPF --cap-add PERFMON --cap-add NET_ADMIN, or set gate = off)");
+                                : " (the filter requires CAP_BPF, CAP_PERFMON and CAP_NET_ADMIN; in a container, use --cap-add "
+                                  "BPF --cap-add PERFMON --cap-add NET_ADMIN, or set gate = off)");
         if (r == -ENOSYS || r == -EINVAL)
                 return refuse(g, reason, "bpf", r, " (requires Linux 5.8 or later with CONFIG_BPF_SYSCALL)");
         if (r < 0)

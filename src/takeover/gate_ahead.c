@@ -76,7 +76,7 @@ static int look(const struct gate_ahead *g, unsigned ifindex, enum gate_way way,
                 return 0;
         tcx_program_name(list.id[0], name);
         snprintf(text, GATE_AHEAD_TEXT,
-                 "another eBPF program ('%s') runs first, and haven cannot reorder them: %s", name,
+                 "another eBPF program ('%s') runs first, and haven cannot move its filter ahead: %s", name,
                  strerror(-r));
         return r == -EINVAL ? -EIO : r;
 }

@@ -109,7 +109,8 @@ static void begin_ahead(struct takeover *t, uint32_t instance)
         int r = gate_ahead_new(instance, program, &t->ahead);
         if (r < 0)
                 log_warning(
-                        "cannot watch for other eBPF programs that could bypass haven's packet filter, which blocks virtual IPs if haven hangs: %s",
+                        "cannot watch for other eBPF programs: %s. haven will not notice if such a program bypasses "
+                        "the packet filter that blocks virtual IPs when haven hangs",
                         strerror(-r));
 }
 
@@ -131,7 +132,8 @@ void takeover_gate_close(struct takeover *t, uint32_t instance)
         int r = gate_sweep(instance);
         if (r < 0)
                 log_warning(
-                        "cannot remove haven's eBPF packet filter (which blocks virtual IPs if haven hangs) from at least one interface: %s",
+                        "cannot remove haven's eBPF packet filter (which blocks virtual IPs if haven hangs) from at "
+                        "least one interface: %s; 'bpftool net' lists the filters that remain",
                         strerror(-r));
         gate_free(t->gate);
         t->gate = NULL;
@@ -157,7 +159,8 @@ void takeover_gate_clear_left(struct takeover *t, uint32_t instance)
         removal_end(&removal);
         if (r < 0)
                 log_warning(
-                        "cannot list the virtual IPs that a previous havend left behind (%s); havend removes only those that are in the current configuration",
+                        "cannot list the virtual IPs that a previous havend left behind (%s); havend removes only "
+                        "those that are in the current configuration, so look for others with 'ip address'",
                         strerror(-r));
 }
 

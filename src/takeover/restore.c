@@ -60,7 +60,8 @@ static void removed_by_others(struct address *a, instant now)
         if (is_fight(a, now)) {
                 snprintf(
                         why, sizeof(why),
-                        "another program removed the address from %s more than %d times in %d s; haven no longer restores it",
+                        "another program removed the address from %s more than %d times in %d s; haven no longer "
+                        "restores it; check the network manager or DHCP client",
                         a->device, LIMIT, WINDOW_S);
                 lost(a, why);
                 return;
@@ -90,7 +91,8 @@ void restore_removed(struct address *a)
         } else if (put_back(a, now)) {
                 address_emit(
                         a, ADDRESS_EV_REMOVED,
-                        "the kernel removed the address from %s because haven renewed its lifetime (valid_lft) too late; haven restored it; check whether this node is overloaded",
+                        "the kernel removed the address from %s because haven renewed its lifetime (valid_lft) too "
+                        "late. haven restored the address; check whether this node is overloaded",
                         a->device);
         }
 }

@@ -112,7 +112,8 @@ void verify_ask(struct address *a)
         if (a->asked_count == 0)
                 address_set_state(
                         a, a->state,
-                        "assigned to %s, not verified: no other host is known on the subnet that could confirm the address; to have it verified, name a host in the setting 'verify'",
+                        "assigned to %s, not verified: no other host is known on the subnet that could confirm that "
+                        "the address is reachable; name such a host in the setting 'verify'",
                         a->device);
 }
 

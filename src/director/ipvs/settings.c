@@ -45,7 +45,9 @@ static void name_settings(char text[static 64])
 
         if (stat("/sys/module/ip_vs", &module) == -1 || stat("/proc/self/ns/net", &space) == -1)
                 log_warning(
-                        "director: cannot check whether the IPVS sysctl settings are already applied, because /sys/module/ip_vs or /proc/self/ns/net is not accessible (%s); load balancing continues; check that net.ipv4.vs.expire_nodest_conn and net.ipv4.vs.expire_quiescent_template are 1",
+                        "director: cannot check whether the IPVS sysctl settings are already applied, because "
+                        "/sys/module/ip_vs or /proc/self/ns/net is not accessible (%s). Load balancing continues. "
+                        "Check with sysctl that net.ipv4.vs.expire_nodest_conn and net.ipv4.vs.expire_quiescent_template are 1",
                         strerror(errno));
         snprintf(text, 64, "%llu %llu\n", (unsigned long long)module.st_ino,
                  (unsigned long long)space.st_ino);
@@ -70,7 +72,8 @@ static void let_go_of_clients(const struct director *d)
         FILE *file = fopen(path, "we");
         if (!file || fputs(now, file) == EOF || fclose(file) == EOF)
                 log_warning(
-                        "director: cannot write %s: %s; load balancing is not affected; the file only records that the IPVS sysctl settings were applied",
+                        "director: cannot write %s: %s; load balancing is not affected, because the file only "
+                        "records that the IPVS sysctl settings were applied",
                         path, strerror(errno));
 }
 

@@ -372,7 +372,8 @@ static void begin_connect(const struct making *m, unsigned interval_s, struct co
 static const char *not_asked(const struct ldirectord_service *f, const char *request, size_t row)
 {
         if (services[row].make == make_dns && (!request || !request[0] || !request[1]))
-                return "the setting 'request' is not set, so the check only pings or connects to the server";
+                return "the setting 'request' is not set, so the check only pings or connects to the server and "
+                       "sends no DNS query";
         if (services[row].make == make_sql &&
             (!f->login || !f->request || !check_kind_is_built(services[row].kind)))
                 return "the health check only connects to the database server and runs no SQL query";

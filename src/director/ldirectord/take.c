@@ -214,7 +214,7 @@ static int take_number(struct reading *r, const struct word *w, unsigned *field,
 static int take_yes(struct reading *r, const struct word *w, bool *field, const char *value)
 {
         if (strcmp(value, "yes") != 0 && strcmp(value, "no") != 0)
-                return ldirectord_wrong(r, "%s must be 'yes' or 'no', and not '%s'", w->name, value);
+                return ldirectord_wrong(r, "%s must be 'yes' or 'no', not '%s'", w->name, value);
         if (r->blank_behind)
                 ldirectord_warn(
                         r, "the trailing space on this line is ignored; ldirectord would reject the line");

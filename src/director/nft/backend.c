@@ -86,7 +86,8 @@ static void keep(struct director *d)
 
         if (file_replace(director_file(d, "nft", path), text, (size_t)n, 0600) < 0)
                 log_warning(
-                        "director: cannot write the state file %s; the nftables table will be rebuilt when havend restarts",
+                        "director: cannot write the state file %s; load balancing continues, but the nftables table "
+                        "will be rebuilt when havend restarts",
                         path);
 }
 

@@ -238,7 +238,7 @@ static void judge(const struct told *t, instant now, struct ending *e)
                         e, "%s",
                         t->status == 0
                                 ? t->summary
-                                : "the last failure that the external program reported (trap) has expired");
+                                : "the last reported failure (trap) has expired, because it is older than the setting 'lasts' allows");
         } else {
                 e->reason = REASON_FAILED;
                 ending_say(e, "%s", t->summary);

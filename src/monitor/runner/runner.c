@@ -84,7 +84,9 @@ static void on_beat(uv_timer_t *timer)
 
 static void abort_without_memory(uint32_t id)
 {
-        log_error("checker: cannot run a health check (internal ID %u): out of memory", id);
+        log_error("checker: cannot run a health check (internal ID %u): out of memory; haven-checker is "
+                  "exiting and will be restarted automatically",
+                  id);
         abort(); /* to be started again with what is wanted, rather than go on without it */
 }
 

@@ -229,7 +229,7 @@ static void test_what_the_original_refuses_is_refused(void **state)
                 {V "    real=192.0.2.11:80 gate 1 what\n", 2, "around what"},
                 {V "    real6=[::1]:80 gate\n", 2, "cannot be used in a virtual section"},
                 {"timeout=5\n", 1, "deprecated"},
-                {"quiescent=yes # c\n", 1, "'yes' or 'no', and not 'yes # c'"},
+                {"quiescent=yes # c\n", 1, "'yes' or 'no', not 'yes # c'"},
                 {V R "    quiescent=yes, \n", 3, "'yes' or 'no'"},
                 {"emailalertstatus=none,all\n", 1, "cannot be combined"},
                 {V V, 2, "duplicate"},

@@ -198,7 +198,7 @@ static void test_of_several_files_each_one_is_heard_of(void **state)
 
         assert_int_equal(plan_of_both("quiescent=maybe\n", "\ncolour=blue\n", why), -EINVAL);
         snprintf(wanted, sizeof(wanted),
-                 "%s:1: quiescent must be 'yes' or 'no', and not 'maybe'\n%s:2: Unknown command colour=blue",
+                 "%s:1: quiescent must be 'yes' or 'no', not 'maybe'\n%s:2: Unknown command colour=blue",
                  path, other);
         assert_string_equal(why, wanted);
         assert_int_equal(plan_of_both("virtual=10.0.0.1:80\n", "\nvirtual=10.0.0.1:80\n", why), -EEXIST);

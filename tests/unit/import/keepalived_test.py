@@ -87,7 +87,7 @@ def test_a_script_gets_the_arguments_that_keepalived_passed(pair, line, argv):
     ("", "@a notify /bin/tell", "/bin/tell", "", "only some nodes"),
     (script("script /bin/probe", "weight 5"), "priority 255\n" + TRACK, "", "/bin/probe", "at priority 255"),
     (script("script /bin/probe", "weight 5") + "vrrp_sync_group g { group { web } }\n", TRACK, "", "/bin/probe", "in a sync group"),
-    (script('script "exit 0"'), TRACK, "/bin/sh -c", "", "keepalived 2 disables"),
+    (script('script "exit 0"'), TRACK, "/bin/sh -c", "", "keepalived 2 does not"),
     (script('script "killall -0 redis"', "user redis"), TRACK, "user = redis", "check process", ""),
     (script("script /bin/probe", "interval 0", "fall 0"), TRACK, "interval = 1s timeout = 1s fall = 1", "", "out of range"),
     (script("script /bin/probe", "interval 0.5"), TRACK, "interval = 500ms", "", "whole seconds"),

@@ -177,7 +177,7 @@ def test_only_an_agent_that_selects_by_name_may_lack_a_host_list(crm: Importer) 
     ("primitive d ocf:pacemaker:controld\nclone ds d\n", "distributed lock manager"),
     ("bundle box docker image=i\n", "bundles are not supported"),
     ("primitive d Dummy params promotable=yes\n", "parameter promotable of resource d is not imported"),
-    (Y + "location l y rule -inf: #uname ne z\n", "allow it on no node"),
+    (Y + "location l y rule -inf: #uname ne z\n", "no node of the new configuration satisfies"),
 ])
 def test_what_haven_cannot_do_is_named(crm: Importer, text: str, reported: str) -> None:
     done = crm(THREE + X + text)

@@ -492,7 +492,8 @@ static bool is_over(const struct stage *s, int id)
 {
         return s->last[id].reason == REASON_WORKS &&
                strstr(s->text[id],
-                      "the last failure that the external program reported (trap) has expired") != NULL;
+                      "the last reported failure (trap) has expired, because it is older than the setting 'lasts' allows") !=
+                       NULL;
 }
 
 static void test_a_trap_says_how_it_is_until_the_next_one(void **state)
