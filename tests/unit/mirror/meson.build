@@ -4,23 +4,17 @@ if sqlite.found() and zstd.found() and xxhash.found()
   test('mirror-holes', executable('test-mirror-holes', 'holes_test.c', dependencies: [mirror, cmocka]))
   test('mirror-wire', executable('test-mirror-wire', 'wire_test.c', dependencies: [mirror, cmocka]))
   test('mirror-judge', executable('test-mirror-judge', 'judge_test.c', dependencies: [mirror, cmocka]))
-  foreach name : ['cost', 'scenarios', 'copies', 'left', 'anew', 'names', 'rebuild', 'screen', 'snapshot', 'lag']
-    test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
-         timeout: 120)
+  scene = declare_dependency(link_with: static_library('test-mirror-scene', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
+                             dependencies: [mirror, cmocka])
+  foreach name : ['cost', 'scenarios', 'copies', 'left', 'anew', 'names', 'rebuild', 'screen', 'snapshot', 'lag', 'exclude', 'attributes',
+                  'prefetch', 'untrusted', 'kept']
+    test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', dependencies: scene), timeout: 120)
   endforeach
-  foreach name : ['exclude', 'attributes', 'prefetch']
-    test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
-         timeout: 120)
-  endforeach
-  test('mirror-damage', executable('test-mirror-damage', 'damage_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka],
+  test('mirror-damage', executable('test-mirror-damage', 'damage_test.c', dependencies: scene,
                                    link_args: '-Wl,--wrap=renameat2,--wrap=pread64,--wrap=__pread64_chk'), timeout: 120)
-  test('mirror-untrusted', executable('test-mirror-untrusted', 'untrusted_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
-       timeout: 120)
-  test('mirror-kept', executable('test-mirror-kept', 'kept_test.c', 'scene.c', 'play.c', dependencies: [mirror, cmocka]), timeout: 120)
   test('mirror-sockets', executable('test-mirror-sockets', 'sockets_test.c', dependencies: [mirror, cmocka]))
-  test('mirror-manifest-format', executable('test-mirror-manifest-format', 'manifest_format_test.c', 'scene.c', 'play.c',
-                                            c_args: '-DGOLDEN="@0@"'.format(meson.current_source_dir() / 'golden'),
-                                            dependencies: [mirror, cmocka]), timeout: 120)
+  test('mirror-manifest-format', executable('test-mirror-manifest-format', 'manifest_format_test.c', dependencies: scene,
+                                            c_args: '-DGOLDEN="@0@"'.format(meson.current_source_dir() / 'golden')), timeout: 120)
   test('mirror-program', executable('test-mirror-program', 'program_test.c', c_args: release, dependencies: [mirror, cmocka]),
        args: haven_mirror, timeout: 120)
   mirror_random = executable('test-mirror-random', 'random_test.c', 'play.c', dependencies: mirror)
