@@ -143,6 +143,7 @@ static const char *attribute(const char *path, const char *name)
 
 static void the_directories_of_a_kept_file_keep_their_attributes(void **state)
 {
+        require_trusted_attributes();
         sh(0, "mkdir -p a/b; echo x >a/b/f; chown 1234:2345 a/b; chmod 2710 a/b; touch -d @1700000000 a");
         assert_true(keep("a/b/f"));
         sh(0, "test \"$(stat -c '%a %u %g' " KEPT "/*/a/b)\" = '2710 1234 2345'");
@@ -178,6 +179,7 @@ static void a_kept_file_has_the_names_that_the_primary_used(void **state)
 {
         char expected[64];
 
+        require_trusted_attributes();
         owners = (struct owners){.by_name = true, .loaded = true};
         sh(0, "touch f g; ln -s f l; chown -h daemon:4000001 f g l");
         hear(daemon_id(), "only-on-the-primary");

@@ -2,7 +2,9 @@
 
 #include "base/text.h"
 
+#include <errno.h>
 #include <stdlib.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 struct play p;
@@ -14,6 +16,12 @@ void sh(int node, const char *text)
         text_format(command, sizeof(command), "set -e; cd '%s'; %s", p.node[node].path, text);
         if (system(command) != 0)
                 fail_msg("%s", text);
+}
+
+void require_trusted_attributes(void)
+{
+        if (setxattr(p.place, "trusted.haven.test", "", 0, 0) == -1 && (errno == EPERM || errno == ENOTSUP))
+                skip();
 }
 
 bool has(int node, const char *text, bool in_tree)

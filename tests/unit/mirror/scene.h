@@ -19,6 +19,8 @@ bool has(int node, const char *text, bool in_tree);
 bool is_aside(int node, const char *text);
 /* The owner looks into one directory alone, as when an event has come of that one only. */
 void look_into(const char *dir);
+/* Skips the test where root cannot set `trusted` attributes, as in a user namespace. */
+void require_trusted_attributes(void);
 
 int scene_begin(void **state);
 int scene_end(void **state);

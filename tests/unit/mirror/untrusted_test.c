@@ -250,6 +250,7 @@ static void recorded_owners_precede_a_deleted_file(void **state)
                 .settings = &settings, .node.tree_is_open = true, .arguments = arguments, .wire = sender};
         char ambiguous[16];
 
+        require_trusted_attributes();
         sh(0, "mkdir -m 700 " TRASH "; cd " TRASH "; mkdir " GENERATION "; cd " GENERATION
               "; echo hi >f; chown 1234:2345 f; chmod 640 f; touch -d @1700000000 f");
         text_copy(settings.path, sizeof(settings.path), p.node[0].path);
