@@ -174,14 +174,11 @@ static void draft_ping(struct hb *h)
                         ipfail = true;
                         continue;
                 }
-                remark(im, REMARK_LEFT, d->at, NULL,
-                       "respawn %.100s is not imported; to keep the program running, define it as a "
-                       "'process' in a group with 'everywhere = yes'%s",
+                remark(im, REMARK_LEFT, d->at, NULL, "respawn %.100s is not imported; %s",
                        directive_word(d, 2),
                        program && strcmp(program, "/dopd") == 0
-                               ? ". However, dopd works only with Heartbeat; replace it with another fence-peer handler in "
-                                 "the DRBD configuration"
-                               : "");
+                               ? "dopd works only with Heartbeat, so use another fence-peer handler in the DRBD configuration"
+                               : "to keep the program running, define it as a 'process' in a group with 'everywhere = yes'");
         }
         const char *gives_away =
                 ipfail ? "; as with ipfail, groups move away from a node that cannot reach the ping target"

@@ -75,7 +75,7 @@ static bool take(struct probe *p, const char *bytes, size_t n, struct ending *e)
         p->n += more;
         if (n == 0 && p->n == 0) { /* who listens there gives such a question to nobody */
                 e->reason = REASON_MISSING;
-                ending_say(e, "the checked server does not mirror %s", p->check->path);
+                ending_say(e, "haven on the target host does not mirror %s", p->check->path);
         } else if (n == 0) {
                 e->reason = REASON_CLOSED;
         } else if (memchr(p->line, '\n', p->n) || p->n == sizeof(p->line) - 1) {
