@@ -276,142 +276,122 @@ static void draft_mail(struct ka *k)
 #define NO_DIRECTOR                                                                                          \
         "haven synchronizes IPVS connections only for its own load balancer, and the file has no virtual_server; no action is needed unless another program manages IPVS"
 #define NO_SERVER_SCRIPT                                                                                     \
-        "haven does not run this script when the state of a server changes; add an 'alert exec' "
-"section, which runs a program and describes the failure or recovery to it in environment variables"
+        "haven does not run this script when the state of a server changes; add an 'alert exec' section, which runs a program and describes the failure or recovery to it in environment variables"
 
-        static const struct reason reasons[] = {
-                {"smtp_connect_timeout", NULL},
-                {"smtp_alert",
-                 "'alert mail' applies to all groups; to get mail about only some groups, list those groups in the "
-                 "'for' setting of the alert section"},
-                {"smtp_helo_name",
-                 "haven's SMTP greeting contains the host name of the node that sends the mail"},
-                {"router_id", NULL},
-                {"authentication",
-                 "haven encrypts and authenticates heartbeats with its own key; run 'haven keygen', and copy /etc/haven/key to all nodes"},
-                {"use_vmac",
-                 "haven has no virtual MAC address; it uses the active node's own MAC address, and "
-                 "announces that address with gratuitous ARP"},
-                {"vmac_xmit_base", NULL},
-                {"virtual_router_id", NULL},
-                {"state", NULL},
-                {"script_user", NULL},
-                {"enable_script_security",
-                 "keepalived refused to run a script as root if another user could modify it, but haven does not test this; make sure that only root can write to the scripts and their directories"},
-                {"vrrp_skip_check_adv_addr", NULL},
-                {"vrrp_strict", NULL},
-                {"strict_mode", NULL},
-                {"vrrp_garp_interval", NULL},
-                {"vrrp_gna_interval", NULL},
-                {"vrrp_garp_master_refresh",
-                 "haven has no setting for periodic gratuitous ARP; to confirm after a failover "
-                 "that other hosts have learned the new location of the virtual IP, list those "
-                 "hosts in the 'verify' setting of the address section"},
-                {"garp_master_refresh",
-                 "haven has no setting for periodic gratuitous ARP; to confirm after a failover "
-                 "that other hosts have learned the new location of the virtual IP, list those "
-                 "hosts in the 'verify' setting of the address section"},
-                {"garp_master_delay", NULL},
-                {"garp_master_repeat", NULL},
-                {"garp_lower_prio_repeat", NULL},
-                {"vrrp_garp_master_delay", NULL},
-                {"vrrp_garp_master_repeat", NULL},
-                {"vrrp_iptables", "this option is not needed: it affects only the firewall rules for "
-                                  "keepalived's no_accept mode, and haven does not support that mode"},
-                {"vrrp_mcast_group4",
-                 "haven sends heartbeats by unicast; to use a multicast group, set 'multicast' in each node section"},
-                {"vrrp_version", NULL},
-                {"version", NULL},
-                {"accept", NULL},
-                {"no_accept",
-                 "with haven, the active node always accepts packets addressed to the virtual IP; use "
-                 "nftables to block them"},
-                {"debug", NULL},
-                {"sync_group_tracking_weight", NULL},
-                {"global_tracking", NULL},
-                {"no_checker_emails",
-                 "'alert mail' also reports real servers; to report only some events, list them in the 'on' setting of that section"},
-                {"dont_track_primary",
-                 "haven always moves a virtual IP away from an interface that has no carrier"},
-                {"lvs_sync_daemon", NO_DIRECTOR},
-                {"lvs_sync_daemon_interface", NO_DIRECTOR},
-                {"linkbeat_use_polling", NULL},
-                {"preempt", NULL},
-                {"nat_mask", NULL},
-                {"ip_family", NULL},
-                {"ha_suspend", NULL},
-                {"warmup", NULL},
-                {"snmp_name", NULL},
-                {"delay", NULL},
-                {"helo_name", NULL},
-                {"garp_master_refresh_repeat", NULL},
-                {"alpha",
-                 "haven assumes at startup that a real server is up, and sends it connections until a "
-                 "health check fails"},
-                {"omega", "haven keeps the IPVS table on the old node after a failover of the load "
-                          "balancer, so that established connections are not interrupted"},
-                {"quorum_up", NO_SERVER_SCRIPT},
-                {"quorum_down", NO_SERVER_SCRIPT},
-                {"notify_up", NO_SERVER_SCRIPT},
-                {"notify_down", NO_SERVER_SCRIPT},
-                {"UDP_CHECK",
-                 "haven has no generic UDP check; use 'check dns', 'check sip' or 'check radius', or a "
-                 "'check command' that runs your own UDP test"},
-                {"BFD_CHECK", "haven does not support BFD; use a 'check icmp' with a short interval instead"},
-                {"FILE_CHECK",
-                 "haven cannot control a real server through a file; use 'haven drain' and 'haven "
-                 "undrain' to disable and enable a real server manually"},
-                {"linkbeat_interfaces", NULL},
-                {"static_routes",
-                 "haven does not manage static routes; put static routes in the system's network "
-                 "configuration"},
-                {"static_ipaddress",
-                 "haven does not manage static addresses; put static addresses in the system's "
-                 "network configuration"},
-                {"static_rules",
-                 "haven does not manage static routing rules; put static rules in the system's "
-                 "network configuration"},
-                {"enable_snmp_vrrp",
-                 "haven does not support SNMP; for monitoring, use 'haven status --json' and "
-                 "'alert' sections instead"},
-                {"enable_snmp_keepalived",
-                 "haven does not support SNMP; for monitoring, use 'haven status --json' "
-                 "and 'alert' sections instead"},
-                {"enable_snmp_checker",
-                 "haven does not support SNMP; for monitoring, use 'haven status --json' and "
-                 "'alert' sections instead"},
-                {"enable_traps",
-                 "haven does not send SNMP traps; use an 'alert' section to report state changes"},
-                {"enable_dbus",
-                 "haven has no D-Bus interface; for monitoring, use 'haven status --json' and 'alert' "
-                 "sections instead"},
-                {"vrrp_startup_delay",
-                 "the closest equivalent is 'start-wait' in the cluster section, which sets "
-                 "how long a starting node waits for the other nodes"},
-                {"notify_fifo",
-                 "haven does not write to a FIFO; use 'haven events -f --json', which prints each "
-                 "event as it occurs"},
-                {"vrrp_notify_fifo",
-                 "haven does not write to a FIFO; use 'haven events -f --json', which prints "
-                 "each event as it occurs"},
-                {"track_file",
-                 "haven does not read a priority from a file; add a 'check command' whose program "
-                 "reads the file"},
-                {"bfd_instance",
-                 "haven does not support BFD; for fast failure detection, decrease the heartbeat interval (setting "
-                 "'heartbeat') and the failure timeout (setting 'dead')"},
-                {"track_bfd",
-                 "haven does not support BFD; for fast failure detection, decrease the heartbeat interval (setting "
-                 "'heartbeat') and the failure timeout (setting 'dead')"},
-                {"vrrp_priority", NULL},
-                {"checker_priority", NULL},
-                {"vrrp_rt_priority", NULL},
-                {"process_names", NULL},
-                {"max_auto_priority", NULL},
-                {"dynamic_interfaces", NULL},
-                {"default_interface", NULL},
-                {"SSL", "set 'certificate', 'key' and 'ca' in each 'check http' section instead"},
-                {NULL, NULL},
+static const struct reason reasons[] = {
+        {"smtp_connect_timeout", NULL},
+        {"smtp_alert",
+         "'alert mail' applies to all groups; to get mail about only some groups, list those groups in the "
+         "'for' setting of the alert section"},
+        {"smtp_helo_name", "haven's SMTP greeting contains the host name of the node that sends the mail"},
+        {"router_id", NULL},
+        {"authentication",
+         "haven encrypts and authenticates heartbeats with its own key; run 'haven keygen', and copy /etc/haven/key to all nodes"},
+        {"use_vmac", "haven has no virtual MAC address; it uses the active node's own MAC address, and "
+                     "announces that address with gratuitous ARP"},
+        {"vmac_xmit_base", NULL},
+        {"virtual_router_id", NULL},
+        {"state", NULL},
+        {"script_user", NULL},
+        {"enable_script_security",
+         "keepalived refused to run a script as root if another user could modify it, but haven does not test this; make sure that only root can write to the scripts and their directories"},
+        {"vrrp_skip_check_adv_addr", NULL},
+        {"vrrp_strict", NULL},
+        {"strict_mode", NULL},
+        {"vrrp_garp_interval", NULL},
+        {"vrrp_gna_interval", NULL},
+        {"vrrp_garp_master_refresh",
+         "haven has no setting for periodic gratuitous ARP; to confirm after a failover "
+         "that other hosts have learned the new location of the virtual IP, list those "
+         "hosts in the 'verify' setting of the address section"},
+        {"garp_master_refresh",
+         "haven has no setting for periodic gratuitous ARP; to confirm after a failover "
+         "that other hosts have learned the new location of the virtual IP, list those "
+         "hosts in the 'verify' setting of the address section"},
+        {"garp_master_delay", NULL},
+        {"garp_master_repeat", NULL},
+        {"garp_lower_prio_repeat", NULL},
+        {"vrrp_garp_master_delay", NULL},
+        {"vrrp_garp_master_repeat", NULL},
+        {"vrrp_iptables", "this option is not needed: it affects only the firewall rules for "
+                          "keepalived's no_accept mode, and haven does not support that mode"},
+        {"vrrp_mcast_group4",
+         "haven sends heartbeats by unicast; to use a multicast group, set 'multicast' in each node section"},
+        {"vrrp_version", NULL},
+        {"version", NULL},
+        {"accept", NULL},
+        {"no_accept", "with haven, the active node always accepts packets addressed to the virtual IP; use "
+                      "nftables to block them"},
+        {"debug", NULL},
+        {"sync_group_tracking_weight", NULL},
+        {"global_tracking", NULL},
+        {"no_checker_emails",
+         "'alert mail' also reports real servers; to report only some events, list them in the 'on' setting of that section"},
+        {"dont_track_primary", "haven always moves a virtual IP away from an interface that has no carrier"},
+        {"lvs_sync_daemon", NO_DIRECTOR},
+        {"lvs_sync_daemon_interface", NO_DIRECTOR},
+        {"linkbeat_use_polling", NULL},
+        {"preempt", NULL},
+        {"nat_mask", NULL},
+        {"ip_family", NULL},
+        {"ha_suspend", NULL},
+        {"warmup", NULL},
+        {"snmp_name", NULL},
+        {"delay", NULL},
+        {"helo_name", NULL},
+        {"garp_master_refresh_repeat", NULL},
+        {"alpha", "haven assumes at startup that a real server is up, and sends it connections until a "
+                  "health check fails"},
+        {"omega", "haven keeps the IPVS table on the old node after a failover of the load "
+                  "balancer, so that established connections are not interrupted"},
+        {"quorum_up", NO_SERVER_SCRIPT},
+        {"quorum_down", NO_SERVER_SCRIPT},
+        {"notify_up", NO_SERVER_SCRIPT},
+        {"notify_down", NO_SERVER_SCRIPT},
+        {"UDP_CHECK", "haven has no generic UDP check; use 'check dns', 'check sip' or 'check radius', or a "
+                      "'check command' that runs your own UDP test"},
+        {"BFD_CHECK", "haven does not support BFD; use a 'check icmp' with a short interval instead"},
+        {"FILE_CHECK", "haven cannot control a real server through a file; use 'haven drain' and 'haven "
+                       "undrain' to disable and enable a real server manually"},
+        {"linkbeat_interfaces", NULL},
+        {"static_routes", "haven does not manage static routes; put static routes in the system's network "
+                          "configuration"},
+        {"static_ipaddress", "haven does not manage static addresses; put static addresses in the system's "
+                             "network configuration"},
+        {"static_rules", "haven does not manage static routing rules; put static rules in the system's "
+                         "network configuration"},
+        {"enable_snmp_vrrp", "haven does not support SNMP; for monitoring, use 'haven status --json' and "
+                             "'alert' sections instead"},
+        {"enable_snmp_keepalived", "haven does not support SNMP; for monitoring, use 'haven status --json' "
+                                   "and 'alert' sections instead"},
+        {"enable_snmp_checker", "haven does not support SNMP; for monitoring, use 'haven status --json' and "
+                                "'alert' sections instead"},
+        {"enable_traps", "haven does not send SNMP traps; use an 'alert' section to report state changes"},
+        {"enable_dbus", "haven has no D-Bus interface; for monitoring, use 'haven status --json' and 'alert' "
+                        "sections instead"},
+        {"vrrp_startup_delay", "the closest equivalent is 'start-wait' in the cluster section, which sets "
+                               "how long a starting node waits for the other nodes"},
+        {"notify_fifo", "haven does not write to a FIFO; use 'haven events -f --json', which prints each "
+                        "event as it occurs"},
+        {"vrrp_notify_fifo", "haven does not write to a FIFO; use 'haven events -f --json', which prints "
+                             "each event as it occurs"},
+        {"track_file", "haven does not read a priority from a file; add a 'check command' whose program "
+                       "reads the file"},
+        {"bfd_instance",
+         "haven does not support BFD; for fast failure detection, decrease the heartbeat interval (setting "
+         "'heartbeat') and the failure timeout (setting 'dead')"},
+        {"track_bfd",
+         "haven does not support BFD; for fast failure detection, decrease the heartbeat interval (setting "
+         "'heartbeat') and the failure timeout (setting 'dead')"},
+        {"vrrp_priority", NULL},
+        {"checker_priority", NULL},
+        {"vrrp_rt_priority", NULL},
+        {"process_names", NULL},
+        {"max_auto_priority", NULL},
+        {"dynamic_interfaces", NULL},
+        {"default_interface", NULL},
+        {"SSL", "set 'certificate', 'key' and 'ca' in each 'check http' section instead"},
+        {NULL, NULL},
 };
 
 void import_keepalived(struct import *im, int count, char *const *word)
