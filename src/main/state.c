@@ -141,7 +141,7 @@ static const char *get_field(uint8_t tag, struct reader *r, struct state *s)
                                  "not support"
                                : NULL;
         }
-        return r->failed || reader_left(r) > 0 ? "corrupt: inconsistent field lengths" : NULL;
+        return r->failed || reader_left(r) > 0 ? "corrupt: the content does not match the file format" : NULL;
 }
 
 static const char *get_fields(struct reader *r, struct state *s)
@@ -154,7 +154,7 @@ static const char *get_fields(struct reader *r, struct state *s)
                 uint8_t tag = get_u8(r);
                 get_part(r, &content);
                 if (r->failed)
-                        return "corrupt: inconsistent field lengths";
+                        return "corrupt: the content does not match the file format";
                 seen |= tag <= STATE_DOCUMENT ? 1U << tag : 0U;
                 wrong = get_field(tag, &content, s);
         }

@@ -136,8 +136,10 @@ static struct sockaddr_storage read_address(const char *address, const char *por
         struct sockaddr_storage to;
         struct ip ip;
 
-        if (ip_parse(address, &ip) != 0 || atoi(port) <= 0 || atoi(port) > UINT16_MAX)
-                fail("invalid address %s or port %s", address, port);
+        if (ip_parse(address, &ip) != 0)
+                fail("%s is not a valid IP address", address);
+        if (atoi(port) <= 0 || atoi(port) > UINT16_MAX)
+                fail("%s is not a valid port", port);
         *ret_size = ip_to_sockaddr(&ip, (uint16_t)atoi(port), &to);
         return to;
 }
