@@ -120,7 +120,8 @@ def test_services_get_their_write_access_back_and_other_programs_are_named(serve
         assert not writes(unit, path), unit
 
     assert "restart the program" in wait_problem(c, READ_ONLY, node="beta")["remedy"]
-    for unit, words in (("directory", "getcwd fails"), ("container", "a read-only mount"), ("nested", "unit nested.service and cannot write"),
+    for unit, words in (("directory", "getcwd fails"), ("container", "a read-only mount"),
+                        ("nested", "unit nested.service and cannot write"),
                         ("early-reader", "at /var/app")):
         c.wait_status(lambda status, words=words: any(words in p["cause"] for p in problems(status, READ_ONLY)), unit + " is named", None,
                       PATIENCE)

@@ -127,7 +127,7 @@ def test_operation_defaults(crm: Importer) -> None:
 
 def test_a_default_with_a_rule_is_reported_and_not_applied(crm: Importer) -> None:
     done = crm(PAIR + X + "rsc_defaults rule date lt 2001 resource-stickiness=9\n")
-    assert "failback" not in done.text and "resource-stickiness = 9: a rule limits" in done.report
+    assert "failback" not in done.text and "resource-stickiness = 9: this default depends on a Pacemaker rule" in done.report
 
 
 @pytest.mark.parametrize("operations, present, absent", [
@@ -221,7 +221,8 @@ def test_a_resource_runs_with_its_container(crm: Importer) -> None:
 
 def test_constraints_on_a_later_member_are_reported(crm: Importer) -> None:
     done = crm(THREE + X + Y + Z + "group g x y\nlocation l y -inf: a\ncolocation c inf: y z\n")
-    assert "location l bans only member y" in done.report and "can run the members before y on another node" in done.report
+    assert "location l bans only member y" in done.report
+    assert "can run the members before y in its resource group on another node" in done.report
 
 
 def test_sets_of_attributes_have_scores_and_rules(crm: Importer) -> None:
