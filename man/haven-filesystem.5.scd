@@ -271,10 +271,20 @@ If the check cannot repair the file system, the group moves to another node or w
 
 ## Busy file systems
 
-When a file system must be unmounted, haven finds the processes that have files open on it, and lists them in *haven events*. haven sends
-these processes SIGTERM, and then SIGKILL five seconds later. Other processes are not affected. haven also terminates processes that still
-use the file system after a lazy unmount (*umount -l*). haven also unmounts the file system in containers and services that have their own
-mount namespace.
+Before haven unmounts a file system, it removes whatever keeps the file system busy, and reports each step in *haven events*:
+
+- Mounts below the mount point, such as a tmpfs or the /proc of a chroot, are unmounted. If such a mount is a bind mount, its source stays
+  mounted. haven does not mount them again.
+- Processes that use the file system or a mount below it get SIGTERM, and then SIGKILL five seconds later. A process uses a file system if
+  it has a file open or mapped there, has its working or root directory there, or has bound a Unix socket there. This includes processes
+  that still use the file system after a lazy unmount (*umount -l*). Other processes are not affected.
+- Loop devices that are backed by a file on the file system are detached, wherever they are mounted. haven first unmounts them and terminates
+  the processes that use them.
+- The file system is also unmounted in containers and services that have their own mount namespace.
+
+haven never unmounts another file system outside the mount point, except that of such a loop device. It does not remove swap files, exports
+of the kernel's NFS server, sockets that systemd holds, loop devices whose file is on another file system, or mapped devices on top of a
+loop device. It also does not unmount a file system that another group manages, but waits ten seconds for that group to unmount it.
 
 If the file system remains busy, the group cannot move (its state is *blocked*), and *haven status* shows what is using the file system.
 

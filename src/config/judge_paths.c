@@ -2,13 +2,14 @@
 
 #include "base/text.h"
 #include "config/judge_company.h"
+#include "config/mount_point.h"
 #include "config/settings.h"
 #include "config/strict.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define PATH_TEXT 320
+#define PATH_TEXT MOUNT_POINT_TEXT
 
 /* A directory that a resource mounts or keeps data in. */
 struct path {
@@ -55,14 +56,6 @@ static void add(struct paths *all, struct path p, const char *text)
         all->path[all->count++] = p;
 }
 
-static const char *parameter(const struct config_resource *r, const char *prefix)
-{
-        for (char *const *p = r->environment; p && *p; p++)
-                if (strncmp(*p, prefix, strlen(prefix)) == 0)
-                        return *p + strlen(prefix);
-        return NULL;
-}
-
 static void collect(struct paths *all, const struct config *c, size_t group, size_t index)
 {
         const struct config_resource *r = &c->group[group].resource[index];
@@ -70,13 +63,9 @@ static void collect(struct paths *all, const struct config *c, size_t group, siz
         const struct path data = {group, index, r, false, true, ""};
         char text[PATH_TEXT];
 
-        if (r->kind == RESOURCE_FILESYSTEM) {
-                add(all, mount, r->name);
-        } else if (r->kind == RESOURCE_OCF && strcmp(r->agent, "heartbeat:Filesystem") == 0) {
-                add(all, mount, parameter(r, "directory="));
-        } else if (r->kind == RESOURCE_GLUSTER) {
-                text_format(text, sizeof(text), "/srv/%s", r->name);
-                add(all, mount, r->directory[0] ? r->directory : text);
+        if (config_mount_point(r, text))
+                add(all, mount, text);
+        if (r->kind == RESOURCE_GLUSTER) {
                 text_format(text, sizeof(text), "/var/lib/gluster/%s", r->name);
                 add(all, data, r->disk[0] ? r->disk : text);
         } else if (r->kind == RESOURCE_MIRROR) {

@@ -3,6 +3,8 @@
 #include "base/file.h"
 #include "base/mounts.h"
 #include "base/text.h"
+#include "mount/sockets.h"
+#include "mount/subtree.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -14,7 +16,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
@@ -22,58 +23,35 @@
 #include <unistd.h>
 
 #define PROC_PATH 64
-#define VIEW_MAX  64 /* mounts of one device in one namespace */
 
-/* The mounts of the device as the processes of one mount namespace have them. */
-struct view {
-        size_t count;
-        int id[VIEW_MAX];
-        char point[VIEW_MAX][PATH_MAX];
-};
+static ino_t last_namespace; /* of the subtree that view_of() has cached; 0: unknown */
 
-static void take_view(struct view *v, pid_t pid, dev_t device)
+static ino_t namespace_of(pid_t pid)
 {
-        struct mount_table t;
-        char path[PROC_PATH];
-
-        v->count = 0;
-        snprintf(path, sizeof(path), "/proc/%d/mountinfo", pid);
-        if (mount_table_read(path, &t) != 0)
-                return;
-        for (size_t i = 0; i < t.count && v->count < VIEW_MAX; i++)
-                if (mount_is_of(&t.entry[i], device)) {
-                        v->id[v->count] = t.entry[i].id;
-                        text_copy(v->point[v->count++], PATH_MAX, t.entry[i].point);
-                }
-        mount_table_free(&t);
-}
-
-static ino_t last_namespace; /* that view_of() has looked at; 0: none that can be told */
-
-/* Most processes share one namespace, and its list is long. Valid until the next call. */
-static const struct view *view_of(pid_t pid, dev_t device)
-{
-        static struct view last;
         struct stat st;
         char path[PROC_PATH];
 
         snprintf(path, sizeof(path), "/proc/%d/ns/mnt", pid);
-        ino_t namespace = stat(path, &st) == 0 ? st.st_ino : 0;
-        if (!namespace || namespace != last_namespace)
-                take_view(&last, pid, device);
+        return stat(path, &st) == 0 ? st.st_ino : 0;
+}
+
+/* Most processes share one namespace, and its list is long. The caller's own list is used for that namespace, because a
+ * process in a chroot sees only a part of it. Valid until the next call. */
+static const struct subtree *view_of(pid_t pid, dev_t device)
+{
+        static struct subtree last;
+        ino_t namespace = namespace_of(pid);
+
+        if (!namespace || namespace != last_namespace || device != last.device) {
+                subtree_free(&last);
+                (void)subtree_read(namespace && namespace == namespace_of(getpid()) ? getpid() : pid, device,
+                                   &last);
+        }
         last_namespace = namespace;
         return &last;
 }
 
-static bool has_id(const struct view *v, int id)
-{
-        for (size_t i = 0; i < v->count; i++)
-                if (v->id[i] == id)
-                        return true;
-        return false;
-}
-
-static bool holds_descriptor(pid_t pid, const struct view *v)
+static bool holds_descriptor(pid_t pid, const struct subtree *v)
 {
         char path[PROC_PATH], text[1024];
         struct dirent *entry;
@@ -90,15 +68,24 @@ static bool holds_descriptor(pid_t pid, const struct view *v)
                         continue;
                 text[n] = '\0';
                 const char *id = strstr(text, "mnt_id:");
-                found = id && has_id(v, atoi(id + strlen("mnt_id:")));
+                found = id && subtree_has_id(v, atoi(id + strlen("mnt_id:")));
         }
         if (d)
                 closedir(d);
         return found;
 }
 
-/* A program that runs from there, a library, a mapped file. */
-static bool holds_mapping(pid_t pid, dev_t device)
+/* Other users of a submount's file system do not count: it may be a bind mount of /usr. */
+static bool is_in_submount(const struct subtree *v, dev_t device, const char *path)
+{
+        for (size_t i = 0; v && i < v->count; i++)
+                if (v->entry[i]->device == device && mount_path_is_in(path, v->entry[i]->point))
+                        return true;
+        return false;
+}
+
+/* A program that runs from there, a library, a mapped file. `v` may be NULL. */
+static bool holds_mapping(pid_t pid, dev_t device, const struct subtree *v)
 {
         char path[PROC_PATH], line[PATH_MAX + 128];
         unsigned major, minor;
@@ -108,14 +95,15 @@ static bool holds_mapping(pid_t pid, dev_t device)
         FILE *maps = fopen(path, "re");
         while (maps && !found && fgets(line, sizeof(line), maps))
                 found = sscanf(line, "%*s %*s %*s %x:%x", &major, &minor) == 2 &&
-                        makedev(major, minor) == device;
+                        (makedev(major, minor) == device ||
+                         is_in_submount(v, makedev(major, minor), line + strcspn(line, "/")));
         if (maps)
                 fclose(maps);
         return found;
 }
 
 /* The path alone says whether it is worth a look: what lies elsewhere is left untouched. */
-static bool holds_directory(pid_t pid, const char *which, const struct view *v)
+static bool holds_directory(pid_t pid, const char *which, const struct subtree *v)
 {
         char path[PROC_PATH], target[PATH_MAX];
         struct statx st;
@@ -125,19 +113,51 @@ static bool holds_directory(pid_t pid, const char *which, const struct view *v)
         if (n <= 0)
                 return false;
         target[n] = '\0';
-        for (size_t i = 0; i < v->count; i++)
-                if (mount_path_is_in(target, v->point[i]))
-                        return statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) == 0 &&
-                               (!(st.stx_mask & STATX_MNT_ID) || has_id(v, (int)st.stx_mnt_id));
-        return false;
+        return subtree_has_path(v, target) &&
+               statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) == 0 &&
+               (!(st.stx_mask & STATX_MNT_ID) || subtree_has_id(v, (int)st.stx_mnt_id));
+}
+
+static bool is_on_device(const struct statx *file, const void *device)
+{
+        return makedev(file->stx_dev_major, file->stx_dev_minor) == *(const dev_t *)device;
+}
+
+static bool is_in_view(const struct statx *file, const void *view)
+{
+        const struct subtree *v = view;
+
+        return file->stx_mask & STATX_MNT_ID ? subtree_has_id(v, (int)file->stx_mnt_id)
+                                             : is_on_device(file, &v->device);
 }
 
 static bool holds(pid_t pid, dev_t device)
 {
-        const struct view *v = view_of(pid, device);
+        const struct subtree *v = view_of(pid, device);
 
         return v->count > 0 && (holds_descriptor(pid, v) || holds_directory(pid, "cwd", v) ||
-                                holds_directory(pid, "root", v) || holds_mapping(pid, device));
+                                holds_directory(pid, "root", v) || holds_mapping(pid, device, v) ||
+                                sockets_match(pid, is_in_view, v));
+}
+
+/* A virtual machine uses a loop device without mounting it. */
+static bool holds_device_node(pid_t pid, dev_t device)
+{
+        char path[PROC_PATH], target[sizeof("/dev/") - 1];
+        struct dirent *entry;
+        struct statx st;
+        bool found = false;
+
+        snprintf(path, sizeof(path), "/proc/%d/fd", pid);
+        DIR *d = opendir(path);
+        while (d && !found && (entry = readdir(d)))
+                found = readlinkat(dirfd(d), entry->d_name, target, sizeof(target)) == sizeof(target) &&
+                        memcmp(target, "/dev/", sizeof(target)) == 0 &&
+                        statx(dirfd(d), entry->d_name, AT_STATX_DONT_SYNC, STATX_TYPE, &st) == 0 &&
+                        S_ISBLK(st.stx_mode) && makedev(st.stx_rdev_major, st.stx_rdev_minor) == device;
+        if (d)
+                closedir(d);
+        return found;
 }
 
 /* By what the file says of itself, without asking a server for it, which might hang. */
@@ -146,7 +166,7 @@ static bool lies_on(int directory, const char *name, dev_t device)
         struct statx st;
 
         return statx(directory, name, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, STATX_TYPE, &st) == 0 &&
-               makedev(st.stx_dev_major, st.stx_dev_minor) == device;
+               is_on_device(&st, &device);
 }
 
 /* One that is out of sight is in no list of mounts. */
@@ -163,7 +183,7 @@ static bool holds_unseen(pid_t pid, dev_t device)
         while (!found && (entry = readdir(d)))
                 found = entry->d_name[0] != '.' && lies_on(dirfd(d), entry->d_name, device);
         closedir(d);
-        return found || holds_mapping(pid, device);
+        return found || holds_mapping(pid, device, NULL) || sockets_match(pid, is_on_device, &device);
 }
 
 static void take_name(struct holder *h)
@@ -207,6 +227,11 @@ size_t holders_left(dev_t device, struct holder ret_list[static HOLDERS_MAX])
         return find(device, holds_unseen, ret_list);
 }
 
+size_t holders_of_node(dev_t device, struct holder ret_list[static HOLDERS_MAX])
+{
+        return find(device, holds_device_node, ret_list);
+}
+
 /* --- other mount namespaces --- */
 
 static bool is_known(const ino_t *known, size_t count, ino_t namespace)
@@ -242,36 +267,50 @@ size_t holders_apart(dev_t device, struct holder ret_list[static HOLDERS_MAX])
 }
 
 /* In a child: it sees nothing else any more. */
-static int unmount_in(int namespace, int root, const struct view *v)
+static int unmount_in(int namespace, int root, const struct subtree *v)
 {
+        char failed[PATH_MAX];
+
         if (setns(namespace, CLONE_NEWNS) == -1 || fchdir(root) == -1 || chroot(".") == -1)
                 return errno;
-        for (size_t i = v->count; i > 0; i--)
-                if (umount2(v->point[i - 1], UMOUNT_NOFOLLOW) == -1)
-                        return errno;
-        return 0;
+        return -subtree_unmount_one(v, failed);
+}
+
+static int unmount_in_child(int namespace, int root, const struct subtree *v)
+{
+        int status = EIO << 8;
+        pid_t pid = fork();
+
+        if (pid == 0)
+                _exit(unmount_in(namespace, root, v));
+        while (pid != -1 && waitpid(pid, &status, 0) == -1 && errno == EINTR)
+                ;
+        return WIFEXITED(status) ? -WEXITSTATUS(status) : -EIO;
 }
 
 int holder_unmount(const struct holder *h, dev_t device)
 {
         char path[PROC_PATH];
-        const struct view *v = view_of(h->pid, device);
-        int status = EIO << 8;
 
         snprintf(path, sizeof(path), "/proc/%d/ns/mnt", h->pid);
         int namespace = open(path, O_RDONLY | O_CLOEXEC);
         snprintf(path, sizeof(path), "/proc/%d/root", h->pid);
         int root = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-        pid_t pid = namespace == -1 || root == -1 ? -1 : fork();
-        if (pid == 0)
-                _exit(unmount_in(namespace, root, v));
-        while (pid != -1 && waitpid(pid, &status, 0) == -1 && errno == EINTR)
-                ;
+        int error = namespace == -1 || root == -1 ? -EIO : 0;
+        for (size_t done = 0; !error; done++) {
+                last_namespace = 0;
+                const struct subtree *v = view_of(h->pid, device);
+                if (v->count == 0) {
+                        error = done > 0 ? 0 : -ENOENT;
+                        break;
+                }
+                error = unmount_in_child(namespace, root, v);
+        }
         if (namespace != -1)
                 close(namespace);
         if (root != -1)
                 close(root);
-        return WIFEXITED(status) ? -WEXITSTATUS(status) : -EIO;
+        return error;
 }
 
 void holder_signal(const struct holder *h, dev_t device, int number)
@@ -281,7 +320,7 @@ void holder_signal(const struct holder *h, dev_t device, int number)
         if (fd == -1)
                 return;
         /* asked after the descriptor is held: the number cannot come to mean another process now */
-        if (holds(h->pid, device) || holds_unseen(h->pid, device))
+        if (holds(h->pid, device) || holds_unseen(h->pid, device) || holds_device_node(h->pid, device))
                 syscall(SYS_pidfd_send_signal, fd, number, NULL, 0);
         close(fd);
 }

@@ -1,4 +1,4 @@
-/* holders.h - who keeps a file system from being unmounted: processes that hold files of exactly this one.
+/* holders.h - who keeps a file system from being unmounted: processes that use it or a mount below it.
  * They are told by the numbers of its mounts, not by paths, and no file of another file system is touched,
  * which might hang. */
 #pragma once
@@ -19,6 +19,8 @@ struct holder {
 size_t holders_find(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
 /* The same of one that is mounted nowhere any more, and lives on for those who have files open. */
 size_t holders_left(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
+/* Processes that have the block device itself open. */
+size_t holders_of_node(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
 /* One process of each other mount namespace that has it mounted: of containers, and of services that see the
  * machine's file systems in a way of their own. */
 size_t holders_apart(dev_t device, struct holder ret_list[static HOLDERS_MAX]);

@@ -278,6 +278,7 @@ int main(int argc, char **argv)
                          .nodes = parameter("OCF_RESKEY_nodes"),
                          .owing = parameter("OCF_RESKEY_owing"),
                          .lease = parameter("OCF_RESKEY_lease"),
+                         .managed = parameter("OCF_RESKEY_managed"),
                          .key = parameter("OCF_RESKEY_key"),
                          .key_command = parameter("OCF_RESKEY_keycommand"),
                          .claim = claim_read(parameter("OCF_RESKEY_claim"))};

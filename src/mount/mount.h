@@ -24,6 +24,7 @@ struct work {
         uint64_t claim;  /* what this node reserves the disk or signs there with (claim.h); 0: it does not */
         const char *key; /* of LUKS: a file; "": none */
         const char *key_command; /* or what prints it, a word a line; "": none */
+        const char *managed;     /* the mount points of other groups, one per line */
         dev_t number;            /* of `source`; while that is not open, of what lies below; 0: not known */
 };
 

@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "mount/holders.h"
 #include "mount/layers.h"
+#include "mount/loops.h"
 #include "mount/mount.h"
 #include "mount/reservation.h"
 
@@ -12,52 +13,136 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#define ASKED 5  /* seconds for those that hold it to end by themselves */
-#define ENDED 5  /* the same for those that were killed; more means stuck in the kernel */
-#define NAMED 12 /* in a text */
-#define PAUSE 100000
+#define ASKED       5  /* seconds for those that hold it to end by themselves */
+#define ENDED       5  /* the same for those that were killed; more means stuck in the kernel */
+#define NAMED       12 /* in a text */
+#define PAUSE       100000
+#define NESTING_MAX 8 /* of loop devices */
 
-/* Every mount of it that we see, the last first: bind mounts, too. False: one is busy. */
-static bool unmount(const struct work *w, char *busy, size_t size)
+static void read_subtree(const struct work *w, struct subtree *ret)
 {
-        for (;;) {
-                struct mount_table t;
-                int error = mount_table_read("/proc/self/mountinfo", &t);
-                if (error)
-                        fail(AGENT_FAILED, "cannot read the mount table: %s", strerror(-error));
-                const struct mount_entry *e = mount_of(&t, w->number);
-                const struct mount_entry *cover = e ? cover_of(&t, e) : NULL;
+        int error = subtree_read(getpid(), w->number, ret);
+
+        if (error)
+                fail(AGENT_FAILED, "cannot read the mount table: %s", strerror(-error));
+}
+
+/* Unmounts every visible mount of the subtree. False: `busy` remains. */
+static bool unmount(const struct work *w, char busy[static PATH_MAX])
+{
+        struct subtree s;
+        int error = 0;
+
+        read_subtree(w, &s);
+        while (s.count > 0 && !error) {
+                error = subtree_unmount_one(&s, busy);
+                subtree_free(&s);
+                read_subtree(w, &s);
+        }
+        for (size_t i = 0; i < s.count; i++) {
+                const struct mount_entry *e = s.entry[i], *cover = cover_of(&s.table, e);
                 /* its path leads into the other file system, where it may even name another mount */
-                if (cover && strcmp(cover->point, e->point) != 0)
+                if (cover && !subtree_has_id(&s, cover->id))
                         fail(AGENT_FAILED,
                              "cannot unmount %s: it is hidden by %s, which is mounted on %s; unmount that file system first",
                              e->point, cover->source, cover->point);
-                if (e)
-                        text_copy(busy, size, e->point);
-                mount_table_free(&t);
-                if (!e)
-                        return true;
-                if (umount2(busy, UMOUNT_NOFOLLOW) == 0)
-                        continue;
-                if (errno != EBUSY)
-                        fail(AGENT_FAILED, "cannot unmount %s: %s", busy, strerror(errno));
-                return false;
         }
+        bool done = s.count == 0;
+        subtree_free(&s);
+        /* EINVAL and ENOENT: the mounts have changed meanwhile */
+        if (!done && error != -EBUSY && error != -EINVAL && error != -ENOENT)
+                fail(AGENT_FAILED, "cannot unmount %s: %s", busy, strerror(-error));
+        return done;
 }
 
-static bool unmount_within(const struct work *w, int seconds, char *busy, size_t size)
+static bool unmount_within(const struct work *w, int seconds, char busy[static PATH_MAX])
 {
         for (int i = 0; i < seconds * 1000000 / PAUSE; i++) {
-                if (unmount(w, busy, size))
+                if (unmount(w, busy))
                         return true;
                 usleep(PAUSE);
         }
         return false;
+}
+
+/* Resolves symbolic links without reading the attributes of the result, which would hang on an unreachable server. */
+static void resolve_path(char path[static PATH_MAX])
+{
+        char link[32];
+        int fd = open(path, O_PATH | O_CLOEXEC);
+
+        if (fd == -1)
+                return;
+        text_format(link, sizeof(link), "/proc/self/fd/%d", fd);
+        ssize_t n = readlink(link, path, PATH_MAX - 1);
+        if (n > 0)
+                path[n] = '\0';
+        close(fd);
+}
+
+/* Finds a mount in the subtree that another group manages. `inner`: the device itself is not the resource's own. */
+static bool find_managed(const struct work *w, bool inner, char point[static PATH_MAX])
+{
+        struct subtree s;
+        bool found = false;
+
+        read_subtree(w, &s);
+        for (size_t i = 0; i < s.count && !found; i++) {
+                if (!inner && mount_is_of(s.entry[i], w->number))
+                        continue;
+                for (const char *at = w->managed; *at && !found; at += strspn(at, "\n")) {
+                        size_t length = strcspn(at, "\n");
+                        text_format(point, PATH_MAX, "%.*s", (int)length, at);
+                        resolve_path(point);
+                        found = strcmp(point, s.entry[i]->point) == 0;
+                        at += length;
+                }
+        }
+        subtree_free(&s);
+        return found;
+}
+
+/* Only its own group may unmount such a file system. Its services would otherwise write to the bare mount point. */
+static void wait_for_other_groups(const struct work *w, bool inner)
+{
+        char point[PATH_MAX];
+
+        for (int i = 0; find_managed(w, inner, point); i++) {
+                if (i == (ASKED + ENDED) * 1000000 / PAUSE)
+                        fail(AGENT_FAILED,
+                             "%s is busy, because %s depends on it and belongs to another group; stop that group first",
+                             w->directory, point);
+                usleep(PAUSE);
+        }
+}
+
+/* Returns whether there are any. */
+static bool report_submounts(const struct work *w)
+{
+        struct subtree s;
+        const char *first = NULL;
+        size_t count = 0;
+
+        read_subtree(w, &s);
+        for (size_t i = 0; i < s.count; i++) {
+                if (strcmp(s.entry[i]->point, "/") == 0)
+                        fail(AGENT_FAILED,
+                             "%s is the root file system of this node and cannot be unmounted; correct the 'device' setting",
+                             w->device);
+                if (!mount_is_of(s.entry[i], w->number) && count++ == 0)
+                        first = s.entry[i]->point;
+        }
+        if (count == 1)
+                tell("unmounting %s, which is mounted below %s", first, w->directory);
+        else if (count > 1)
+                tell("unmounting %s and %zu more file systems that are mounted below %s", first, count - 1,
+                     w->directory);
+        subtree_free(&s);
+        return count > 0;
 }
 
 static void name_holders(const struct holder *list, size_t count, char *text, size_t size)
@@ -80,18 +165,24 @@ static size_t find_holders(const struct work *w, struct holder list[static HOLDE
         return count > 0 ? count : holders_left(w->number, list);
 }
 
-static void end_holders(const struct work *w, int number, const char *how)
+static void signal_holders(const struct work *w, const struct holder *list, size_t count, int number)
 {
-        static struct holder list[HOLDERS_MAX];
         char names[700];
-        size_t count = find_holders(w, list);
 
         if (count == 0)
                 return;
         name_holders(list, count, names, sizeof(names));
-        tell("%s is busy; %s the processes that use it: %s", w->directory, how, names);
+        tell("%s is busy; %s the processes that use it: %s", w->directory,
+             number == SIGKILL ? "killing" : "terminating", names);
         for (size_t i = 0; i < count; i++)
                 holder_signal(&list[i], w->number, number);
+}
+
+static void end_holders(const struct work *w, int number)
+{
+        static struct holder list[HOLDERS_MAX];
+
+        signal_holders(w, list, find_holders(w, list), number);
 }
 
 static void __attribute__((noreturn)) complain(const struct work *w, const char *busy)
@@ -106,7 +197,7 @@ static void __attribute__((noreturn)) complain(const struct work *w, const char 
                  !holders_in_kernel(busy, text, sizeof(text)))
                 text_copy(
                         text, sizeof(text),
-                        "no process was found that uses it; check whether a container, a RAID array or swap uses the device, and look for mounts below the mount point with 'findmnt -R'");
+                        "no process was found that uses it; check whether a container, a RAID array, swap or a systemd socket unit uses it");
         fail(AGENT_FAILED, "%s is busy: %s", busy, text);
 }
 
@@ -160,33 +251,94 @@ static void make_sure(const struct work *w)
                 } else if (i % 10 == 2) { /* the kernel needs a moment by itself */
                         unmount_apart(w);
                         if (i > 10)
-                                end_holders(w, i < ASKED * 1000000 / PAUSE ? SIGTERM : SIGKILL,
-                                            "terminating");
+                                end_holders(w, i < ASKED * 1000000 / PAUSE ? SIGTERM : SIGKILL);
                 }
                 usleep(PAUSE);
         }
 }
 
-static void take_away(const struct work *w)
+/* Terminates the processes that `find` still returns after `delay` seconds, and waits for them to exit. */
+static void end_and_wait(const struct work *w, size_t (*find)(dev_t, struct holder[static HOLDERS_MAX]),
+                         int delay)
 {
-        char busy[4096] = "";
+        static struct holder list[HOLDERS_MAX];
+        const int second = 1000000 / PAUSE;
+        size_t count;
 
-        if (!unmount(w, busy, sizeof(busy))) {
-                end_holders(w, SIGTERM, "terminating");
-                if (!unmount_within(w, ASKED, busy, sizeof(busy))) {
-                        end_holders(w, SIGKILL, "killing");
-                        if (!unmount_within(w, ENDED, busy, sizeof(busy)))
+        for (int i = -delay * second; i < (ASKED + ENDED) * second && (count = find(w->number, list)) > 0;
+             i++) {
+                if (i == 0 || i == ASKED * second)
+                        signal_holders(w, list, count, i == 0 ? SIGTERM : SIGKILL);
+                usleep(PAUSE);
+        }
+}
+
+struct nesting {
+        const struct work *work;
+        int depth; /* of loop devices; 0: the resource's own device */
+};
+
+static void take_away(const struct work *w, int depth);
+
+static void release_loop(const struct loop *loop, void *user)
+{
+        const struct nesting *outer = user;
+        struct work inner = *outer->work;
+
+        tell("detaching the loop device %s, which is backed by %s", loop->node, loop->file);
+        inner.device = inner.source = inner.directory = loop->node;
+        for (size_t i = 0; i < loop->count; i++) {
+                inner.number = loop->device[i];
+                take_away(&inner, outer->depth + 1);
+        }
+        int error = loop_detach(loop);
+        if (error)
+                fail(AGENT_FAILED, "cannot detach the loop device %s, which is backed by %s: %s", loop->node,
+                     loop->file, strerror(-error));
+}
+
+static void release_loops(const struct work *w, int depth)
+{
+        struct subtree s;
+
+        if (depth == NESTING_MAX)
+                return;
+        read_subtree(w, &s);
+        loops_each(&s, release_loop, &(struct nesting){w, depth});
+        subtree_free(&s);
+}
+
+static void take_away(const struct work *w, int depth)
+{
+        char busy[PATH_MAX] = "";
+
+        wait_for_other_groups(w, depth > 0);
+        /* A process that outlived a submount would write to the directory below it. */
+        if (report_submounts(w))
+                end_and_wait(w, holders_find, 0);
+        if (!unmount(w, busy)) {
+                end_holders(w, SIGTERM);
+                release_loops(w, depth);
+                if (!unmount_within(w, ASKED, busy)) {
+                        end_holders(w, SIGKILL);
+                        if (!unmount_within(w, ENDED, busy))
                                 complain(w, busy);
                 }
         }
+        if (depth > 0) /* udev opens a loop device briefly */
+                end_and_wait(w, holders_of_node, 1);
         make_sure(w);
 }
 
 void stop(struct work *w)
 {
+        char point[PATH_MAX];
         uint64_t claim;
         dev_t mounted = record_device(&claim);
 
+        text_copy(point, sizeof(point), w->directory);
+        resolve_path(point);
+        subtree_set_mount_point(point);
         if (mounted) {
                 w->number = mounted;
                 w->claim = claim;
@@ -195,7 +347,7 @@ void stop(struct work *w)
         if (w->number) { /* else the device was never here */
                 if (crypt_is_wanted(w))
                         above_close(w);
-                take_away(w);
+                take_away(w, 0);
                 layers_close(w);
         }
         if (w->claim) {

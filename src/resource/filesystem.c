@@ -2,6 +2,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "config/mount_point.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -70,6 +71,28 @@ static char *key_command(const struct config_resource *c)
         return text;
 }
 
+/* The mount points of all other groups, one per line. NULL: no memory. */
+static char *managed_mount_points(const struct program *p)
+{
+        const struct config *c = p->r.world->setup.config;
+        char *text = NULL, point[MOUNT_POINT_TEXT];
+        size_t size;
+        FILE *to = open_memstream(&text, &size);
+
+        if (!to)
+                return NULL;
+        fputs("managed=", to);
+        for (size_t g = 0; g < c->group_count; g++)
+                for (size_t i = 0; i < c->group[g].resource_count; i++)
+                        if (strcmp(c->group[g].name, p->r.group) != 0 &&
+                            config_mount_point(&c->group[g].resource[i], point))
+                                fprintf(to, "%s\n", point);
+        if (fclose(to) == 0)
+                return text;
+        free(text);
+        return NULL;
+}
+
 char **filesystem_environment(const struct program *p, const struct agent_call *call)
 {
         const struct config_resource *c = &p->r.config;
@@ -77,14 +100,12 @@ char **filesystem_environment(const struct program *p, const struct agent_call *
         char record[PROGRAM_PATH], gone[NODES_MAX * (NAME_SIZE + 1) + 8];
         char device[sizeof(c->disk) + 16], directory[sizeof(c->name) + 16], type[sizeof(c->fstype) + 16],
                 options[sizeof(c->mount_options) + 16], own[PROGRAM_PATH + 8], owing[NAME_SIZE + 8],
-                key[sizeof(c->key) + 8], *command = key_command(c);
-        char *parameters[] = {device, directory, type,  options, own,     gone, nodes,
-                              claim,  lease,     owing, key,     command, NULL};
+                key[sizeof(c->key) + 8], *command = key_command(c), *managed = managed_mount_points(p);
+        char *parameters[] = {device, directory, type,  options, own,     gone,    nodes,
+                              claim,  lease,     owing, key,     command, managed, NULL};
         struct config_resource as_agent = *c;
         struct agent_call own_call = *call;
 
-        if (!command)
-                return NULL;
         program_record(p, "filesystem", record);
         name_gone(p, gone, sizeof(gone));
         name_all(p, nodes, sizeof(nodes));
@@ -100,8 +121,9 @@ char **filesystem_environment(const struct program *p, const struct agent_call *
         text_copy(as_agent.agent, sizeof(as_agent.agent), "haven:filesystem");
         as_agent.environment = parameters;
         own_call.resource = &as_agent;
-        char **environment = agent_environment(&own_call);
+        char **environment = command && managed ? agent_environment(&own_call) : NULL;
         free(command);
+        free(managed);
         return environment;
 }
 

@@ -1,0 +1,30 @@
+/* subtree.h - the mounts of one device in one mount namespace, and the other file systems that are mounted on
+ * those of them that lie at or below the resource's mount point. Nothing else is ever unmounted. */
+#pragma once
+
+#include "base/mounts.h"
+
+#include <limits.h>
+
+struct subtree {
+        dev_t device;
+        struct mount_table table;
+        size_t count;
+        struct mount_entry **entry; /* into `table` */
+};
+
+/* Sets the resource's mount point, which must contain no symbolic links. Until then, a subtree has only the device's mounts. */
+void subtree_set_mount_point(const char *directory);
+
+/* Reads the subtree as process `pid` sees it. Returns 0, or a negative errno and an empty subtree. */
+int subtree_read(pid_t pid, dev_t device, struct subtree *ret);
+void subtree_free(struct subtree *s);
+
+bool subtree_has_id(const struct subtree *s, int id);
+/* Whether the path is at or below one of the mount points. No file is accessed. */
+bool subtree_has_path(const struct subtree *s, const char *path);
+
+/* Unmounts one leaf in the caller's namespace, and changes the working directory. The subtree must then be read again: the
+ * unmount may have propagated, so that another of its paths leads to the file system that was hidden there. Returns 0, or a
+ * negative errno and in `failed` the path of a mount that remains. */
+int subtree_unmount_one(const struct subtree *s, char failed[static PATH_MAX]);
