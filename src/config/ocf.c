@@ -140,15 +140,19 @@ static void tell(const char *text, const char *old, const char *fresh, const cha
 
         if (!name)
                 abort();
-        if (secret_is_named(name)) {
+        char *before = secret_parameter(name, old ? old : ""),
+             *after = secret_parameter(name, fresh ? fresh : "");
+        if (strcmp(before, after) == 0) {
                 fprintf(to, "%s: %s: changed\n", who, name);
         } else {
                 fprintf(to, "%s: %s ", who, name);
-                quoted_print(old ? old : "", to);
+                quoted_print(before, to);
                 fputs(" -> ", to);
-                quoted_print(fresh ? fresh : "", to);
+                quoted_print(after, to);
                 fputc('\n', to);
         }
+        free(before);
+        free(after);
         free(name);
 }
 

@@ -70,6 +70,50 @@ bool secret_is_named(const char *name)
         return false;
 }
 
+/* The length of NAME in "NAME=" at the start of the text, if the name indicates a secret; otherwise 0. */
+static size_t secret_option(const char *text)
+{
+        char name[64];
+        size_t n = strcspn(text, "=,;& \t");
+
+        snprintf(name, sizeof(name), "%.*s", (int)n, text);
+        return text[n] == '=' && secret_is_named(name) ? n : 0;
+}
+
+/* A list of options such as "username=app,password=secret", or a URL with a login. Everything after the first secret is
+ * hidden, because a password may itself contain the separator. */
+static void hide_options(const char *text, FILE *to)
+{
+        while (*text) {
+                size_t n = secret_option(text), length = strcspn(text, "=,;&? \t");
+                const char *host = memmem(text, length, "://", 3), *at = host ? strchr(host, '@') : NULL;
+                const char *colon = at ? memchr(host + 3, ':', (size_t)(at - host - 3)) : NULL;
+                if (n > 0 || colon) {
+                        fprintf(to, "%.*s" SECRET_SIGN, (int)(colon ? (size_t)(colon - text) : n) + 1, text);
+                        return;
+                }
+                length += text[length] != '\0';
+                fprintf(to, "%.*s", (int)length, text);
+                text += length;
+        }
+}
+
+char *secret_parameter(const char *name, const char *value)
+{
+        char *result = NULL;
+        size_t size;
+        FILE *to = open_memstream(&result, &size);
+
+        if (!to)
+                abort();
+        if (secret_is_named(name))
+                fputs(SECRET_SIGN, to);
+        else
+                hide_options(value, to);
+        fclose(to);
+        return result;
+}
+
 /* Whether such an option is followed by a secret: --password, --auth-token; -p of many is a port. */
 static bool asks_for_secret(const char *option, size_t n, const char *value)
 {
@@ -133,6 +177,8 @@ static hide_fn *hide_of(const struct word *w)
                         return hide_all;
         if (strcmp(w->name, "header") == 0 || w->type == &type_environment)
                 return hide_value;
+        if (strcmp(w->name, "options") == 0)
+                return hide_options;
         if (strcmp(w->section, "alert webhook") == 0 && strcmp(w->name, "url") == 0)
                 return hide_path; /* with many services whoever knows it may post */
         if (w->type == &type_own_url || w->type == &type_url || w->type == &type_endpoints)
@@ -208,17 +254,30 @@ char *secret_hide(const struct word *w, const char *text)
 
 /* --- a whole configuration --- */
 
+/* A parameter of an OCF agent. False: it holds no secret, and nothing was printed. */
+static bool print_secret_parameter(const struct walk_line *line, FILE *to)
+{
+        size_t head = (size_t)(line->value - line->text);
+        char *name = strndup(line->text, head), *value = strndup(line->value, line->length - head);
+
+        if (!name || !value)
+                abort();
+        char *shown = secret_parameter(name, value + (value[0] == '"'));
+        bool secret = strcmp(shown, value + (value[0] == '"')) != 0 || secret_is_named(name);
+        if (secret)
+                fprintf(to, "%s%s\n", name, shown); /* without quotes: it must not be read back */
+        free(name);
+        free(value);
+        free(shown);
+        return secret;
+}
+
 static void print_line(void *user, const struct walk_line *line)
 {
         FILE *to = user;
-        char name[NAME_SIZE] = "";
 
-        if (!line->word && line->value)
-                sscanf(line->text, "%31s", name);
-        if (secret_is_named(name)) {
-                fprintf(to, "%.*s" SECRET_SIGN "\n", (int)(line->value - line->text), line->text);
+        if (!line->word && line->value && print_secret_parameter(line, to))
                 return;
-        }
         if (!line->word) {
                 fprintf(to, "%.*s\n", (int)line->length, line->text);
                 return;

@@ -12,3 +12,5 @@ char *secret_hide(const struct word *w, const char *text);
 char *secret_open(const struct word *w, const char *value);
 /* Whether a parameter of that name holds one, as far as a name can tell. */
 bool secret_is_named(const char *name);
+/* The value of an OCF agent's parameter without its secrets, which may also be among options. The caller frees it. */
+char *secret_parameter(const char *name, const char *value);

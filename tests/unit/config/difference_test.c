@@ -120,6 +120,33 @@ static void secrets_are_told_to_nobody(void **state)
         config_free(fresh);
 }
 
+#define OPTIONS(n)                                                                                           \
+        "cluster c { }\nnode a { address = 10.0.0.1 }\ngroup g { nodes = {a}\n"                              \
+        "ocf share { agent = heartbeat:Filesystem  fstype = cifs  directory = /mnt\n"                        \
+        "options = \"username=app" n ",password=Hid,Hid" n "\"  device = \"smb://app:Hid" n "@files/x\"\n"   \
+        "other = \"http://files:80/a,b=c\" }\n"                                                              \
+        "filesystem /srv { device = /dev/sdb  options = \"noatime,passwd=Hid" n "\" } }\n"
+
+static void secrets_among_options_are_hidden(void **state)
+{
+        struct config *old = parsed(OPTIONS("1")), *fresh = parsed(OPTIONS("2"));
+        char *shown = NULL;
+        size_t size;
+        FILE *to = open_memstream(&shown, &size);
+
+        assert_int_equal(config_difference(old, fresh, to), 3);
+        config_print_for_all(fresh, to);
+        fclose(to);
+        assert_null(strstr(shown, "Hid"));
+        assert_non_null(strstr(shown, "ocf share: device: changed\n"));
+        assert_non_null(strstr(shown, "options = username=app2,password=***\n"));
+        assert_non_null(strstr(shown, "options = noatime,passwd=***\n"));
+        assert_non_null(strstr(shown, "other = \"http://files:80/a,b=c\"\n"));
+        free(shown);
+        config_free(old);
+        config_free(fresh);
+}
+
 /* Nodes of both releases form a cluster only while they agree on this. released/digests was written by the
  * first one (0.1.0), and is never written anew. */
 static void the_first_release_has_the_same_digests(void **state)
@@ -319,6 +346,7 @@ int main(void)
                 cmocka_unit_test(what_is_kept_for_the_next_core_differs_in_nothing),
                 cmocka_unit_test(what_a_running_cluster_cannot_take_is_refused),
                 cmocka_unit_test(secrets_are_told_to_nobody),
+                cmocka_unit_test(secrets_among_options_are_hidden),
                 cmocka_unit_test(the_first_release_has_the_same_digests),
                 cmocka_unit_test(defaults_of_newer_settings_are_written_as_they_are_printed),
                 cmocka_unit_test(a_link_stays_if_both_ends_and_its_number_do),
