@@ -129,7 +129,10 @@ def test_what_would_change_its_meaning_fails(pair, head, body, reported):
 def test_mon_arguments_reach_the_program(run):
     done = run("mon", "old", old='watch 192.0.2.9\n service s\n  monitor own.monitor -p a$b;c "two  words" \\"\n'
                                  "  period wd {Sun-Sat}\n   alert own.alert 'x|y'\n")
-    assert done.returncode == 0, done.stderr
+    # The node's address comes from this machine, which may have none. Nothing else may be left to complete.
+    incomplete = re.findall(r"^  haven\.conf:\d+: (.*)", done.stderr, re.M)
+    assert all(line.startswith("enter the IP address of node") for line in incomplete), done.stderr
+    assert done.returncode == (1 if incomplete else 0), done.stderr
     monitor, alert = done.stdout.split("\nalert mon")
     assert command_of(monitor)[1:] == ["-p", "a$b;c", "two  words", '"'] and command_of(alert)[1:] == ["x|y"]
 
