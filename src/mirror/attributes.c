@@ -74,14 +74,11 @@ void attributes_keep_published(const struct item *published, struct item *is)
         item_done(&b);
 }
 
-/* Whether the entry has a security attribute. */
-static bool inspect(int fd, const char *dir, const char *name)
+/* Whether the `n` bytes of attribute names, as listxattr() returns them, include a security attribute. */
+static bool inspect_names(const char *names, ssize_t n, const char *dir, const char *name)
 {
-        char path[ITEM_NAME + 32], names[8192];
         const char *found = NULL;
 
-        text_format(path, sizeof(path), "/proc/self/fd/%d/%s", fd, name);
-        ssize_t n = llistxattr(path, names, sizeof(names));
         for (const char *at = names; n > 0 && at < names + n && !found; at += strlen(at) + 1)
                 found = attributes_is_security(at) ? at : NULL;
         backlog_clear(BACKLOG_ATTRIBUTES, dir, name);
@@ -92,6 +89,22 @@ static bool inspect(int fd, const char *dir, const char *name)
                         "is replicated without its attribute %s; set security-attributes = replicate to include it",
                         found);
         return found != NULL;
+}
+
+static bool inspect(int fd, const char *dir, const char *name)
+{
+        char path[ITEM_NAME + 32], names[8192];
+
+        text_format(path, sizeof(path), "/proc/self/fd/%d/%s", fd, name);
+        return inspect_names(names, llistxattr(path, names, sizeof(names)), dir, name);
+}
+
+void attributes_report_open(int file, const char *dir, const char *name)
+{
+        char names[8192];
+
+        if (security_mode == MIRROR_SECURITY_REPORT)
+                (void)inspect_names(names, flistxattr(file, names, sizeof(names)), dir, name);
 }
 
 void attributes_report(int fd, const char *dir, const char *name)

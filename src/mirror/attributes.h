@@ -17,6 +17,8 @@ void attributes_keep_published(const struct item *published, struct item *is);
 
 /* On the primary: lists the entry `name` of the open directory `fd` if it has a security attribute that is not replicated. */
 void attributes_report(int fd, const char *dir, const char *name);
+/* The same for an entry that is open as `file`. This avoids a path lookup in /proc. */
+void attributes_report_open(int file, const char *dir, const char *name);
 /* For a file that has not changed since it was published as `known`, possibly with another setting. True: its replicated attributes
  * differ, and `*ret_item` is the caller's. */
 bool attributes_review(int fd, const char *dir, const char *name, const struct item *known,

@@ -1,6 +1,7 @@
 #include "mirror/content.h"
 
 #include "base/text.h"
+#include "mirror/attributes.h"
 #include "mirror/backlog.h"
 #include "mirror/foreign.h"
 #include "mirror/growth.h"
@@ -309,12 +310,13 @@ static bool is_half(struct look *l, int fd, const char *dir, const char *name, i
 }
 
 enum content_read content_in_place(struct look *l, int file, const char *dir, const char *name, uint64_t seen,
-                                   struct item *ret_item, int64_t *ret_ctime)
+                                   int64_t size, struct item *ret_item, int64_t *ret_ctime)
 {
         int64_t now = now_ns(CLOCK_MONOTONIC);
-        bool grown = read_grown(l, file, dir, name, seen, ret_item, ret_ctime);
+        bool is_small = size >= 0 && size < WORTH;
+        bool grown = !is_small && read_grown(l, file, dir, name, seen, ret_item, ret_ctime);
         enum content_read r = grown ? CONTENT_READ
-                              : is_half(l, file, dir, name, now)
+                              : !is_small && is_half(l, file, dir, name, now)
                                       ? CONTENT_PARTIAL
                                       : read_calm(l, file, seen, ret_item, ret_ctime);
         int64_t took = now_ns(CLOCK_MONOTONIC) - now;
@@ -347,6 +349,8 @@ enum content_read content_of(struct look *l, int fd, const char *dir, const char
         enum content_read r = snapshot_read(l, &target, ret_item, ret_ctime);
         if (r == CONTENT_READ && tree_extra(file, &ret_item->extra, &ret_item->extra_size) < 0)
                 r = CONTENT_ERROR;
+        if (r == CONTENT_READ && l->line)
+                attributes_report_open(file, dir, name);
         if (r == CONTENT_ERROR)
                 failed(l, dir, name);
         close(file);

@@ -33,9 +33,10 @@ bool content_begins(struct look *l, int fd, const char *name, const struct item 
 
 /* The hash of the first `size` bytes of an open file. 0 or a negative errno. */
 int content_hash(struct look *l, int fd, uint64_t size, uint8_t hash[static MIRROR_HASH]);
-/* As content_of(), from the open file itself and without its extended attributes. */
+/* As content_of(), from the open file itself and without its extended attributes. `size` is the file's size a moment ago, or -1 if
+ * the caller does not know it; a small size skips the tests that apply to large files only. */
 enum content_read content_in_place(struct look *l, int file, const char *dir, const char *name, uint64_t seen,
-                                   struct item *ret_item, int64_t *ret_ctime);
+                                   int64_t size, struct item *ret_item, int64_t *ret_ctime);
 
 /* Of the file `name` in `fd`, which is `dir`; `seen` is its inode, and LATER whatever another file has there by now.
  * `*ret_ctime` is when it was so; 0: it goes on changing. The item's extra is the caller's. */

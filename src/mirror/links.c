@@ -1,5 +1,6 @@
 #include "mirror/links.h"
 
+#include "mirror/attributes.h"
 #include "mirror/renames.h"
 
 struct links {
@@ -61,6 +62,8 @@ enum content_read links_read_file(struct look *l, int fd, const char *dir, const
         if (links.moved && links.is.size == (uint64_t)st->st_size) {
                 *i = links.is;
                 *ret_ctime = links.ctime;
+                if (l->line)
+                        attributes_report(fd, dir, name);
         } else {
                 item_done(&links.is);
                 r = content_of(l, fd, dir, name, st->st_ino, i, ret_ctime);

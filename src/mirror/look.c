@@ -266,10 +266,12 @@ static enum content_read see(struct look *l, int fd, const char *dir, const char
         if (r == CONTENT_ERROR && screen_unreadable(fd, dir, name, st, &i)) {
                 r = CONTENT_READ;
                 *ret_ctime = item_time(&st->st_ctim);
+                if (l->line && i.kind == ITEM_FILE)
+                        attributes_report(fd, dir, name);
         }
         if (r == CONTENT_ERROR && !S_ISREG(st->st_mode))
                 say_unreadable(l, dir, name);
-        if (r == CONTENT_READ && l->line && (i.kind == ITEM_FILE || i.kind == ITEM_DIRECTORY))
+        if (r == CONTENT_READ && l->line && i.kind == ITEM_DIRECTORY)
                 attributes_report(fd, dir, name);
         *ret_item = i;
         return r;

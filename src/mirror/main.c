@@ -657,6 +657,7 @@ int main(int argc, char **argv)
         signal(SIGIO, SIG_IGN); /* of leases that somebody waits for (content.c) */
         umask(077);
         snapshots_raise_limit();
+        manifest_configure();
         if (sodium_init() < 0)
                 give_up("cannot start: the cryptography library libsodium failed to initialize; check its installation");
         set_up();

@@ -107,6 +107,7 @@ static const char *const text[QUESTIONS] = {
                           "entry.hash = content.hash AND entry.kind = 2)",
         [CONTENT_AGE] = "UPDATE content SET version = 0 WHERE list = ?",
         [FORMER_PUT] = "REPLACE INTO former VALUES(?, ?, ?, ?)",
+        [FORMER_ANY] = "SELECT 1 FROM content WHERE list = 3 AND born = ?",
         [FORMER_FOLLOW] = "REPLACE INTO former SELECT ?, hash, ?, ? FROM content WHERE list = 3 AND born = ?",
         [FORMER_FOLLOWED] = "DELETE FROM content WHERE list = 3 AND born = ?",
         [FORMER_CHANGES] = "SELECT name, before, line, version FROM former WHERE line = ? AND version > ?",
@@ -311,6 +312,12 @@ int manifest_create(struct manifest *m)
         execute(m, sql);
         execute(m, tables);
         return execute(m, own_tables);
+}
+
+void manifest_configure(void)
+{
+        /* Memory statistics take a global lock for each allocation. */
+        (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
 }
 
 static int set_up(struct manifest *m, const char *path, bool write)

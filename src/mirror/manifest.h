@@ -26,6 +26,9 @@ struct rows {
         struct row *row;
 };
 
+/* Optional: tunes SQLite for the whole process. Call it before the first manifest_open() and before any thread starts. */
+void manifest_configure(void);
+
 void row_done(struct row *r);
 void rows_free(struct rows *r);
 

@@ -48,6 +48,7 @@ enum question {
         CONTENT_FOUND,
         CONTENT_AGE,
         FORMER_PUT,
+        FORMER_ANY,
         FORMER_FOLLOW,
         FORMER_FOLLOWED,
         FORMER_CHANGES,

@@ -75,10 +75,18 @@ void manifest_former_put(struct manifest *m, const struct former *f)
 
 void manifest_former_follow(struct manifest *m, const struct former *f, uint64_t inode)
 {
+        /* Most files have no former name, and a query costs much less than an insertion of no rows. */
+        sqlite3_stmt *s = ask(m, FORMER_ANY, "i", (int64_t)inode);
+        bool any = next(m, s);
+
+        if (s)
+                sqlite3_reset(s);
+        if (!any)
+                return;
         run(m, ask(m, FORMER_FOLLOW, "hiii", f->name, (int64_t)f->stamp.line, (int64_t)f->stamp.version,
                    (int64_t)inode));
-        if (sqlite3_changes(m->db) > 0) /* else whoever has that inode next would have had them, too */
-                run(m, ask(m, FORMER_FOLLOWED, "i", (int64_t)inode));
+        /* Otherwise the next file with this inode number would inherit the names, too. */
+        run(m, ask(m, FORMER_FOLLOWED, "i", (int64_t)inode));
 }
 
 void manifest_former(struct manifest *m, struct stamp after, former_fn *on_former, void *user)

@@ -15,10 +15,15 @@
 
 static int open_in_tree(const struct tree *t, const struct say_get *g)
 {
-        int dir = tree_directory(t, g->dir);
-        int fd = dir < 0 ? -1
-                         : openat(dir, g->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
+        const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC;
+        char path[ITEM_PATH];
+        int fd = item_path(g->dir, g->name, path) ? tree_open_path(t, path, flags) : -1;
 
+        if (fd >= 0)
+                return fd;
+        /* The complete path may be too long, or the file may be a mount point. */
+        int dir = tree_directory(t, g->dir);
+        fd = dir < 0 ? -1 : openat(dir, g->name, flags);
         if (dir >= 0)
                 close(dir);
         return fd;

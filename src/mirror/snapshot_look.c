@@ -257,8 +257,8 @@ static enum content_read read_file(struct reading *r)
 
         if (change == CHANGE_IN_PLACE && take_snapshot(r))
                 return CONTENT_READ;
-        enum content_read result =
-                content_in_place(r->look, t->fd, t->dir, t->name, t->seen, r->item, r->ctime);
+        enum content_read result = content_in_place(r->look, t->fd, t->dir, t->name, t->seen,
+                                                    r->state.file.st_size, r->item, r->ctime);
         bool torn = result == CONTENT_READ && r->is_sqlite && !is_unchanged(r);
         if (result == CONTENT_READ && !torn) {
                 note_direct(r, change == CHANGE_REPLACED);
@@ -374,7 +374,7 @@ enum content_read snapshot_read(struct look *l, const struct snapshot_target *t,
         if (!l->line && r.is_sqlite)
                 (void)recover(l, t->dir_fd, t->dir, t->name);
         if (!l->snapshots || !item_path(t->dir, t->name, r.path))
-                return content_in_place(l, t->fd, t->dir, t->name, t->seen, ret_item, ret_ctime);
+                return content_in_place(l, t->fd, t->dir, t->name, t->seen, -1, ret_item, ret_ctime);
         const struct snapshot_file *f = snapshots_find(l->snapshots, r.path);
         if (f && f->stuck && busy_rests(l->busy, t->dir, t->name, now_ns(CLOCK_MONOTONIC)))
                 return CONTENT_LATER;

@@ -191,13 +191,18 @@ bool tree_is_replaced(const struct tree *t)
 
 /* --- in it --- */
 
-int tree_directory(const struct tree *t, const char *dir)
+int tree_open_path(const struct tree *t, const char *path, int flags)
 {
-        struct open_how how = {.flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC,
+        struct open_how how = {.flags = (unsigned)flags | O_CLOEXEC,
                                .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
-        long fd = syscall(SYS_openat2, t->root, dir[0] ? dir : ".", &how, sizeof(how));
+        long fd = syscall(SYS_openat2, t->root, path, &how, sizeof(how));
 
         return fd == -1 ? -errno : (int)fd;
+}
+
+int tree_directory(const struct tree *t, const char *dir)
+{
+        return tree_open_path(t, dir[0] ? dir : ".", O_RDONLY | O_DIRECTORY);
 }
 
 /* The device number of a subvolume changes from one mount to the next. Its file system ID does not. */

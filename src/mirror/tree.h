@@ -45,6 +45,8 @@ int tree_restore_work(const struct tree *t);
 /* It does not, for another directory of the same file system has been renamed to there: no disk is missing. */
 bool tree_is_replaced(const struct tree *t);
 
+/* Opens a path below the root without following symbolic links or crossing mounts. Returns a descriptor or a negative errno. */
+int tree_open_path(const struct tree *t, const char *path, int flags);
 /* A descriptor of the directory "a/b", or a negative errno. The caller closes it. */
 int tree_directory(const struct tree *t, const char *dir);
 /* As fstatat() without following links, or as fstat() if `name` is "". Inode numbers repeat in each btrfs subvolume, so `st_ino` is
