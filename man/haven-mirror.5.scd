@@ -240,9 +240,7 @@ GlusterFS traffic is not encrypted. Give the nodes a private network, and block 
 	Time allowed for the volume to start. A start that takes longer is treated as failed. Range: 1s to 1h. Default: 5m.
 
 *stop-timeout* = _TIME_
-	Time allowed for the volume to stop. A stop that takes longer is treated as failed. When havend itself is stopped, all of its resources
-	are terminated after 90s, regardless of this timeout. If GlusterFS needs more than 90s to heal its replicas, run *haven standby* before
-	you stop havend. Range: 1s to 1h. Default: 1m.
+	Time allowed for the volume to stop. A stop that takes longer is treated as failed. Range: 1s to 1h. Default: 1m.
 
 # COMMANDS
 

@@ -135,11 +135,20 @@ static void on_link(void *user, int node, int link, int error)
                 log_info("heartbeat link %d (%s) to %s: sending works again", link + 1, name, to);
 }
 
+static void report_stopping(uv_timer_t *timer)
+{
+        struct core *core = timer->data;
+
+        if (engine_is_stopping(core->engine))
+                inheritance_say(&core->inherited, SAY_STOPPING);
+}
+
 static void on_term(uv_signal_t *signal, int number)
 {
         struct core *core = signal->data;
 
         uv_signal_stop(signal);
+        uv_timer_start(&core->stop_timer, report_stopping, 1000, 1000);
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_LEAVE});
 }
 
@@ -309,6 +318,8 @@ static void watch(struct core *core)
         uv_timer_init(core->loop, &core->timer);
         uv_timer_init(core->loop, &core->confirm);
         uv_timer_init(core->loop, &core->save_timer);
+        uv_timer_init(core->loop, &core->stop_timer);
+        core->stop_timer.data = core;
         uv_signal_init(core->loop, &core->term);
         uv_signal_init(core->loop, &core->hup);
         uv_signal_init(core->loop, &core->usr2);

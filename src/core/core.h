@@ -107,6 +107,7 @@ struct core {
         uint32_t shown;      /* core_view_turn(): a digest of what those who watch have seen */
 
         uv_timer_t timer;
+        uv_timer_t stop_timer; /* runs during a shutdown */
         uv_signal_t term, hup, usr2;
         uv_poll_t life;
 

@@ -34,6 +34,8 @@
 #define SAY_READY "READY"
 /* The core holds nothing and now exits with 0: so shall havend. */
 #define SAY_STOPPED "STOPPED"
+/* During a shutdown: a resource is still stopping within its own timeout, so the supervisor keeps waiting. Repeated. */
+#define SAY_STOPPING "STOPPING"
 /* Somebody asked for a restart, and the program in havend's place has been found able to go on from here. */
 #define SAY_RESTART "RESTART"
 

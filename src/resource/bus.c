@@ -29,11 +29,12 @@
 #define BACK                                                                                                 \
         "type='signal',sender='org.freedesktop.DBus',interface='org.freedesktop.DBus',"                      \
         "member='NameOwnerChanged',arg0='" MANAGER "'"
-#define SPAWN       "org.freedesktop.DBus.Error.Spawn."
-#define RECONNECT   span_s(1)
-#define SERVICE     ".service"
-#define FLOCK       "/usr/bin/flock"
-#define KEEP_MOST   ((uint64_t)100000000) /* us: as havend.service has it for its own end */
+#define SPAWN     "org.freedesktop.DBus.Error.Spawn."
+#define RECONNECT span_s(1)
+#define SERVICE   ".service"
+#define FLOCK     "/usr/bin/flock"
+#define KEEP_MOST                                                                                            \
+        UINT64_MAX /* no timeout: havend limits its own shutdown, and the lock ends with haven-core */
 #define KEEPER_NAME 300
 
 struct bus {

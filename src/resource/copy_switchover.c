@@ -2,7 +2,7 @@
 
 #include "problem/problem.h"
 
-#define LONGEST_WAIT span_s(60) /* a primary whose havend is stopping is killed after 90 s */
+#define LONGEST_WAIT span_s(60) /* havend waits only 90 s for a stop to begin */
 
 static const struct problem_type replica_lagging = {
         .code = "data-replica-lagging",

@@ -221,6 +221,14 @@ bool engine_withdraw(struct engine *e, void (*on_ended)(void *user), void *user)
         return e->world.ending || e->world.stopping;
 }
 
+bool engine_is_stopping(const struct engine *e)
+{
+        for (size_t g = 0; g < e->group_count; g++)
+                if (group_run_is_stopping(e->group[g]))
+                        return true;
+        return e->world.ending || e->world.stopping;
+}
+
 void engine_announce(struct engine *e, int group)
 {
         group_run_announce(group_at(e, group));

@@ -147,6 +147,8 @@ const struct copy_view *engine_copy(const struct engine *e, int group);
 /* Nothing will be started any more: what was made ready goes, before this returns. True: databases are still
  * stopping, and `on_ended` will be called once when they have. */
 bool engine_withdraw(struct engine *e, void (*on_ended)(void *user), void *user);
+/* Whether any resource is being stopped. Every stop ends within the timeouts of its resource. */
+bool engine_is_stopping(const struct engine *e);
 /* Announces the group's addresses again. */
 void engine_announce(struct engine *e, int group);
 /* Whether a tree of files, or one of ldirectord's, is what keeps this node from serving the group. */

@@ -21,6 +21,8 @@ void group_set_state(struct group_run *g, enum group_state state)
         if (g->state != state)
                 log_debug("group %s: %s -> %s", g->name, state_name[g->state], state_name[state]);
         g->state = state;
+        if (state == GROUP_IDLE || state == GROUP_STARTING)
+                g->stop_has_failed = false;
         if (state != GROUP_PAUSED)
                 loop_timer_clear(g->pause);
         if (state != GROUP_STARTING)
@@ -519,6 +521,7 @@ static void on_stop_failed(struct group_run *g, const struct resource *r, const 
                 return;
         }
         g->stuck = g->leaving_count > 0;
+        g->stop_has_failed = true;
         group_set_state(g, GROUP_STOP_FAILED);
         group_report(g, ENGINE_STOP_FAILED, said);
 }

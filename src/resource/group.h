@@ -49,6 +49,7 @@ bool group_resources_differ(const struct config_group *a, const struct config_gr
 /* Whether the group runs here while another node has an instance that would keep changed resources from starting. */
 bool group_run_refuses_change(const struct group_run *g, char *text, size_t size);
 
+bool group_run_is_stopping(const struct group_run *g);
 const char *group_run_name(const struct group_run *g);
 struct engine_epoch group_run_epoch(const struct group_run *g);
 /* Whether a reload has not been applied yet, so that the resources are still those of an earlier configuration. */

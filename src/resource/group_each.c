@@ -110,6 +110,19 @@ void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bo
                         g->resource[i]->kind->copies(g->resource[i], wish, rests, closes(g));
 }
 
+bool group_run_is_stopping(const struct group_run *g)
+{
+        if (g->stop_has_failed) /* the retries would prolong a shutdown forever */
+                return false;
+        for (size_t i = 0; i < g->leaving_count; i++)
+                if (g->leaving[i].resource->state == RESOURCE_STOPPING)
+                        return true;
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->state == RESOURCE_STOPPING)
+                        return true;
+        return false;
+}
+
 const char *group_run_name(const struct group_run *g)
 {
         return g->name;

@@ -45,6 +45,7 @@ struct group_run {
         bool later;  /* another reload has come meanwhile: it is carried out after this one */
         bool intact; /* a reload has not stopped or started anything yet, and nothing has failed since */
         bool stuck;  /* a resource in `leaving` could not be stopped */
+        bool stop_has_failed; /* since the group was last idle or starting */
         bool postponed; /* the reload waits for a stuck group that starts after this one; the old resources keep running */
         bool reloading; /* a reload restarts resources, and the local groups that start after this one are held down */
         bool abandoned; /* a group that this one starts after did not come back from a reload; see `why` */

@@ -11,7 +11,7 @@
 
 #define SLOW_STOP                                                                                            \
         span_s(1) /* after this, the primary may be killed before it has published its last position */
-#define LONGEST_WAIT span_s(60) /* to catch up: a primary whose havend is stopping is killed after 90 s */
+#define LONGEST_WAIT span_s(60) /* to catch up: havend waits only 90 s for a stop to begin */
 #define NO_STOP      "none"
 
 /* --- the target --- */

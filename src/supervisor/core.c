@@ -18,8 +18,10 @@
 
 /* A core that lived so long died of something new: the next one starts at once. */
 #define CORE_SETTLED span_s(1)
-/* The outer bound is the unit's TimeoutStopSec; this one is for those without systemd. */
-#define STOP_PATIENCE span_s(90)
+/* A shutdown is abandoned when no resource has been stopping for this long. systemd waits STOP_MARGIN longer, as
+ * TimeoutStopSec in havend.service does. */
+#define STOP_TIMEOUT span_s(90)
+#define STOP_MARGIN  span_s(10)
 
 /* Before the next core, by how many have died young in a row. The first comes back within its lease. */
 static const int64_t restart_delay_ms[] = {0, 10, 100, 1000};
@@ -109,6 +111,18 @@ bool core_start(struct supervisor *s, instant now)
         return true;
 }
 
+static void extend_stop(struct supervisor *s)
+{
+        char text[64];
+
+        if (!s->stopping)
+                return;
+        s->stop_until = instant_add(instant_now(), STOP_TIMEOUT);
+        text_format(text, sizeof(text), "EXTEND_TIMEOUT_USEC=%lld",
+                    (long long)span_add(STOP_TIMEOUT, STOP_MARGIN).us);
+        notify(text);
+}
+
 static void on_line(struct supervisor *s, const char *line)
 {
         if (strcmp(line, SAY_READY) == 0) {
@@ -118,6 +132,8 @@ static void on_line(struct supervisor *s, const char *line)
                         kill(s->core, SIGTERM);
         } else if (strcmp(line, SAY_STOPPED) == 0) {
                 s->core_said_stopped = true;
+        } else if (strcmp(line, SAY_STOPPING) == 0) {
+                extend_stop(s);
         } else if (strcmp(line, SAY_RESTART) == 0) {
                 handover(s);
         } else {
@@ -261,14 +277,16 @@ void core_died(struct supervisor *s, int status, instant now)
 void core_stop(struct supervisor *s, bool again, instant now)
 {
         if (again) {
-                release_everything(s, "a second stop request was received");
+                release_everything(s, instant_reached(now, s->stop_until)
+                                              ? "the shutdown has made no progress for 90 s"
+                                              : "a second stop request was received");
                 end(s, HAVEND_EXIT_FAILURE);
                 return;
         }
         log_info("stopping: handing over the groups to other nodes before exiting");
         notify("STOPPING=1");
         s->stopping = true;
-        s->stop_until = instant_add(now, STOP_PATIENCE);
+        s->stop_until = instant_add(now, STOP_TIMEOUT);
         /* a core that is not ready would die of it; if it has something to adopt, it is told when it is */
         if (s->core && (s->core_ready || !release_wanted(s)))
                 kill(s->core, SIGTERM);
