@@ -44,3 +44,15 @@ def test_a_slow_stop_gets_its_whole_timeout(servers):
     assert shut_down(c, 2, 200) == ["database", "storage"]
     c.wait_group("db", "beta", names=["beta"], timeout=60)
     wait_for(lambda: "has stopped its groups and left the cluster" in c["alpha"].log(), 60, "havend ends in order")
+
+
+def test_groups_stop_before_the_storage_services(servers):
+    """open-iscsi is ordered as in Debian, and libvirtd by the drop-in file that heartbeat:VirtualDomain writes."""
+    units = {"open-iscsi": service("open-iscsi", "Wants=remote-fs-pre.target\nBefore=remote-fs-pre.target\n"),
+             "blk-availability": service("blk-availability"), "libvirtd": service("libvirtd"), "app": service("app", stop="sleep 2"),
+             "remote-fs-pre.target": AT_SHUTDOWN, "resource-agents-deps.target": AT_SHUTDOWN + "After=libvirtd.service\n"}
+    c = servers(units=units, prepare="systemctl start open-iscsi blk-availability libvirtd",
+                groups=["group db { nodes = {alpha, beta}  service app { } }"])
+    c.start()
+    c.wait_group("db", "alpha")
+    assert shut_down(c, 4, 60)[0] == "app"
