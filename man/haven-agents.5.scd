@@ -37,6 +37,16 @@ the parameters against the agent's metadata.
 	With *yes*, every node of the group runs an instance of the resource. haven promotes the instance on the group's active node to primary.
 	See *PROMOTABLE RESOURCES*. Default: no.
 
+*runs-in* = _NAME_
+	Declares that the resource cannot run unless the resource _NAME_ does, as a container cannot run without the Docker daemon. _NAME_ is a
+	*service*, *process*, *script* or *ocf* resource that is listed earlier in the group. Use this setting for an agent that returns an
+	error while _NAME_ is stopped, such as heartbeat:docker. Without the setting, haven cannot confirm that the resource is stopped on a
+	standby node, and the group is blocked. With the setting, the resource counts as stopped when _NAME_ is confirmed to be stopped, unless
+	the agent reports that the resource is running. If _NAME_ has failed and the agent cannot stop the resource, haven stops _NAME_ first.
+
+	Do not use this setting if the resource can outlive _NAME_. This is the case with Docker's _live-restore_ option and with virtual
+	machines of libvirt. With Docker, also disable docker.socket, which would start the daemon whenever the agent runs. Default: none.
+
 *monitor-interval* = _TIME_
 	Time between health checks (the agent's monitor action). With 0s, haven uses the interval that the agent recommends, or 10s if the agent
 	recommends none. Range: 0s to 24h.

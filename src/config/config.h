@@ -185,9 +185,10 @@ struct config_resource {
         bool keep; /* what only one node has is kept before it is overwritten */
 
         /* ocf: a time of 0 is what the agent recommends; `environment` holds its parameters */
-        char agent[96];                       /* "heartbeat:Filesystem" */
-        bool promotable;                      /* runs on all nodes, and leads on the group's */
-        int check_level;                      /* how thorough a look is: 0, 10, 20 */
+        char agent[96];   /* "heartbeat:Filesystem" */
+        bool promotable;  /* runs on all nodes, and leads on the group's */
+        int check_level;  /* how thorough a look is: 0, 10, 20 */
+        char runs_in[96]; /* an earlier resource of the group, without which it cannot run; empty: none */
         struct config_place *parameter_place; /* of each; NULL in a resource's copy */
 
         /* filesystem: its name is where it is mounted; `argv` prints its key, if it is encrypted and `key` has none */
@@ -211,6 +212,7 @@ struct config_resource {
          * (family 0: everywhere), `data` the directory in which it remembers them */
         enum nfs_squash squash;
         bool read_only;
+        bool nfsv3;
         span client_lease;
 };
 

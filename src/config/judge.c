@@ -9,6 +9,7 @@
 #include "config/judge_filesystems.h"
 #include "config/judge_gluster.h"
 #include "config/judge_mirrors.h"
+#include "config/judge_runs_in.h"
 #include "config/judge_watch.h"
 #include "config/nfs.h"
 #include "config/ocf.h"
@@ -576,6 +577,7 @@ void judge(struct tree *t, const struct config *c)
         judge_mirrors(t, c);
         judge_gluster(t, c);
         judge_nfs(t, c);
+        judge_runs_in(t, c);
         judge_company(t, c);
         judge_directors(t, c);
         judge_watches(t, c);

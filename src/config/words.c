@@ -331,6 +331,8 @@ static const struct word words[] = {
          .help = "timeout for one monitor action; 0s: as the agent recommends"},
         {"ocf", "check-level", &type_int, .offset = RESOURCE(check_level), .least = 0, .most = 100,
          .fallback = "0", .at_first = "", .help = "depth of the monitor action, usually 0, 10 or 20"},
+        {"ocf", "runs-in", &type_text, .offset = RESOURCE(runs_in), .most = 96, .fallback = "",
+         .at_first = "", .help = "earlier resource of the group whose stop also ends this resource"},
         {"ocf", "promotable", &type_bool, .offset = RESOURCE(promotable), .fallback = "no", .at_first = "",
          .help = "whether the resource runs on all nodes and is promoted on the active node"},
         {"ocf", "warm", &type_bool, .offset = RESOURCE(warm), .fallback = "no", .at_first = "",

@@ -128,6 +128,9 @@ bool group_stop_one(struct group_run *g, struct resource *r)
 {
         if (r->state == RESOURCE_STOPPING || waits_for_others(g, r))
                 return false;
+        bool more;
+        if (group_host_step(g, r, &more))
+                return more;
         resource_stop(r);
         return true;
 }
@@ -511,6 +514,8 @@ static void on_stop_failed(struct group_run *g, const struct resource *r, const 
         char said[sizeof(g->why) * 2 + 128];
         bool undoing = g->state == GROUP_UNDOING || g->state == GROUP_MENDING;
 
+        if (group_host_takes_over_stop(g, r))
+                return;
         text_format(said, sizeof(said), "%s %s cannot be stopped: %s%s%s%s", r->kind->name, r->config.name,
                     text, undoing ? " (reason for the stop: " : "", undoing ? g->why : "",
                     undoing ? ")" : "");

@@ -2,6 +2,7 @@
  *
  * group.c        its steps up and down, and what breaks
  * group_each.c   what all its resources are told alike, and what is asked of it
+ * group_host.c   resources that run in another resource (runs-in)
  * group_life.c   creating and freeing it
  * group_orders.c starting, stopping and adopting it
  * group_probe.c  instances that were started outside of haven, and the end of maintenance
@@ -118,6 +119,12 @@ bool group_waits_for_dependents(struct group_run *g);
 bool group_waits_for_prerequisite(const struct group_run *g);
 /* The group is up again after a reload, or will not be. */
 void group_end_reloading(struct group_run *g);
+
+/* group_host.c. Before `r` is stopped, determines the state of the resource in which it runs. True: that was this step, and
+ * `ret_more` is its result. */
+bool group_host_step(struct group_run *g, struct resource *r, bool *ret_more);
+/* Whether the failed stop of `r` is not final, because its host has failed and is stopped next. */
+bool group_host_takes_over_stop(const struct group_run *g, const struct resource *r);
 
 /* group_probe.c */
 void group_probe(struct group_run *g);

@@ -29,6 +29,7 @@ static void take_limits(struct resource *r, const struct config_resource *config
         r->config.status_interval = config->status_interval;
         r->config.ready_after = config->ready_after;
         r->config.check_level = config->check_level;
+        memcpy(r->config.runs_in, config->runs_in, sizeof(config->runs_in));
         if (r->kind->renew) {
                 int error = r->kind->renew(r, config);
                 if (error)

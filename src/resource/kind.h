@@ -133,7 +133,8 @@ struct resource {
         bool stray;             /* likewise */
         bool stray_is_harmless; /* the stray instance cannot write: a read-only mount */
         bool on_standby;        /* the current probe is on a node that does not run the group */
-        bool unclear;           /* the state is UNKNOWN because a probe failed */
+        bool host_is_stopped; /* during this stop, the resource in which it runs (runs-in) is confirmed stopped */
+        bool unclear;         /* the state is UNKNOWN because a probe failed */
         bool ran_here; /* seen running since the last maintenance, and the group has not left this node */
         bool seen;     /* see resource_was_seen() */
         struct loop_timer *timer;

@@ -324,7 +324,7 @@ static void on_stop_looked(struct program *p, const struct action_result *result
         if (answer == PROGRAM_RUNS)
                 resource_set_seen(&p->r, true);
         p->unusable = answer == PROGRAM_BROKEN && p->how->is_hopeless(p, result->status);
-        if (answer == PROGRAM_RUNS_NOT) {
+        if (answer == PROGRAM_RUNS_NOT || (answer == PROGRAM_BROKEN && p->r.host_is_stopped)) {
                 program_stop_worked(p);
         } else if (p->tries == 0) {
                 program_run_stop(p);

@@ -241,6 +241,7 @@ static void enter(struct resource *r, enum resource_state state, span limit)
 {
         r->state = state;
         r->stray = r->unclear = false;
+        r->host_is_stopped &= state == RESOURCE_STOPPING;
         r->text[0] = '\0';
         resource_timer(r, limit);
 }

@@ -8,11 +8,13 @@ from lab.switch import Switch
 
 from test_filesystem import disk, switch  # noqa: F401
 
-# Its state is a file in /run/thing. There, ACTION.exit replaces an action with an exit status.
+# Its state is a file in /run/thing. There, ACTION.exit replaces an action with an exit status. If the file "needs" exists, the
+# resource ends with the process that locks "daemon", and every action fails without that process.
 AGENT = """#!/bin/sh
 [ "$1" = meta-data ] && { echo '<resource-agent name="thing"><parameters/><actions/></resource-agent>'; exit 0; }
 cd /run/thing || exit 1
 echo "$1 $OCF_RESKEY_word" >>calls
+[ -e needs ] && flock -ns daemon true && { rm -f runs; exit 1; }
 [ -e "$1.exit" ] && exit "$(cat "$1.exit")"
 case $1 in
 start) : >runs;;
@@ -96,6 +98,50 @@ def test_a_resource_that_refuses_to_stop_is_not_started_on_another_node(agent_pa
     sh(c, "beta", "rm /run/thing/stop.exit")
     c.wait_group("db", "alpha", timeout=90)
     assert runs_on(c) == ["alpha"]
+
+
+DAEMON = """process engine { command = "/usr/bin/flock -F /run/thing/daemon sleep 9999"  ready-after = 1s }
+    ocf thing { runs-in = engine"""
+
+
+def test_a_resource_runs_in_a_daemon_without_which_its_agent_fails(agent_pair):
+    c = agent_pair
+    c.reconfigure(c.text.replace("ocf thing {", DAEMON))
+    for name in c.nodes:
+        sh(c, name, ": >/run/thing/needs")
+    c.start()
+    c.wait_group("db", "alpha")
+    assert runs_on(c) == ["alpha"]
+    c.haven("maintenance", "on")
+    c.haven("maintenance", "off")
+    c.move_when_fit("db", "beta")
+    assert runs_on(c) == ["beta"]
+
+    sh(c, "beta", ": >/run/thing/calls")
+    beta = c.machine("beta")
+    beta.kill(pid for pid, (_, _, arguments) in beta.processes().items() if list(arguments[:2]) == ["sleep", "9999"])
+    wait_for(lambda: "start one" in sh(c, "beta", "cat /run/thing/calls") and runs_on(c) == ["beta"], 90, "both are restarted")
+    assert "cannot be stopped" not in events(c["alpha"]) + events(c["beta"])
+
+    # while the daemon runs, an error proves nothing
+    c.wait_group("db", "beta")
+    sh(c, "beta", "echo 1 >/run/thing/stop.exit; echo 1 >/run/thing/monitor.exit")
+    c.haven("move", "db", "alpha", "--no-wait")
+    c.wait_group("db", state="blocked", timeout=90)
+    assert runs_on(c) == ["beta"]
+    sh(c, "beta", "rm /run/thing/*.exit")
+    c.wait_group("db", "alpha", timeout=90)
+
+
+def test_a_resource_that_outlives_its_daemon_is_not_started_twice(agent_pair):
+    c = agent_pair
+    c.reconfigure(c.text.replace("ocf thing {", DAEMON))
+    sh(c, "beta", ": >/run/thing/runs; echo 1 >/run/thing/stop.exit")
+    c.start(wait=False)
+    wait_for(lambda: c["beta"].status() and "cannot be stopped" in events(c["beta"]), 90, "the stop fails")
+    assert runs_on(c) == ["beta"]
+    sh(c, "beta", "rm /run/thing/stop.exit")
+    c.wait_group("db", "alpha", timeout=90)
 
 
 def test_maintenance_refuses_a_reload_and_ends_with_one_instance(agent_pair):
