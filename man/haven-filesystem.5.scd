@@ -77,8 +77,8 @@ another.
 
 ## nfs
 
-An *nfs* _NAME_ section in a group defines an NFS server for protocol versions 4.0 to 4.2. The server moves with the group. During a
-failover, clients wait for a few seconds and then continue with their open files and locks intact.
+An *nfs* _NAME_ section in a group defines an NFS server for protocol versions 4.0 to 4.2, and optionally version 3. The server moves with
+the group. During a failover, clients wait for a few seconds and then continue with their open files and locks intact.
 
 Place the *nfs* section after the file system and immediately before the virtual IP (see *EXAMPLES*), because clients must be able to
 reconnect within 30 seconds of the server's start. Clients mount the export through the virtual IP of the group. Do not use the *soft*
@@ -96,6 +96,21 @@ Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disa
 	The addresses and networks that may mount the exports, such as 10.0.0.0/24. Default: any host that can reach the server.
 	haven's health check connects from the NFS server's own address (the *address* setting, or 127.0.0.1). haven therefore always allows
 	that address to access the exports. The health check can only read file attributes and list directories, as the user nobody.
+
+*nfsv3* = yes|no
+	With *yes*, clients may also use NFS version 3. After a failover, haven asks each client that held a lock to reclaim it. Default: no.
+
+	NFSv3 has no way to tell that all clients have reclaimed their locks. After every start, the server therefore grants no new locks, and
+	NFSv4 clients cannot open files, for the whole grace period (see *lease*). Reading and writing continue. NFSv3 locks do not expire: the
+	locks of a client that has crashed are released when that client has rebooted.
+
+	Every node must run rpcbind (*systemctl enable --now rpcbind*). haven runs its own rpc.statd, from the package _nfs-common_, so the
+	node's must not run (*systemctl mask --now rpc-statd*), and the node can mount NFSv3 exports only with the option *nolock*. A node can
+	run only one NFSv3 server. The group must have a virtual IP, and *address* must not be set.
+
+	Clients must be able to reach the TCP and UDP ports 111, 4045, 4046 and 20048 in addition to *port*. The virtual IP must be able to
+	reach rpcbind, rpc.statd and the lock manager of each client. A client that does not receive the notification within the grace period
+	loses its locks.
 
 *read-only* = yes|no
 	Whether the directories are exported read-only. Default: no.

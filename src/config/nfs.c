@@ -96,13 +96,41 @@ static void judge_address_order(struct tree *t, const struct config_group *g, co
                                 r->name, ip_format(&r->ip, address), g->name);
 }
 
+static void judge_nfsv3(struct tree *t, const struct config_group *g, const struct config_resource *r)
+{
+        bool has_virtual_ip = false;
+
+        for (size_t i = 0; i < g->resource_count; i++)
+                has_virtual_ip |= g->resource[i].kind == RESOURCE_ADDRESS;
+        if (!has_virtual_ip)
+                tree_mistake(
+                        t, r->place,
+                        "nfs %s: NFSv3 clients are asked to reclaim their locks from the group's virtual IP, but group %s has none; add an address section after the nfs section",
+                        r->name, g->name);
+        if (r->ip.family)
+                tree_mistake(
+                        t, r->place,
+                        "nfs %s: 'address' cannot be combined with 'nfsv3', because rpc.statd must reach the server on the loopback interface; remove 'address', and restrict access with 'clients'",
+                        r->name);
+}
+
 /* Two servers that listen everywhere cannot be on one node. */
 static void judge_pair(struct tree *t, const struct config_group *og, const struct config_resource *o,
                        const struct config_group *g, const struct config_resource *r)
 {
         bool apart = o->ip.family && r->ip.family && !ip_equal(&o->ip, &r->ip);
 
-        if (o->port == r->port && !apart && judge_share_a_node(og, g))
+        if (o->nfsv3 && r->nfsv3 && judge_share_a_node(og, g))
+                tree_mistake(
+                        t, r->place,
+                        "nfs %s and nfs %s of group %s could run on the same node, but a node can run only one NFSv3 server; list all exports in one nfs section, or remove 'nfsv3' from one of them",
+                        r->name, o->name, og->name);
+        else if (o->port == r->port && !apart && (o->nfsv3 || r->nfsv3) && judge_share_a_node(og, g))
+                tree_mistake(
+                        t, r->place,
+                        "nfs %s and nfs %s of group %s could run on the same node, and a server with 'nfsv3' listens on port %d of all addresses; set another 'port' in one of them",
+                        r->name, o->name, og->name, r->port);
+        else if (o->port == r->port && !apart && judge_share_a_node(og, g))
                 tree_mistake(
                         t, r->place,
                         "nfs %s and nfs %s of group %s could run on the same node, and both listen on port %d; "
@@ -117,6 +145,8 @@ static void judge_one(struct tree *t, const struct config *c, size_t group, size
 
         judge_places(t, &c->group[group], r);
         judge_address_order(t, &c->group[group], r);
+        if (r->nfsv3)
+                judge_nfsv3(t, &c->group[group], r);
         for (size_t g = 0; g <= group; g++)
                 for (size_t i = 0; i < (g == group ? resource : c->group[g].resource_count); i++)
                         if (c->group[g].resource[i].kind == RESOURCE_NFS)

@@ -413,6 +413,8 @@ static const struct word words[] = {
         {"nfs", "clients", &type_clients, .list = true, .offset = RESOURCE(environment), .most = 64,
          .fallback = "", .at_first = "",
          .help = "addresses and networks that may mount the exports; default: all"},
+        {"nfs", "nfsv3", &type_bool, .offset = RESOURCE(nfsv3), .fallback = "no", .at_first = "",
+         .help = "whether clients may also use NFS version 3"},
         {"nfs", "read-only", &type_bool, .offset = RESOURCE(read_only), .fallback = "no", .at_first = "",
          .help = "whether the exports are read-only"},
         {"nfs", "squash", &type_choice, .choices = nfs_squashes, .offset = RESOURCE(squash),

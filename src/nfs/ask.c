@@ -1,4 +1,4 @@
-/* A minimal NFS version 4 client for health checks (RFC 5531, RFC 7530). */
+/* A minimal client of RPC, rpcbind and NFS version 4 for health checks (RFC 5531, RFC 1833, RFC 7530). */
 #include "base/bytes.h"
 #include "nfs/nfs.h"
 
@@ -11,7 +11,6 @@
 #define LAST_FRAGMENT 0x80000000u
 #define CALL_MAX      2048 /* bytes: an export path has at most 128 components, which take 12 bytes each */
 #define REPLY_MAX     2048
-#define NFS           100003
 #define CALL_ID       0x6861766e
 
 enum { PROCEDURE_NULL = 0, PROCEDURE_COMPOUND = 1 };
@@ -56,17 +55,16 @@ static void put_zeros(struct writer *w, size_t count)
                 put_u8(w, 0);
 }
 
-static void begin_call(struct writer *w, uint8_t call[static CALL_MAX], uint32_t procedure)
+void rpc_put_call(struct writer *w, const struct rpc_call *call)
 {
-        writer_init(w, call, CALL_MAX);
-        put_u32(w, 0); /* the record mark, which exchange() fills in */
-        put_u32(w, CALL_ID);
+        uint32_t credentials = call->as_root ? 20 : 0; /* all zero: root, with no host name */
+
+        put_u32(w, call->id);
         put_u32(w, 0); /* a call */
         put_u32(w, 2); /* of RPC version 2 */
-        put_u32(w, NFS);
-        put_u32(w, 4);
-        put_u32(w, procedure);
-        uint32_t credentials = procedure == PROCEDURE_NULL ? 0 : 20; /* all zero: root, with no host name */
+        put_u32(w, call->program);
+        put_u32(w, call->version);
+        put_u32(w, call->procedure);
         put_u32(w, credentials ? AUTH_SYS : AUTH_NONE);
         put_u32(w, credentials);
         put_zeros(w, credentials);
@@ -74,7 +72,42 @@ static void begin_call(struct writer *w, uint8_t call[static CALL_MAX], uint32_t
         put_u32(w, 0);
 }
 
-/* Sends the call that `w` has written. True if the server has accepted it; `r` then stands at the accept status. */
+void rpc_put_string(struct writer *w, const char *text, size_t length)
+{
+        put_u32(w, (uint32_t)length);
+        put_bytes(w, text, length);
+        put_zeros(w, (4 - length % 4) % 4);
+}
+
+void rpc_put_mapping(struct writer *w, uint32_t program, uint32_t version, uint32_t protocol)
+{
+        put_u32(w, program);
+        put_u32(w, version);
+        put_u32(w, protocol);
+        put_u32(w, 0);
+}
+
+bool rpc_get_reply(struct reader *r)
+{
+        uint32_t direction = get_u32(r);
+
+        if (direction != 1 || get_u32(r) != 0) /* not a reply, or denied */
+                return false;
+        (void)get_u32(r); /* the verifier */
+        (void)get_bytes(r, ((size_t)get_u32(r) + 3) / 4 * 4);
+        return get_u32(r) == 0 && !r->failed;
+}
+
+static void begin_call(struct writer *w, uint8_t call[static CALL_MAX], uint32_t program, uint32_t version,
+                       uint32_t procedure)
+{
+        writer_init(w, call, CALL_MAX);
+        put_u32(w, 0); /* the record mark, which exchange() fills in */
+        rpc_put_call(w, &(struct rpc_call){CALL_ID, program, version, procedure,
+                                           program == RPC_NFS && procedure != PROCEDURE_NULL});
+}
+
+/* Sends the call that `w` has written. True if the server has replied to it; `r` then stands after the reply's ID. */
 static bool exchange(const struct server *s, int ms, uint8_t *call, const struct writer *w, struct reader *r)
 {
         static uint8_t reply[REPLY_MAX];
@@ -91,11 +124,7 @@ static bool exchange(const struct server *s, int ms, uint8_t *call, const struct
         replied = replied && length <= REPLY_MAX && recv(fd, reply, length, MSG_WAITALL) == (ssize_t)length;
         close(fd);
         reader_init(r, reply, replied ? length : 0);
-        if (get_u32(r) != CALL_ID || get_u32(r) != 1 || get_u32(r) != 0)
-                return false;
-        (void)get_u32(r); /* the verifier */
-        (void)get_bytes(r, ((size_t)get_u32(r) + 3) / 4 * 4);
-        return !r->failed;
+        return get_u32(r) == CALL_ID;
 }
 
 bool ask_null(const struct server *s, int ms)
@@ -104,8 +133,33 @@ bool ask_null(const struct server *s, int ms)
         struct writer w;
         struct reader r;
 
-        begin_call(&w, call, PROCEDURE_NULL);
-        return exchange(s, ms, call, &w, &r);
+        begin_call(&w, call, RPC_NFS, 4, PROCEDURE_NULL);
+        return exchange(s, ms, call, &w, &r); /* a server without version 4 uses the port, too */
+}
+
+bool ask_program(uint32_t program, uint32_t version, int port, int ms)
+{
+        uint8_t call[CALL_MAX];
+        struct writer w;
+        struct reader r;
+
+        begin_call(&w, call, program, version, PROCEDURE_NULL);
+        return exchange(&(struct server){.address = "", .port = port}, ms, call, &w, &r) && rpc_get_reply(&r);
+}
+
+int ask_port(uint32_t program, uint32_t version, int ms)
+{
+        uint8_t call[CALL_MAX];
+        struct writer w;
+        struct reader r;
+
+        begin_call(&w, call, RPC_RPCBIND, 2, RPCBIND_GETPORT);
+        rpc_put_mapping(&w, program, version, IPPROTO_TCP);
+        if (!exchange(&(struct server){.address = "", .port = PORT_RPCBIND}, ms, call, &w, &r) ||
+            !rpc_get_reply(&r))
+                return -1;
+        uint32_t port = get_u32(&r);
+        return r.failed || port > UINT16_MAX ? -1 : (int)port;
 }
 
 int ask_lookup(const struct server *s, const char *path, int ms)
@@ -117,7 +171,7 @@ int ask_lookup(const struct server *s, const char *path, int ms)
 
         for (const char *at = path; *at; at++)
                 components += at[0] == '/' && at[1] != '\0';
-        begin_call(&w, call, PROCEDURE_COMPOUND);
+        begin_call(&w, call, RPC_NFS, 4, PROCEDURE_COMPOUND);
         put_u32(&w, 0); /* no tag */
         put_u32(&w, 0); /* minor version 0, which needs no session */
         put_u32(&w, components + 2);
@@ -125,13 +179,11 @@ int ask_lookup(const struct server *s, const char *path, int ms)
         for (const char *at = path; components-- > 0;) {
                 size_t length = strcspn(++at, "/");
                 put_u32(&w, OP_LOOKUP);
-                put_u32(&w, (uint32_t)length);
-                put_bytes(&w, at, length);
-                put_zeros(&w, (4 - length % 4) % 4);
+                rpc_put_string(&w, at, length);
                 at += length;
         }
         put_u32(&w, OP_GETFH);
-        if (!exchange(s, ms, call, &w, &r) || get_u32(&r) != 0)
+        if (!exchange(s, ms, call, &w, &r) || !rpc_get_reply(&r))
                 return -1;
         uint32_t status = get_u32(&r);
         return r.failed || status > INT32_MAX ? -1 : (int)status;

@@ -7,7 +7,6 @@
 #include "agent/agent.h"
 #include "agent/called.h"
 #include "base/file.h"
-#include "base/privilege.h"
 #include "base/text.h"
 #include "nfs/nfs.h"
 
@@ -17,44 +16,18 @@
 #include <ftw.h>
 #include <glob.h>
 #include <limits.h>
-#include <sched.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define PROGRAM      "/usr/bin/ganesha.nfsd"
 #define SETTINGS     "/run/ganesha/haven.conf" /* in the server's own /run */
-#define PAUSE        50000
-#define ASKED        40 /* pauses for it to end by itself */
 #define LOG_MAX      65536
 #define ADMITS_PROBE "probe\n" /* follows the process ID in the record */
 
 /* --- the process --- */
-
-/* One that has ended and was not collected yet has no program any more. */
-static bool is_server(pid_t pid)
-{
-        char path[64], program[PATH_MAX];
-
-        snprintf(path, sizeof(path), "/proc/%d/exe", pid);
-        ssize_t n = pid > 1 ? readlink(path, program, sizeof(program) - 1) : -1;
-        program[n > 0 ? n : 0] = '\0';
-        return strstr(program, "/ganesha.nfsd") || strstr(program, "/haven-nfs");
-}
-
-static pid_t find(const struct server *s)
-{
-        char text[16];
-        ssize_t n = file_read(s->record, text, sizeof(text) - 1);
-
-        text[n > 0 ? n : 0] = '\0';
-        pid_t pid = atoi(text);
-        return is_server(pid) ? pid : 0;
-}
 
 /* A server that an earlier release started hides its exports from the health check if `clients` is set. */
 static bool admits_probe(const struct server *s)
@@ -91,50 +64,12 @@ static void last_words(const struct server *s, char *text, size_t size)
 
 /* --- starting --- */
 
-static void must(int result, const char *what)
-{
-        char cause[PRIVILEGE_TEXT];
-        int error = -errno;
-
-        if (result != -1)
-                return;
-        fprintf(stderr, "\n0 : haven-nfs :FATAL :%s: %s\n", what,
-                error == -EPERM && !privilege_has(CAP_SYS_ADMIN)
-                        ? privilege_explain(CAP_SYS_ADMIN, error, cause)
-                        : strerror(-error));
-        _exit(127);
-}
-
-/* A host name and a /run of its own: two servers share neither a name on the bus nor a file there. Names are not
- * looked up; they would keep clients waiting where that hangs. */
-static void set_apart(const struct server *s)
-{
-        must(unshare(CLONE_NEWUTS | CLONE_NEWNS),
-             "cannot create the private host name (UTS) and mount namespaces in which the NFS server runs");
-        must(sethostname(s->name, strlen(s->name)), "cannot set the host name of the NFS server");
-        must(mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL),
-             "cannot stop mounts in the NFS server's mount namespace from propagating to the host");
-        must(mount("tmpfs", "/run", "tmpfs", MS_NOSUID | MS_NODEV, "mode=755,size=16m"),
-             "cannot mount a tmpfs on /run in the NFS server's mount namespace");
-        must(mkdir("/run/ganesha", 0755), "cannot create /run/ganesha");
-        int fd = open("/run/no-resolver", O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
-        close(fd);
-        (void)mount("/run/no-resolver", "/etc/resolv.conf", NULL, MS_BIND, NULL); /* it may be missing */
-}
-
 static void __attribute__((noreturn)) serve(const struct server *s)
 {
         char *argv[] = {PROGRAM, "-F", "-f", SETTINGS, "-L", "STDERR", "-p", "/run/ganesha/pid", NULL};
         char *env[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", NULL};
-        int null = open("/dev/null", O_RDWR),
-            log = open(s->log, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND, 0600);
 
-        setsid();
-        must(log, "cannot open the log file of the NFS server");
-        dup2(null, 0);
-        dup2(log, 1);
-        dup2(log, 2);
-        close_range(3, ~0U, 0);
+        process_detach(s->log);
         set_apart(s);
         FILE *f = fopen(SETTINGS, "we");
         must(f ? 0 : -1, "cannot write the ganesha configuration");
@@ -145,7 +80,6 @@ static void __attribute__((noreturn)) serve(const struct server *s)
                      ? "two exported directories get the same NFS export ID, which is computed from the path; rename one of the directories"
                      : "cannot generate the ganesha configuration");
         must(fclose(f), "cannot write the ganesha configuration");
-        must(chdir("/"), "cannot change the working directory to /");
         execve(argv[0], argv, env);
         must(-1, PROGRAM);
         _exit(127);
@@ -199,13 +133,15 @@ static void start(const struct server *s)
         char pid[32], why[512];
         int status;
 
-        if (find(s))
+        if (process_find(s->record))
                 return;
         prepare(s);
         if (ask_null(s, 1000))
                 fail(AGENT_FAILED,
                      "another NFS server is using port %d; run: systemctl disable --now nfs-server nfs-ganesha",
                      s->port);
+        if (s->nfsv3)
+                locks_start(s);
         pid_t child = fork();
         if (child == 0)
                 serve(s);
@@ -219,6 +155,8 @@ static void start(const struct server *s)
                 }
                 usleep(PAUSE);
         }
+        if (s->nfsv3)
+                locks_recover(s, child);
         (void)exports_check(s, why, sizeof(why)); /* the monitor reports a partial failure */
 }
 
@@ -227,26 +165,24 @@ static void start(const struct server *s)
 /* What clients have not been told to be on the disk they send again: it may be killed. */
 static void stop(const struct server *s)
 {
-        pid_t pid;
-
-        for (int i = 0; (pid = find(s)); i++) {
-                if (i == 0 || i > ASKED)
-                        kill(pid, i == 0 ? SIGTERM : SIGKILL);
-                usleep(PAUSE);
-        }
-        unlink(s->record);
+        locks_stop(s);
+        process_stop(s->record);
 }
 
 static void monitor(const struct server *s)
 {
         char exports[512] = "", state[512] = "";
 
-        if (!find(s))
+        if (!process_find(s->record) && locks_are_running(s))
+                fail(AGENT_FAILED, "the NFS server ganesha has exited, but its rpc.statd is still running");
+        if (!process_find(s->record))
                 exit(AGENT_NOT_RUNNING);
         if (!ask_null(s, 10000))
                 fail(AGENT_FAILED,
                      "the NFS server ganesha is running but does not respond on port %d; check whether the exported file system is hung, and look for I/O errors in dmesg",
                      s->port);
+        if (s->nfsv3)
+                locks_check(s);
         if (admits_probe(s) && !exports_check(s, exports, sizeof(exports)))
                 report_problem("nfs-export-unavailable", "", "%s", exports);
         if (!state_check(s, state, sizeof(state)))
@@ -271,12 +207,15 @@ static bool has_vfs_module(void)
 static void check_ready(const struct server *s, bool port_is_shared)
 {
         const struct server other = {.address = "", .port = s->port};
+        char why[256];
 
         if (access(PROGRAM, X_OK) == 0 && !has_vfs_module())
                 report_problem("nfs-module-missing", "",
                                "ganesha's VFS module, libfsalvfs.so, is not installed");
-        else if (!port_is_shared && !find(s) && ask_null(&other, 1000))
+        else if (!port_is_shared && !process_find(s->record) && ask_null(&other, 1000))
                 report_problem("nfs-port-in-use", "", "another NFS server is using port %d", s->port);
+        else if (s->nfsv3 && !locks_can_start(s, port_is_shared, why, sizeof(why)))
+                report_problem("nfs-locking-unavailable", "", "%s", why);
         else
                 return;
         exit(AGENT_FAILED);
@@ -291,6 +230,8 @@ int main(int argc, char **argv)
                            .filesystems = parameter("OCF_RESKEY_filesystems"),
                            .squash = parameter("OCF_RESKEY_squash"),
                            .address = parameter("OCF_RESKEY_address"),
+                           .virtual_ips = parameter("OCF_RESKEY_virtual_ips"),
+                           .nfsv3 = parameter("OCF_RESKEY_nfsv3")[0] == '1',
                            .state = parameter("OCF_RESKEY_state"),
                            .record = parameter("OCF_RESKEY_record"),
                            .log = log,

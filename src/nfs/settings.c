@@ -44,7 +44,8 @@ static void write_clients(const struct server *s, FILE *to)
                 fprintf(to, "%s%s", separator, client_text(client));
                 separator = ", ";
         }
-        fprintf(to, "; Access_Type = %s; }\n", s->read_only ? "RO" : "RW");
+        fprintf(to, "; Access_Type = %s;%s }\n", s->read_only ? "RO" : "RW",
+                s->nfsv3 ? " Protocols = 3, 4;" : "");
         /* For the health check. The first matching block applies, so this one restricts no configured client. */
         fprintf(to, "  CLIENT { Clients = %s; Access_Type = MDONLY_RO; Squash = All_Squash; }\n",
                 probe_address(s));
@@ -60,20 +61,34 @@ static void write_export(const struct server *s, const char *path, FILE *to)
                 "  Squash = %s; SecType = sys; Filesystem_Id = %u.%u; FSAL { Name = VFS; }\n",
                 number_of(path), export_directory(s, path, real), path, access, s->squash, text_id(s->name),
                 number_of(path));
+        if (s->nfsv3)
+                fputs("  Protocols = 3, 4;\n", to);
         write_clients(s, to);
         fputs("}\n", to);
+}
+
+int settings_grace_period(const struct server *s)
+{
+        return (s->lease < LEASE_LEAST ? LEASE_LEAST
+                : s->lease < LEASE_MAX ? s->lease
+                                       : LEASE_MAX) +
+               GRACE_MORE;
 }
 
 int settings_write(const struct server *s, FILE *to)
 {
         char path[PATH_MAX];
         unsigned number[EXPORTS_MAX];
-        int lease = s->lease < LEASE_LEAST ? LEASE_LEAST : s->lease < LEASE_MAX ? s->lease : LEASE_MAX;
+        int grace = settings_grace_period(s);
         size_t count = 0;
 
-        fprintf(to,
-                "NFS_CORE_PARAM { Protocols = 4; NFS_Port = %d; Enable_NLM = false; Enable_RQUOTA = false;",
-                s->port);
+        fprintf(to, "NFS_CORE_PARAM { NFS_Port = %d; Enable_RQUOTA = false;", s->port);
+        if (s->nfsv3)
+                fprintf(to,
+                        " Protocols = 3, 4; Enable_NLM = true; NLM_Port = %d; MNT_Port = %d; Mount_Path_Pseudo = true;",
+                        PORT_NLM, PORT_MOUNT);
+        else
+                fputs(" Protocols = 4; Enable_NLM = false;", to);
         if (s->address[0])
                 fprintf(to, " Bind_addr = %s;", s->address);
         /* Without this capability, NFS-Ganesha 6 exits unless it is told not to. Older versions only log
@@ -84,7 +99,7 @@ int settings_write(const struct server *s, FILE *to)
         fprintf(to,
                 " }\nNFSv4 { Lease_Lifetime = %d; Grace_Period = %d; RecoveryBackend = fs_ng; RecoveryRoot = \"%s\"; "
                 "Only_Numeric_Owners = true; }\nLOG { Default_Log_Level = EVENT; }\n",
-                lease, lease + GRACE_MORE, s->state);
+                grace - GRACE_MORE, grace, s->state);
         for (const char *at = s->exports; next_line(&at, path);) {
                 number[count] = number_of(path);
                 for (size_t i = 0; i < count; i++)

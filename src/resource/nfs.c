@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PARAMETERS_MAX 12
+#define PARAMETERS_MAX 13
 #define HOST_MAX       64 /* of a kernel, with its end */
 
 struct parameters {
@@ -75,6 +75,22 @@ static void add_filesystems(struct parameters *p, const struct program *of)
         add_lines(p, "filesystems", point);
 }
 
+static void add_virtual_ips(struct parameters *p, const struct program *of)
+{
+        const struct config *c = of->r.world->setup.config;
+        int g = config_find_group(c, of->r.group);
+        char text[RESOURCES_MAX][IP_TEXT], *address[RESOURCES_MAX + 1] = {NULL};
+        size_t n = 0;
+
+        for (size_t i = 0; g >= 0 && i < c->group[g].resource_count && n < RESOURCES_MAX; i++)
+                if (c->group[g].resource[i].kind == RESOURCE_ADDRESS) {
+                        ip_format(&c->group[g].resource[i].ip, text[n]);
+                        address[n] = text[n];
+                        n++;
+                }
+        add_lines(p, "virtual_ips", address);
+}
+
 static void add_all(struct parameters *p, const struct program *of)
 {
         static const char *const squash[] = {[NFS_SQUASH_ROOT] = "Root_Squash",
@@ -98,6 +114,8 @@ static void add_all(struct parameters *p, const struct program *of)
         add(p, "lease=%lld", (long long)(span_to_ms(c->client_lease) / 1000));
         add_state(p, of);
         add_filesystems(p, of);
+        add(p, "nfsv3=%d", c->nfsv3);
+        add_virtual_ips(p, of);
 }
 
 char **nfs_environment(const struct program *p, const struct agent_call *call)

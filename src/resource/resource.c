@@ -96,9 +96,9 @@ static bool strings_equal(char *const *a, char *const *b)
 
 static bool nfs_is(const struct config_resource *a, const struct config_resource *b)
 {
-        return a->kind != RESOURCE_NFS ||
-               (a->port == b->port && strcmp(a->data, b->data) == 0 && a->squash == b->squash &&
-                a->read_only == b->read_only && a->client_lease.us == b->client_lease.us);
+        return a->kind != RESOURCE_NFS || (a->port == b->port && strcmp(a->data, b->data) == 0 &&
+                                           a->squash == b->squash && a->read_only == b->read_only &&
+                                           a->nfsv3 == b->nfsv3 && a->client_lease.us == b->client_lease.us);
 }
 
 bool resource_config_is(const struct config_resource *a, const struct config_resource *b)

@@ -113,6 +113,14 @@ static const struct problem_type port_in_use = {
         .remedy = "run 'systemctl disable --now nfs-server nfs-ganesha' on that node",
 };
 
+static const struct problem_type locking_unavailable = {
+        .code = "nfs-locking-unavailable",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .disqualifies = true,
+        .remedy =
+                "on that node, install the packages rpcbind and nfs-common, unmount all NFSv3 mounts that use locks, and run 'systemctl enable --now rpcbind' and 'systemctl mask --now rpc-statd'",
+};
+
 static const struct problem_type check_failed = {
         .code = "storage-check-failed",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -155,7 +163,7 @@ static const struct problem_type status_unknown = {
 static const struct problem_type *const reported_types[] = {
         &device_unusable,    &mount_point_unusable, &type_unusable,  &filesystem_errors, &guard_failing,
         &export_unavailable, &state_unwritable,     &brick_offline,  &heal_pending,      &split_brain,
-        &module_missing,     &port_in_use,          &status_unknown, &key_unusable,
+        &module_missing,     &port_in_use,          &status_unknown, &key_unusable,      &locking_unavailable,
 };
 
 /* --- the output of the helper programs --- */
@@ -324,12 +332,13 @@ static void on_probed(void *user, const struct action_result *result)
                                  "cannot check whether this node could start the resource: %s", result->text);
 }
 
-/* Whether another configured NFS server, which never shares a node with this one, listens on all addresses of the same port. */
+/* Whether another configured NFS server, which never shares a node with this one, listens on all addresses of one of its ports. */
 static bool shares_port(const struct config *config, const struct resource *r)
 {
         for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
                 for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++)
-                        if (c->kind == RESOURCE_NFS && c->port == r->config.port && !c->ip.family &&
+                        if (c->kind == RESOURCE_NFS &&
+                            ((c->port == r->config.port && !c->ip.family) || (c->nfsv3 && r->config.nfsv3)) &&
                             strcmp(g->name, r->group) != 0)
                                 return true;
         return false;
