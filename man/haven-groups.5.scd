@@ -36,6 +36,16 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	highest score, the *failback* setting controls when the group moves back to it. If *preference* is not set, all scores are 0, and the
 	group prefers the nodes in the order of the *nodes* list. Range: 0 to 10000 each. Default: none.
 
+*initial-state* = *started*|*stopped*|*maintenance*
+	State of the group when it is added to the cluster. With *stopped*, the group does not run until you run *haven start*. With
+	*maintenance*, haven does not manage the group until you run *haven maintenance group* _GROUP_ *off* (see *haven-maintenance*(7)).
+	Until then, havend does not stop resources of the group that are already running, not even when havend starts. When the
+	maintenance ends, haven stops them as it stops any manually started resource, and starts the group on the preferred node.
+
+	The setting takes effect only once. The cluster remembers the state across restarts, and even if the group is removed and added again.
+	*haven prove* does not simulate a group that has the value *stopped* or *maintenance*, so remove the setting when the group is in
+	service. Default: started.
+
 *failback* = *auto*|*manual*|*"after* _TIME_*"*
 	Whether the group returns to a preferred node that has recovered: immediately (*auto*), never automatically (*manual*), or after the node
 	has been healthy for _TIME_. Default: auto.

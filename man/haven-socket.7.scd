@@ -92,7 +92,7 @@ These requests correspond to the commands of the same name in *haven*(8). havend
 |  online
 :  node, [who]
 |  maintenance
-:  on, [for, text, who]
+:  on, [group, resource, node, for, text, who]
 |  reload
 :  [for]
 |  confirm, restart
@@ -117,6 +117,9 @@ that time, unless it has received a *confirm* command. The Boolean member *on* t
 *accept_loss* corresponds to the option *--accept-loss* of *haven move*. The member *who* names the person who gives the command. The member
 *about* names the monitored service that the command applies to, such as "web:http". The member *server* is the address of a real server,
 with an optional port.
+
+A *maintenance* request applies to the whole cluster, unless it has the member *group*, the members *group* and *resource*, or the member
+*node*.
 
 A *database* request begins an operation of *haven-database*(8) on one node's server, by default this node's. The member *operation* is
 "pause", "resume", "restart" (of a replica), "rebuild", "adopt" (which only prepares the data, and requires *accept_loss*),
@@ -167,6 +170,10 @@ never renamed, but new members might be added.
   problems:    [{ code, severity, object, group, node, since_us, cause, remedy }],
   unconfirmed: [{ code, severity, object, group, node, since_us, cause, remedy }] }
 ```
+
+*maintenance* of a node or group
+	Present only during maintenance of a single object. For a node, the value is true. For a group, it says what is in maintenance: "group"
+	(the group, or one that it must run with), "node" or "resource".
 
 *health*
 	*ok*, *warning*, *critical* or *unknown*; see *health* in *haven*(8). Old releases of havend send neither *health* nor *problems*.

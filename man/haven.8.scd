@@ -308,34 +308,9 @@ takes two to four bytes).
 	failure. With _DURATION_, the mode ends automatically. _TEXT_ and the user who enabled the mode appear in the status of every node and
 	are recorded in an event.
 
-	In maintenance mode, a node refuses a reload that changes the resources of one of its groups. If the automatic rollback of
-	*haven reload --confirm* would change a group's resources, haven postpones the rollback until maintenance ends.
-
-	Even in maintenance mode, haven stops resources in the following three cases, because it could not otherwise prevent split brain:
-
-	- You stop havend on a node. havend then stops that node's groups, because the other nodes will assume that these groups no longer run.
-	  The groups start again when maintenance ends. To restart or upgrade havend while the resources keep running, use *haven restart*.
-	- A node cannot renew its time-limited permission to run groups (its lease), for example because it has no quorum. The node then stops
-	  every group that must not run on two nodes at once.
-	- havend starts, or a reload adds a group. If havend was not managing the group before, it stops any of the group's resources that are
-	  already running.
-
-	When maintenance ends, every node checks which resources are actually running locally, for all groups that the node is allowed to run.
-	If someone has manually started a resource on a node that is not supposed to run its group, haven stops the resource there, or unmounts it
-	if it is a file system. haven makes an exception for systemd units, and for resources that may briefly run on two nodes (*warm = yes*).
-	It stops these only in a group that protects data (*exclusive = data*). The group's active node first waits for the other online nodes
-	to confirm that they are not running the group. It then restarts any stopped resources.
-
-	haven might fail to stop a resource that was started manually on the wrong node. The group's active node then reports the problem and waits
-	for the resource to stop. Until the resource has stopped on the wrong node, haven behaves as follows, even if you turn maintenance mode
-	on again:
-
-	- The active node starts neither that resource nor the resources that are listed after it in the group.
-	- A switchover to a third node (neither the active node nor the node with the manually started resource) does not begin.
-	- The active node refuses a reload that changes the resources of the group.
-	- A resource that has been running on the active node since maintenance ended is still restarted there if it fails.
-
-	When maintenance ends, haven looks for manually started resources only on the nodes that are online.
+*maintenance* *group* _GROUP_|*node* _NODE_|*resource* _GROUP_ _RESOURCE_ *on* [_DURATION_] [_TEXT_] | *off*
+	Turns maintenance mode on or off for one group, node or resource. haven keeps managing everything else. *haven-maintenance*(7)
+	describes all forms of maintenance mode, the cases in which haven stops resources nevertheless, and what happens when the mode ends.
 
 # RELOAD AND RESTART
 
@@ -685,4 +660,4 @@ haven status && haven confirm
 # SEE ALSO
 
 *haven.conf*(5), *haven-agents*(5), *haven-checks*(7), *haven-alerts*(7), *haven-database*(8), *haven-director*(5), *haven-fencing*(5),
-*haven-socket*(7), *havend*(8), *nft*(8)
+*haven-maintenance*(7), *haven-socket*(7), *havend*(8), *nft*(8)

@@ -15,6 +15,7 @@ sim_sources = files(
   'scenarios_late.c',
   'scenarios_leases.c',
   'scenarios_locks.c',
+  'scenarios_maintenance.c',
   'scenarios_many.c',
   'scenarios_members.c',
   'scenarios_memory.c',
@@ -77,6 +78,7 @@ schedules = {
   'random-copies': ['--seeds', plain ? '1:1000' : '1:40', '--copies', '--arbiter', 'fence', '--nodes', '2'],
   'random-replicas': ['--seeds', plain ? '1:300' : '1:20', '--replicas', '--nodes', '3'],
   'random-dependents': ['--seeds', plain ? '1:300' : '1:20', '--dependents', '--arbiter', 'all'],
+  'random-maintenance': ['--seeds', plain ? '1:300' : '1:20', '--maintenance', '--arbiter', 'all'],
   'jitter': ['--seeds', plain ? '1:100' : '1:8', '--arbiter', 'all', '--nodes', '2:4', '--jitter'],
 }
 foreach name, arguments : schedules

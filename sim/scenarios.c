@@ -88,11 +88,13 @@ uint8_t stage_other(const struct stage *s, uint8_t node)
 /* --- playing them --- */
 
 static const struct scenario *const books[] = {
-        scenarios_rules,   scenarios_strong,  scenarios_pair,      scenarios_operate,   scenarios_fence,
-        scenarios_witness, scenarios_members, scenarios_disk,      scenarios_many,      scenarios_moves,
-        scenarios_owner,   scenarios_leases,  scenarios_documents, scenarios_arbiter,   scenarios_etcd,
-        scenarios_not_yet, scenarios_memory,  scenarios_late,      scenarios_copies,    scenarios_replaced,
-        scenarios_pace,    scenarios_locks,   scenarios_replicas,  scenarios_dependents};
+        scenarios_rules,      scenarios_strong,  scenarios_pair,     scenarios_operate,
+        scenarios_fence,      scenarios_witness, scenarios_members,  scenarios_disk,
+        scenarios_many,       scenarios_moves,   scenarios_owner,    scenarios_leases,
+        scenarios_documents,  scenarios_arbiter, scenarios_etcd,     scenarios_not_yet,
+        scenarios_memory,     scenarios_late,    scenarios_copies,   scenarios_replaced,
+        scenarios_pace,       scenarios_locks,   scenarios_replicas, scenarios_dependents,
+        scenarios_maintenance};
 
 static struct world_config quiet_network(const struct scenario *what, uint64_t seed, FILE *trace)
 {
@@ -120,7 +122,9 @@ static void begin(struct stage *s, const struct scenario *what)
 {
         bool knows_all = !what->config.older ||
                          !what->config.copies; /* an earlier release has no group0 with copies */
-        if (knows_all)
+        if (what->config.initial != CLUSTER_INITIAL_STARTED)
+                world_run(s->w, span_s(5));
+        else if (knows_all)
                 expect_settles(s, span_s(20));
         world_run(s->w, span_s(3)); /* long enough that failback may go everywhere */
         for (uint8_t g = !knows_all; g < 2; g++)

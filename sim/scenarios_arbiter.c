@@ -147,9 +147,9 @@ static void run_to_next_level(struct stage *s, uint8_t leader)
 {
         const struct document *d = cluster_document(world_brain(s->w, leader));
 
-        for (int ms = 0; ms < 2000 && d->feature_level <= FEATURE_LOCKS; ms++)
+        for (int ms = 0; ms < 2000 && d->feature_level <= FEATURE_NEWEST; ms++)
                 stage_run(s, span_ms(1));
-        expect(s, d->feature_level == FEATURE_LOCKS + 1, "the level does not rise");
+        expect(s, d->feature_level == FEATURE_NEWEST + 1, "the level does not rise");
 }
 
 /* Rules 7, 22, 27: both are upgraded, and the level rises as one is cut off from the other and from the

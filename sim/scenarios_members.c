@@ -159,7 +159,7 @@ static void rolling(struct stage *s, uint8_t nodes)
         expect(s, world_feature_level(s->w) == 1, "raised before all understand it");
         world_restart_as(s->w, last, 1); /* the leader */
         stage_run(s, span_s(2));
-        expect(s, world_feature_level(s->w) == FEATURE_LOCKS + 1, "not raised though all understand it");
+        expect(s, world_feature_level(s->w) == FEATURE_NEWEST + 1, "not raised though all understand it");
         expect_nothing_happened(s);
 }
 

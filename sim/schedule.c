@@ -218,10 +218,15 @@ static void take_back_orders(struct schedule *s)
                         order_and_wait(s, ORDER_START, g, NODE_NONE);
                 if (a && (a->failed || a->wanted != NODE_NONE))
                         order_and_wait(s, ORDER_CLEAR, g, NODE_NONE);
+                if (a && a->maintenance.on)
+                        order_and_wait(s, ORDER_GROUP_MAINTENANCE_OFF, g, NODE_NONE);
         }
-        for (uint8_t i = 0; i < d.member_count; i++)
+        for (uint8_t i = 0; i < d.member_count; i++) {
                 if (d.member[i].standby)
                         order_and_wait(s, ORDER_ONLINE, 0, i);
+                if (d.member[i].maintenance.on)
+                        order_and_wait(s, ORDER_NODE_MAINTENANCE_OFF, 0, i);
+        }
         if (d.maintenance)
                 order_and_wait(s, ORDER_MAINTENANCE_OFF, 0, NODE_NONE);
 }
@@ -496,6 +501,18 @@ static void rejoin(struct schedule *s)
         }
 }
 
+static void change_maintenance(struct schedule *s)
+{
+        uint8_t by = (uint8_t)world_random(s->w, s->c.nodes), node = (uint8_t)world_random(s->w, s->c.nodes);
+        uint8_t group = (uint8_t)world_random(s->w, s->c.groups);
+        enum order_kind kind = ORDER_GROUP_MAINTENANCE_ON + world_random(s->w, 4);
+        span lasts = span_ms(world_random(s->w, 2) ? 500 + world_random(s->w, 4000) : 0);
+
+        schedule_order(s, by, kind, group, node, lasts);
+        s->faults++;
+        world_run(s->w, span_ms(world_random(s->w, 30)));
+}
+
 static void trouble_begins(struct schedule *s)
 {
         uint32_t before = 0, moves = 0;
@@ -503,6 +520,8 @@ static void trouble_begins(struct schedule *s)
         for (uint8_t g = 0; g < owned_groups(s); g++)
                 before += world_moves(s->w, g);
         for (uint32_t faults = 4 + world_random(s->w, 12); faults > 0; faults--) {
+                if (s->maintenance && world_random(s->w, 2))
+                        change_maintenance(s);
                 schedule_fault(s);
                 world_run(s->w, span_ms(world_random(s->w, world_random(s->w, 4) ? 700 : 4000)));
         }
@@ -546,7 +565,7 @@ static struct schedule_result result_of(struct schedule *s)
 
 struct schedule_result schedule_run(const struct schedule_options *o, uint64_t seed, FILE *trace)
 {
-        struct schedule s = {.c = make_config(o, seed, trace)};
+        struct schedule s = {.c = make_config(o, seed, trace), .maintenance = o->maintenance};
         int64_t took = -1;
         uint32_t moves = 0;
 

@@ -14,11 +14,12 @@ struct schedule_options {
         bool every_arbiter;                  /* in turn by the seed */
         bool data;                           /* groups are exclusive in their data */
         bool copies;                         /* group0 has copies wherever that can be */
-        bool replicas;   /* with asynchronous replicas, replicas that are never promoted, and strict mode */
-        bool dependents; /* with the settings `restart-with` or `instances` */
-        bool jitter;     /* nothing goes wrong, but machines wake late, as measured ones do */
-        bool fixed;      /* then they keep heartbeat and dead, instead of choosing them */
-        bool quiet;      /* nothing goes wrong: an hour of peace, for measuring speed */
+        bool replicas;    /* with asynchronous replicas, replicas that are never promoted, and strict mode */
+        bool dependents;  /* with the settings `restart-with` or `instances` */
+        bool maintenance; /* of single groups and nodes */
+        bool jitter;      /* nothing goes wrong, but machines wake late, as measured ones do */
+        bool fixed;       /* then they keep heartbeat and dead, instead of choosing them */
+        bool quiet;       /* nothing goes wrong: an hour of peace, for measuring speed */
 };
 
 struct schedule_result {

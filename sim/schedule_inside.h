@@ -12,8 +12,9 @@ struct schedule {
         bool restore[WORLD_NODES]; /* its disk is an old copy: wants `haven init --force` */
         uint32_t faults;
         uint32_t flaps;
-        bool members; /* they change */
-        uint64_t out; /* whom the files of some leave out */
+        bool maintenance; /* as in struct schedule_options */
+        bool members;     /* they change */
+        uint64_t out;     /* whom the files of some leave out */
 };
 
 /* Whether so many nodes and the arbiter are a majority. */

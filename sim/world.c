@@ -47,8 +47,10 @@ struct world *world_new(const struct world_config *config)
         for (uint8_t g = 0; g < HELD_MAX; g++)
                 w->gone[g] = INT64_MIN / 2;
         memset(w->last_holder, NODE_NONE, sizeof(w->last_holder));
-        for (uint8_t i = 0; i < config->nodes; i++)
+        for (uint8_t i = 0; i < config->nodes; i++) {
                 make_machine(w, i);
+                w->machine[i].file = config->first_file;
+        }
         arbiter_begin(w);
         engines_begin(w);
         for (uint8_t i = 0; i < config->nodes; i++)

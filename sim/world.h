@@ -54,6 +54,8 @@ struct world_config {
         bool locks;             /* a program on each node may take a lock */
         bool everywhere;   /* the last group runs on all nodes; then there are two or more, and no words */
         uint8_t instances; /* of that group; 0: no limit */
+        enum cluster_initial initial;       /* of group2 */
+        uint32_t first_file;                /* as for world_configure() */
         enum cluster_on_failure on_failure; /* of group0 */
         bool fences_after_stop_failure;     /* of group0 */
         bool unforgiving;                   /* failures are remembered until cleared */

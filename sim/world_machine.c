@@ -58,6 +58,7 @@ static void make_group(const struct world_config *c, uint32_t file, uint8_t g, s
                 group->after = 1;
         group->restart_with = c->words & WORDS_RESTART ? group->after : 0;
         group->instances = group->everywhere ? c->instances : 0;
+        group->initial = g == 2 ? c->initial : CLUSTER_INITIAL_STARTED;
         group->on_failure = g == 0 ? c->on_failure : CLUSTER_ON_FAILURE_MOVE;
         group->fences_after_stop_failure = g == 0 && c->fences_after_stop_failure;
 }
@@ -65,7 +66,7 @@ static void make_group(const struct world_config *c, uint32_t file, uint8_t g, s
 /* What a release of haven says of itself and understands: one place, for rolling upgrades. */
 static void settings_of_release(uint32_t release, struct cluster_settings *s)
 {
-        s->feature_level = (uint8_t)(FEATURE_LOCKS + release);
+        s->feature_level = (uint8_t)(FEATURE_NEWEST + release);
 }
 
 /* It cannot read a file with a group whose nodes have copies, and goes on with one of before. */

@@ -30,7 +30,8 @@ void world_upgrade_left_behind(struct world *w)
                         most = cluster_document(w->machine[i].brain)->feature_level;
         for (uint8_t i = 0; i < w->config.nodes; i++)
                 if (w->machine[i].core_up && w->settings[i][w->machine[i].settings_used].feature_level < most)
-                        world_restart_as(w, i, most > FEATURE_LOCKS ? (uint32_t)(most - FEATURE_LOCKS) : 0U);
+                        world_restart_as(w, i,
+                                         most > FEATURE_NEWEST ? (uint32_t)(most - FEATURE_NEWEST) : 0U);
 }
 
 bool world_has_timing(const struct world *w, uint32_t file)

@@ -23,11 +23,12 @@ enum part {
         PART_ALL = 1U << 11,
         PART_LOSS = 1U << 12,
         PART_OPERATION = 1U << 13,
+        PART_RESOURCE = 1U << 14,
 };
 
-static const char *const part_names[] = {"group",  "node",  "for",         "text",     "on",
-                                         "follow", "count", "after",       "about",    "who",
-                                         "server", "all",   "accept_loss", "operation"};
+static const char *const part_names[] = {"group",  "node",  "for",         "text",      "on",
+                                         "follow", "count", "after",       "about",     "who",
+                                         "server", "all",   "accept_loss", "operation", "resource"};
 
 static const struct {
         const char *name;
@@ -44,7 +45,8 @@ static const struct {
         [REQUEST_CLEAR] = {"clear", PART_GROUP, 0},
         [REQUEST_STANDBY] = {"standby", PART_NODE, PART_FOR | PART_WHO},
         [REQUEST_ONLINE] = {"online", PART_NODE, PART_WHO},
-        [REQUEST_MAINTENANCE] = {"maintenance", PART_ON, PART_FOR | PART_TEXT | PART_WHO},
+        [REQUEST_MAINTENANCE] = {"maintenance", PART_ON,
+                                 PART_GROUP | PART_RESOURCE | PART_NODE | PART_FOR | PART_TEXT | PART_WHO},
         [REQUEST_RELOAD] = {"reload", 0, PART_FOR},
         [REQUEST_CONFIRM] = {"confirm", 0, 0},
         [REQUEST_FENCE] = {"fence", PART_NODE, PART_TEXT},
@@ -128,6 +130,13 @@ static const char *take_who(const json_t *value, char *text, size_t size)
                        : "a name of up to 31 bytes, on one line and without control characters";
 }
 
+static const char *take_resource(const json_t *value, char *text, size_t size)
+{
+        return take_clean(value, text, size) && text[0]
+                       ? NULL
+                       : "the name of a resource, as 'haven status' shows it";
+}
+
 static const char *take_bool(const json_t *value, bool *ret_bool)
 {
         *ret_bool = json_is_true(value);
@@ -160,6 +169,7 @@ static const char *take(enum part part, const json_t *value, struct request *r)
         case PART_GROUP: return take_name(value, r->group);
         case PART_NODE: return take_name(value, r->node);
         case PART_OPERATION: return take_name(value, r->operation);
+        case PART_RESOURCE: return take_resource(value, r->resource, sizeof(r->resource));
         case PART_FOR: return take_span(value, &r->lasts);
         case PART_TEXT: return take_text(value, r->text, sizeof(r->text));
         case PART_ON: return take_bool(value, &r->on);
@@ -208,7 +218,15 @@ static enum api_error take_parts(json_t *json, struct request *r, char *error)
                          part_names[i]);
                 return API_ERROR_INVALID_REQUEST;
         }
-        return API_ERROR_NONE;
+        if (r->resource[0] && !r->group[0])
+                snprintf(error, REQUEST_ERROR_SIZE, "%s needs the member 'group' together with 'resource'",
+                         kinds[r->kind].name);
+        else if (r->kind == REQUEST_MAINTENANCE && r->group[0] && r->node[0])
+                snprintf(error, REQUEST_ERROR_SIZE,
+                         "maintenance takes the member 'group' or 'node', but not both");
+        else
+                return API_ERROR_NONE;
+        return API_ERROR_INVALID_REQUEST;
 }
 
 enum api_error request_parse(const char *line, size_t n, struct request *ret_request,
@@ -276,10 +294,12 @@ bool request_is_daily(const struct request *r)
 
 void request_describe(const struct request *r, char *text, size_t size)
 {
-        const char *words[] = {r->kind == REQUEST_MAINTENANCE ? (r->on ? "on" : "off") : "",
-                               r->operation,
+        const char *object = r->resource[0] ? "resource" : r->group[0] ? "group" : r->node[0] ? "node" : "";
+        const char *words[] = {r->kind == REQUEST_MAINTENANCE ? object : r->operation,
                                r->group,
+                               r->resource,
                                r->node,
+                               r->kind == REQUEST_MAINTENANCE ? (r->on ? "on" : "off") : "",
                                r->server,
                                r->about,
                                r->accept_loss ? "--accept-loss" : ""};

@@ -52,6 +52,7 @@ struct request {
         enum request_kind kind;
         char group[NAME_SIZE]; /* "" where none was named (move: none needed for the node) */
         char node[NAME_SIZE];
+        char resource[96];
         span lasts; /* "for": 0 until revoked; of reload, the time to confirm in */
         char text[64];
         char about[160]; /* "web", "web:http", "web:http@10.1.0.1", "@10.1.0.1" */

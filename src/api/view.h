@@ -30,6 +30,7 @@ struct view_node {
         char power[8]; /* "fencing": being powered off; "off": powered off for certain; or "" */
         bool self;
         bool config_differs;
+        bool maintenance;
         uint64_t boot;
         uint32_t core;
         int link_count;
@@ -118,6 +119,7 @@ struct view_group {
         int64_t age_us;       /* since then; -1 */
         char failed_on[256];  /* names of nodes marked failed, or "" */
         char failure[352];    /* the cause on this node, if it is among them; or "" */
+        char maintenance[16]; /* what is in maintenance: "group", "resource", "node" or "" */
         int eligibility_count;
         struct view_eligibility eligibility[NODES_MAX];
         struct view_survival survival;

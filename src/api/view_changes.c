@@ -14,7 +14,7 @@ static int print_node_changes(const struct view_node *old, const struct view_nod
 {
         int n = 0;
 
-        if (!old || strcmp(old->state, now->state) != 0) {
+        if (!old || strcmp(old->state, now->state) != 0 || old->maintenance != now->maintenance) {
                 fprintf(to, "node %s: %s%s%s\n", now->name, now->state, now->text[0] ? ", " : "", now->text);
                 n++;
         }

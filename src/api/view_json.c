@@ -88,6 +88,8 @@ static void write_node(json_t *nodes, const struct view_node *n)
         set_text(node, "power", n->power);
         set(node, "self", json_boolean(n->self));
         set(node, "config_differs", json_boolean(n->config_differs));
+        if (n->maintenance)
+                set(node, "maintenance", json_true());
         /* a string: JSON readers keep 53 bits of a number */
         snprintf(boot, sizeof(boot), "%016llx", (unsigned long long)n->boot);
         set_text(node, "boot", boot);
@@ -174,6 +176,8 @@ static void write_group(json_t *groups, const struct view_group *g)
         set_text(group, "text", g->text);
         set_text(group, "failed_on", g->failed_on);
         set_text(group, "failure", g->failure);
+        if (g->maintenance[0])
+                set_text(group, "maintenance", g->maintenance);
         write_eligibility(group, g);
         write_survival(group, &g->survival);
         if (g->drill.since_us) {
@@ -380,6 +384,7 @@ static void read_node(const json_t *node, struct view_node *n)
         GET_STRING(node, "power", n->power);
         n->self = get_bool(node, "self");
         n->config_differs = get_bool(node, "config_differs");
+        n->maintenance = get_bool(node, "maintenance");
         GET_STRING(node, "boot", boot);
         n->boot = strtoull(boot, NULL, 16);
         n->core = (uint32_t)get_integer(node, "core", 0);
@@ -447,6 +452,7 @@ static void read_group(const json_t *group, struct view_group *g)
         GET_STRING(group, "state", g->state);
         GET_STRING(group, "code", g->code);
         GET_STRING(group, "failure", g->failure);
+        GET_STRING(group, "maintenance", g->maintenance);
         read_eligibility(group, g);
         read_survival(group, &g->survival);
         GET_STRING(group, "node", g->node);

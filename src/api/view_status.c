@@ -418,7 +418,8 @@ static void print_survival(const struct page *p, const struct view_survival *s, 
 /* The assignment is not shown while it says nothing about where the group runs. */
 static bool shows_owner(const struct view_group *g)
 {
-        return g->node[0] && strcmp(g->code, "no-quorum") != 0 && strcmp(g->code, "owner-unreachable") != 0;
+        return g->node[0] && strcmp(g->code, "no-quorum") != 0 && strcmp(g->code, "owner-unreachable") != 0 &&
+               strcmp(g->code, "recovery-suspended") != 0;
 }
 
 static void print_group(const struct page *p, const struct view_group *g, int width)

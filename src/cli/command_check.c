@@ -148,6 +148,8 @@ static void print_group(const struct config *c, const struct config_group *g)
                 if (!config_copy(g) || !config_replica_on(config_copy(g), node).never_promote)
                         printf("%s%s", shown++ ? g->everywhere ? ", " : ", then " : "", node);
         }
+        if (g->initial_state != INITIAL_STARTED)
+                printf("; starts out %s", g->initial_state == INITIAL_STOPPED ? "stopped" : "in maintenance");
         if (g->instances) {
                 printf("; runs on %d of these nodes at the same time\n", g->instances);
                 return;

@@ -109,6 +109,8 @@ static bool is_hopeless(const struct view *v, const struct wish *w, const struct
                         w->group);
         else if (v->maintenance)
                 snprintf(text, size, "%s will move when maintenance ends ('haven maintenance off')", g->name);
+        else if (still && !p->given && g->maintenance[0] && strcmp(g->maintenance, "resource") != 0)
+                snprintf(text, size, "%s will move when its maintenance ends; see 'haven status'", g->name);
         else if (w->node && cli_has_word(g->failed_on, w->node))
                 snprintf(text, size,
                          "%s failed to start on %s; see 'haven events --all' for the cause, fix it, then "

@@ -74,28 +74,44 @@ static const char *rest_of(const struct arguments *a, int from, char *text, size
         return a->count > from ? text : NULL;
 }
 
+/* The number of words before "on" or "off": "group GROUP", "node NODE", "resource GROUP RESOURCE", or none. */
+static int object_words(const char *first)
+{
+        if (strcmp(first, "resource") == 0)
+                return 3;
+        return strcmp(first, "group") == 0 || strcmp(first, "node") == 0 ? 2 : 0;
+}
+
 enum cli_status command_maintenance(const struct command *command, const struct arguments *a)
 {
-        bool on = strcmp(a->word[0], "on") == 0;
-        int text = 1; /* where it begins */
+        int at = object_words(a->word[0]), text = at + 1;
+        bool node = strcmp(a->word[0], "node") == 0;
         char words[4096];
 
-        if (!on && strcmp(a->word[0], "off") != 0)
-                return command_usage_error(command, "expected 'on' or 'off', not '%s'", a->word[0]);
-        if (!on && a->count > 1)
+        if (a->count <= at)
+                return command_usage_error(command, "expected '%s %s on|off'", a->word[0],
+                                           at == 3 ? "GROUP RESOURCE"
+                                           : node  ? "NODE"
+                                                   : "GROUP");
+        bool on = strcmp(a->word[at], "on") == 0;
+        if (!on && strcmp(a->word[at], "off") != 0)
+                return command_usage_error(command, "expected 'on' or 'off', not '%s'", a->word[at]);
+        if (!on && a->count > text)
                 return command_usage_error(
                         command,
-                        "'off' does not accept a duration or a comment; run 'haven maintenance off' without further arguments");
-        json_t *r = json_pack("{s:s, s:b}", "command", command->name, "on", on);
-        if (a->count > 1 && is_duration(a->word[1])) {
-                r = with(r, "for", a->word[1]);
-                text = 2;
-        }
-        if (a->count > text + 1 && text == 1 && a->word[1][0] >= '0' && a->word[1][0] <= '9') {
-                json_decref(r);
+                        "'off' does not accept a duration or a comment; leave out the arguments after it");
+        bool timed = a->count > text && is_duration(a->word[text]);
+        if (!timed && a->count > text + 1 && a->word[text][0] >= '0' && a->word[text][0] <= '9')
                 return command_usage_error(command, "'%s' is not a duration such as 90s, 20m or 2h",
-                                           a->word[1]);
-        }
+                                           a->word[text]);
+        if (at == 0 && a->count > text + timed + 1 && object_words(a->word[text + timed]))
+                fprintf(stderr,
+                        "haven: this applies to the whole cluster, and the words after 'on' are a comment; to name a %s, put it before 'on'\n",
+                        a->word[text + timed]);
+        json_t *r = json_pack("{s:s, s:b}", "command", command->name, "on", on);
+        r = with(r, node ? "node" : "group", at ? a->word[1] : NULL);
+        r = with(r, "resource", at == 3 ? a->word[2] : NULL);
+        r = with(r, "for", timed ? a->word[text++] : NULL);
         r = with(r, "text", rest_of(a, text, words, sizeof(words)));
         /* a havend that does not say its release refuses the member */
         json_t *answer = ask_quietly(a->socket, "status");

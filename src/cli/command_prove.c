@@ -47,6 +47,15 @@ static const char *why_lost(const struct prove_case *c, uint8_t g)
         return c->quorum ? placement_reason_text(c->group[g].why) : "no quorum";
 }
 
+static const char *why_idle(const struct prove_case *c, uint8_t g)
+{
+        if (c->group[g].why == PLACEMENT_HALTED)
+                return "it depends on a group that starts out stopped (setting 'initial-state')";
+        return c->group[g].why == PLACEMENT_DISABLED
+                       ? "it starts out stopped (setting 'initial-state')"
+                       : "it starts out in maintenance (setting 'initial-state')";
+}
+
 /* --- for people --- */
 
 static int cell_width(const struct cluster_settings *s, uint8_t g)
@@ -96,10 +105,13 @@ static void print_case(const struct report *r, const struct prove_case *c)
         printf("%-*s", r->first_width, case_name(r, c, name, sizeof(name)));
         for (uint8_t g = 0; g < s->group_count; g++)
                 if (!s->group[g].everywhere)
-                        printf("  %-*s", cell_width(s, g),
-                               prove_lost(c, s, g) ? "-" : s->node_name[c->group[g].to]);
+                        printf("  %-*s", cell_width(s, g), !c->runs[g] ? "-" : s->node_name[c->group[g].to]);
         print_load(r, c);
         putchar('\n');
+        for (uint8_t g = 0; c->failed_count == 0 && g < s->group_count; g++)
+                if (prove_idle(c, g))
+                        printf("%-*s  %s is not simulated: %s\n", r->first_width, "", s->group[g].name,
+                               why_idle(c, g));
         for (uint8_t g = 0; c->quorum && g < s->group_count; g++)
                 if (prove_lost(c, s, g))
                         printf("%-*s  %s stops: %s\n", r->first_width, "", s->group[g].name, why_lost(c, g));
@@ -161,7 +173,9 @@ static void add_instances(const struct report *r, const struct prove_case *c, ui
         json_t *nodes = json_array();
         for (uint8_t i = 0; i < group->node_count; i++) {
                 bool runs = c->runs[g] & 1ULL << group->node[i];
-                if (group->everywhere ? runs : !runs && !memchr(c->failed, group->node[i], c->failed_count))
+                if (group->everywhere ? runs
+                                      : !runs && !prove_idle(c, g) &&
+                                                !memchr(c->failed, group->node[i], c->failed_count))
                         json_array_append_new(nodes, json_string(s->node_name[group->node[i]]));
         }
         json_object_set_new(to, group->everywhere ? "instances" : "replicas", nodes);
@@ -177,11 +191,13 @@ static void add_case(const struct report *r, const struct prove_case *c)
                 json_array_append_new(failed, json_string(s->node_name[c->failed[i]]));
         for (uint8_t g = 0; g < s->group_count; g++) {
                 bool lost = prove_lost(c, s, g), everywhere = s->group[g].everywhere;
-                json_array_append_new(
-                        groups,
-                        json_pack("{s:s, s:s, s:b, s:s}", "name", s->group[g].name, "node",
-                                  lost || everywhere ? "" : s->node_name[c->group[g].to], "lost", lost, "why",
-                                  lost ? why_lost(c, g) : placement_reason_text(c->group[g].why)));
+                json_array_append_new(groups,
+                                      json_pack("{s:s, s:s, s:b, s:s}", "name", s->group[g].name, "node",
+                                                !c->runs[g] || everywhere ? "" : s->node_name[c->group[g].to],
+                                                "lost", lost, "why",
+                                                lost               ? why_lost(c, g)
+                                                : prove_idle(c, g) ? why_idle(c, g)
+                                                                   : placement_reason_text(c->group[g].why)));
                 add_instances(r, c, g, json_array_get(groups, g));
         }
         for (uint8_t i = 0; i < s->node_count; i++)

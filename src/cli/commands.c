@@ -246,14 +246,18 @@ const struct command commands[] = {
          "An event records who gave the confirmation.\n\n"
          "  haven confirm-off beta\n",
          command_confirm_off},
-        {"maintenance", "on|off [DURATION] [TEXT]", 1, 100, 0, "turn cluster-wide maintenance mode on or off",
+        {"maintenance", "on|off [DURATION] [TEXT]", 1, 100, 0, "suspend or resume management of resources",
          "In maintenance mode, haven does not start, stop or move anything, even after a failure.\n"
-         "There are two exceptions, described in haven(8): havend is stopped on a node, or a node loses its\n"
+         "There are two exceptions, described in haven-maintenance(7): havend is stopped, or a node loses its\n"
          "lease (its time-limited permission to run groups).\n"
          "Monitoring continues. With a duration, maintenance mode ends automatically. 'haven status'\n"
          "shows TEXT and the user who turned maintenance mode on.\n\n"
          "  haven maintenance on 2h \"new kernel\"\n"
-         "  haven maintenance off\n",
+         "  haven maintenance off\n\n"
+         "To limit maintenance to one group, node or resource, name it before 'on' or 'off':\n\n"
+         "  haven maintenance group web on 30m\n"
+         "  haven maintenance node beta on\n"
+         "  haven maintenance resource web nginx on\n",
          command_maintenance},
         {"reload", "", 0, 0, BIT(OPTION_CONFIRM), "reload the configuration on this node",
          "Validates the configuration file as 'haven check' does, and applies the file only if it is valid.\n"

@@ -132,6 +132,27 @@ static void complete_word(const struct command *c, const char *socket, int n, co
         }
 }
 
+/* `word` are the `n` words that follow "maintenance". Returns false if they do not name an object. */
+static bool complete_maintenance(const char *socket, int n, char **word, const char *start, FILE *to)
+{
+        static const char *const objects[] = {"group", "node", "resource"};
+
+        for (int i = 0; i < 3; i++) {
+                if (n == 0)
+                        offer(objects[i], start, to);
+                if (n == 0 || strcmp(word[0], objects[i]) != 0)
+                        continue;
+                if (n == 1)
+                        offer_names(socket, i == 1 ? "nodes" : "groups", start, to);
+                if (n == (i == 2 ? 3 : 2)) {
+                        offer("on", start, to);
+                        offer("off", start, to);
+                }
+                return true;
+        }
+        return false;
+}
+
 void complete_print(const char *socket, int count, char **word, FILE *to)
 {
         const char *start = count ? word[count - 1] : "";
@@ -151,5 +172,6 @@ void complete_print(const char *socket, int count, char **word, FILE *to)
         }
         for (int i = 1; i < count - 1; i++)
                 n += word[i][0] != '-';
-        complete_word(c, socket, n, start, to);
+        if (strcmp(c->name, "maintenance") != 0 || !complete_maintenance(socket, n, word + 1, start, to))
+                complete_word(c, socket, n, start, to);
 }

@@ -1,5 +1,7 @@
 #include "cli/prove.h"
 
+#include "cluster/maintenance.h"
+
 #include <string.h>
 
 #define TURNS_MAX 64 /* of placing, until nothing moves: each move may open room for another */
@@ -16,7 +18,7 @@ static void play_init(struct play *p, const struct cluster_settings *settings)
         memset(p, 0, sizeof(*p));
         p->settings = settings;
         for (uint8_t g = 0; g < settings->group_count; g++)
-                document_add_group(&p->document, settings->group[g].id);
+                maintenance_add_group(&p->document, &settings->group[g]);
 }
 
 static enum place place_of(const struct play *p, uint8_t g, uint8_t node)
@@ -82,7 +84,8 @@ static void find_running(struct play *p, struct prove_case *c)
         uint64_t down = 0, before;
 
         for (uint8_t g = 0; g < s->group_count; g++)
-                c->runs[g] = s->group[g].everywhere                     ? instances_of(p, g, c->quorum)
+                c->runs[g] = prove_idle(c, g)                           ? 0
+                             : s->group[g].everywhere                   ? instances_of(p, g, c->quorum)
                              : c->quorum && c->group[g].to != NODE_NONE ? 1ULL << c->group[g].to
                                                                         : 0;
         do {
@@ -171,7 +174,14 @@ void prove(const struct cluster_settings *settings, prove_fn *on_case, void *use
                 }
 }
 
+bool prove_idle(const struct prove_case *c, uint8_t group)
+{
+        enum placement_reason why = c->group[group].why;
+
+        return why == PLACEMENT_DISABLED || why == PLACEMENT_HALTED || why == PLACEMENT_SUSPENDED;
+}
+
 bool prove_lost(const struct prove_case *c, const struct cluster_settings *settings, uint8_t group)
 {
-        return !settings->group[group].everywhere && !c->runs[group];
+        return !settings->group[group].everywhere && !c->runs[group] && !prove_idle(c, group);
 }

@@ -22,5 +22,7 @@ typedef void prove_fn(void *user, const struct prove_case *c);
  * told once. `settings`: nodes and groups, and the arbiter, which is taken to vote. */
 void prove(const struct cluster_settings *settings, prove_fn *on_case, void *user);
 
+/* Whether the setting `initial-state` keeps the group from starting. */
+bool prove_idle(const struct prove_case *c, uint8_t group);
 /* Whether the group runs nowhere that should run. */
 bool prove_lost(const struct prove_case *c, const struct cluster_settings *settings, uint8_t group);

@@ -157,6 +157,7 @@ struct tenure {
         bool restarting;            /* as CLUSTER_EV_RESTARTING said */
         bool announces_restart;     /* the other nodes are being told of that restart */
         struct providers providers; /* at its start */
+        bool unmanaged_on_disk;     /* see maintenance_track() */
 };
 
 /* The copy of one group's data that this node has; and what its engine does with the others', if it leads. */
@@ -185,15 +186,16 @@ struct care {
                                it waits still; LONG_AGO: it did not */
         uint8_t refusals;
         bool blocked_told;
-        struct epoch owed_epoch; /* ours, for which somebody has not been proven to have let go; */
-        instant owed_since;      /* since when we know */
-        struct epoch foreseen;   /* of a silent owner, whose end has been thought of; */
-        bool asked;              /* then it would come here, and the network is asked */
-        struct epoch ended;      /* newest epoch that ended with its engine, */
-        uint8_t ended_node;      /* there, */
-        instant ended_at;        /* then; */
-        uint8_t ended_times;     /* so often in a row */
-        instant idle_since;      /* a lock that nobody has or wants; LONG_AGO: it is not */
+        struct epoch owed_epoch;   /* ours, for which somebody has not been proven to have let go; */
+        instant owed_since;        /* since when we know */
+        struct epoch foreseen;     /* of a silent owner, whose end has been thought of; */
+        bool asked;                /* then it would come here, and the network is asked */
+        struct epoch ended;        /* newest epoch that ended with its engine, */
+        uint8_t ended_node;        /* there, */
+        instant ended_at;          /* then; */
+        uint8_t ended_times;       /* so often in a row */
+        instant maintenance_since; /* from when maintenance.left counts; LONG_AGO: not yet */
+        instant idle_since;        /* a lock that nobody has or wants; LONG_AGO: it is not */
 };
 
 /* Of a node's disk, as told in the notes. */
@@ -305,6 +307,7 @@ struct cluster {
         struct version order_version;             /* ...this version: done once it is committed */
         instant standby_since[CLUSTER_NODES_MAX]; /* leader: from when standby_left counts */
         instant maintenance_since;
+        instant node_maintenance_since[CLUSTER_NODES_MAX];
 
         uint8_t level_missed;          /* of a document that we cannot read, as told in the notes */
         struct version timing_version; /* leader: the document that brought this timing, or our first; */
@@ -467,6 +470,8 @@ void govern(struct cluster *c);
 uint64_t boot_of(const struct cluster *c, uint8_t node);
 /* govern_members.c */
 void govern_members(struct cluster *c);
+/* Raises the feature level to `level` if necessary. False: a node is offline or does not support that level. */
+bool govern_require_level(struct cluster *c, uint8_t level);
 /* govern.c */
 struct document *document_edit(struct cluster *c);
 #define BOOT_ANY 0 /* the boot was not recorded: only what the node itself says counts */
@@ -633,8 +638,6 @@ void lease_expire(struct cluster *c);
 void tenure_settle(struct cluster *c);
 void tenure_event(struct cluster *c, const struct cluster_event *event);
 void tenure_adopt(struct cluster *c);
-/* Of a group that no core of this boot has known: whatever may run of it is stopped before it is given. */
-struct tenure tenure_unknown(void);
 void tenure_start(struct cluster *c, uint8_t g, struct epoch epoch);
 void tenure_stop(struct cluster *c, uint8_t g, const char *why);
 /* Given what nobody here wants any more: it is over before it begins (rule 12). */
@@ -645,6 +648,24 @@ void tenure_decline(struct cluster *c, uint8_t g);
 void tenure_seal_unheld(struct cluster *c, uint8_t g, const struct assignment *a);
 /* STUCK: tries the stop once more when it is time. */
 void tenure_stop_again(struct cluster *c, uint8_t g);
+
+/* maintenance.c */
+/* As in maintenance.h. */
+bool is_suspended(const struct cluster *c, uint8_t g);
+/* Whether the group is suspended, or the node or the whole cluster is in maintenance. */
+bool is_unmanaged_on(const struct cluster *c, uint8_t g, uint8_t node);
+/* Whether this node must stop the group by itself, because havend is stopping and the leader will not move the group. */
+bool maintenance_stops_now(const struct cluster *c, uint8_t g);
+/* Of a group that no core of this boot has known: whatever may run of it is stopped before it is given, unless haven has never
+ * managed it. */
+struct tenure tenure_unknown(const struct cluster *c, const struct cluster_group *group);
+void maintenance_track(struct cluster *c, uint8_t g);
+/* Whether a node that is online runs a release below FEATURE_MAINTENANCE. */
+bool maintenance_is_unsupported(const struct cluster *c);
+enum order_error maintenance_order(struct cluster *c, const struct order *o);
+/* Corrects the state and the reason of a suspended group, which must not promise a start or a failover. */
+enum group_state maintenance_status(const struct cluster *c, uint8_t g, enum group_state state,
+                                    struct state_reason *r);
 
 /* unnamed.c */
 void unnamed_keep(struct cluster *c, const struct cluster_tenure *t);

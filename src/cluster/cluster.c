@@ -476,7 +476,7 @@ int cluster_reconfigure(struct cluster *c, const struct cluster_settings *given)
         }
         for (uint8_t j = 0; j < settings->group_count; j++) {
                 int i = group_index(c, settings->group[j].id);
-                tenure[j] = i >= 0 ? c->tenure[i] : tenure_unknown();
+                tenure[j] = i >= 0 ? c->tenure[i] : tenure_unknown(c, &settings->group[j]);
                 if (i < 0)
                         unnamed_resume(c, settings->group[j].id, &tenure[j]);
                 care[j] = i >= 0 ? c->care[i] : (struct care){.refused_node = NODE_NONE};

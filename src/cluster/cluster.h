@@ -42,6 +42,9 @@ enum cluster_on_failure {
         CLUSTER_ON_FAILURE_STANDBY,
 };
 
+/* The state in which the leader first records a group. */
+enum cluster_initial { CLUSTER_INITIAL_STARTED, CLUSTER_INITIAL_STOPPED, CLUSTER_INITIAL_MAINTENANCE };
+
 struct cluster_group {
         char name[CLUSTER_NAME];
         uint32_t id; /* text_id(name) */
@@ -64,6 +67,7 @@ struct cluster_group {
         uint64_t asynchronous;   /* bit i: the engine never waits for node i (K9) */
         uint64_t never_promoted; /* bit i: only an operator promotes node i (K10); includes `asynchronous` */
         bool strict;             /* no write is acknowledged without a replica (K11) */
+        enum cluster_initial initial;
         enum cluster_on_failure on_failure;
         bool fences_after_stop_failure;
         uint8_t instances; /* with `everywhere`: it runs on at most this many nodes (instances.c); 0: on all */

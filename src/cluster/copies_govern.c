@@ -196,7 +196,7 @@ void copies_govern(struct cluster *c)
                 const struct assignment *a = assigned(c, g);
                 if (!has_copies(c, g) || !a || !copies_in_force(c))
                         continue;
-                if (a->current == 0 && a->serial == 0)
+                if (a->current == 0 && a->serial == 0 && !is_suspended(c, g))
                         found(c, g, a);
                 if (a->owner != NODE_NONE && peer_present(c, a->owner))
                         take_request(c, g, a);

@@ -43,18 +43,20 @@ enum node_field {
         NODE_FENCING,        /* nothing */
         NODE_FENCED,         /* fenced u64 */
         NODE_NAME,           /* name u32 */
+        NODE_MAINTENANCE,    /* left; from level 4 on */
         NODE_FIELDS
 };
 
 enum group_field {
-        GROUP_OFF = 1, /* nothing */
-        GROUP_FROM,    /* from u8, from_epoch */
-        GROUP_WANTED,  /* wanted u8 */
-        GROUP_FAILED,  /* failed u64 */
-        GROUP_DEBTS,   /* node u8, boot u64, epoch; for each */
-        GROUP_SPREAD,  /* spread u8, not GROUP_ON_ONE */
-        GROUP_COPIES,  /* current u64, serial u32, begin u8, not all 0; from level 2 on */
-        GROUP_LOCK,    /* its name, of 2 to 31 bytes; from level 3 on */
+        GROUP_OFF = 1,     /* nothing */
+        GROUP_FROM,        /* from u8, from_epoch */
+        GROUP_WANTED,      /* wanted u8 */
+        GROUP_FAILED,      /* failed u64 */
+        GROUP_DEBTS,       /* node u8, boot u64, epoch; for each */
+        GROUP_SPREAD,      /* spread u8, not GROUP_ON_ONE */
+        GROUP_COPIES,      /* current u64, serial u32, begin u8, not all 0; from level 2 on */
+        GROUP_LOCK,        /* its name, of 2 to 31 bytes; from level 3 on */
+        GROUP_MAINTENANCE, /* left, resource u32; from level 4 on */
         GROUP_FIELDS
 };
 
@@ -255,6 +257,12 @@ static void put_group_fields(struct writer *w, const struct assignment *a)
                 put_bytes(w, a->lock, strlen(a->lock));
                 part_end(w, content);
         }
+        if (a->maintenance.on) {
+                content = field_begin(w, GROUP_MAINTENANCE);
+                put_u64(w, (uint64_t)a->maintenance.left.us);
+                put_u32(w, a->maintenance.resource);
+                part_end(w, content);
+        }
 }
 
 static void put_groups(struct writer *w, const struct document *d)
@@ -293,6 +301,8 @@ static void put_node_fields(struct writer *w, const struct member *m)
                 put_u32(w, m->name);
                 part_end(w, content);
         }
+        if (m->maintenance.on)
+                put_left(w, NODE_MAINTENANCE, m->maintenance.left);
 }
 
 static void put_nodes(struct writer *w, const struct document *d)
@@ -514,6 +524,10 @@ static void get_group_field(enum group_field tag, struct reader *r, struct assig
                 refuse_unless(r, (a->current || a->serial) && a->begin < COPIES_BEGINS);
                 break;
         case GROUP_LOCK: get_lock(r, a); break;
+        case GROUP_MAINTENANCE:
+                a->maintenance = (struct maintenance){.on = true, .left = get_left(r)};
+                a->maintenance.resource = get_u32(r);
+                break;
         case GROUP_FIELDS: break;
         }
 }
@@ -561,6 +575,7 @@ static void get_node_field(enum node_field tag, struct reader *r, struct member 
                 m->name = get_u32(r);
                 refuse_unless(r, m->name != 0);
                 break;
+        case NODE_MAINTENANCE: m->maintenance = (struct maintenance){.on = true, .left = get_left(r)}; break;
         case NODE_FIELDS: break;
         }
 }

@@ -55,6 +55,13 @@ enum copies_begin {
         COPIES_BEGINS
 };
 
+/* Of one group or node; from FEATURE_MAINTENANCE on. */
+struct maintenance {
+        bool on;
+        uint32_t resource; /* of a group: text_id of the only resource that is in maintenance; 0: all are */
+        span left;         /* 0: until revoked */
+};
+
 struct assignment {
         uint32_t group;      /* text_id of its name */
         uint8_t owner;       /* NODE_NONE: nobody */
@@ -67,6 +74,7 @@ struct assignment {
         struct debt debt[DOCUMENT_DEBTS_MAX];
         enum group_admin admin;
         enum group_spread spread;
+        struct maintenance maintenance;
         uint8_t wanted;  /* `haven move`: preferred until the next failure or `clear`; else NODE_NONE */
         uint64_t failed; /* bit i: node i failed this group */
         /* Of a group whose nodes each have a copy of its data (docs/rules.md, K1 to K8): */
@@ -79,6 +87,7 @@ struct assignment {
 };
 
 struct member {
+        struct maintenance maintenance;
         uint32_t name; /* text_id; 0: no leader has written it yet */
         uint64_t boot; /* highest boot of its supervisor known */
         bool standby;
@@ -145,8 +154,10 @@ static inline bool epoch_none(struct epoch e)
  * over needs no new level; what all must obey is used only once the document's feature_level has reached the
  * level in which it came. */
 uint8_t release_feature_level(void);
-#define FEATURE_COPIES 2 /* sets of current copies; raised only where a group has copies */
-#define FEATURE_LOCKS  3 /* locks; raised only where a program asks for one */
+#define FEATURE_COPIES      2 /* sets of current copies; raised only where a group has copies */
+#define FEATURE_LOCKS       3 /* locks; raised only where a program asks for one */
+#define FEATURE_MAINTENANCE 4 /* maintenance of one group, resource or node; raised at its first use */
+#define FEATURE_NEWEST      FEATURE_MAINTENANCE
 
 #define LOCK_MARK '@' /* the names of locks begin with it, and no group's does */
 

@@ -111,8 +111,11 @@ static bool wanted_here(const struct cluster *c, uint8_t g, const struct assignm
         const struct cluster_group *group = &c->settings->group[g];
         uint8_t self = c->settings->self;
 
-        return a->spread == GROUP_EVERYWHERE && lists(group, self) && !c->leaving &&
-               !c->state.document.member[self].standby && !(a->failed & 1ULL << self) &&
+        if (a->spread != GROUP_EVERYWHERE || !lists(group, self) || c->leaving)
+                return false;
+        if (c->state.document.member[self].maintenance.on || is_suspended(c, g))
+                return c->tenure[g].hold != HOLD_NONE;
+        return !c->state.document.member[self].standby && !(a->failed & 1ULL << self) &&
                !(placement_stopped(c->settings, &c->state.document) & 1ULL << g) &&
                !company_failed(c, group->company, self) && instances_allow(c, g);
 }

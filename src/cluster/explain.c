@@ -116,7 +116,9 @@ void cluster_explain(const struct cluster *c, uint8_t group, instant now, char *
                 explain_node(c, &q, p, group, node, text, size);
                 append(text, size, "%s\n", a && a->owner == node ? " (owner)" : "");
         }
-        if (p[group].why == PLACEMENT_EVERYWHERE && wanted->instances)
+        if (p[group].why == PLACEMENT_SUSPENDED)
+                append(text, size, "placement: unchanged (%s)\n", placement_reason_text(p[group].why));
+        else if (p[group].why == PLACEMENT_EVERYWHERE && wanted->instances)
                 append(text, size, "placement: %u of its nodes (setting 'instances')\n", wanted->instances);
         else if (p[group].why == PLACEMENT_EVERYWHERE)
                 append(text, size, "placement: all of its nodes (the group runs everywhere)\n");

@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "cluster/brain.h"
 #include "cluster/fence_limit.h"
+#include "cluster/maintenance.h"
 #include "cluster/policies.h"
 
 #include <stdio.h>
@@ -129,6 +130,13 @@ static void suspect(const struct cluster *c, uint8_t g, struct assignment *a, ui
         a->debt[a->debt_count++] = (struct debt){.node = node, .boot = boot_known(c, node), .epoch = epoch};
 }
 
+/* Such a group is recorded only when all nodes are online (govern_known), and cannot start before that. */
+static bool waits_for_level(const struct cluster *c, uint8_t g)
+{
+        return !assigned(c, g) && c->settings->group[g].initial == CLUSTER_INITIAL_MAINTENANCE &&
+               c->state.document.feature_level < FEATURE_MAINTENANCE;
+}
+
 /* It may hold data that our document gives to us. */
 static void distrust(struct cluster *c, uint8_t node)
 {
@@ -137,9 +145,10 @@ static void distrust(struct cluster *c, uint8_t node)
         d->member[node].fenced = 0;
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct cluster_group *group = &c->settings->group[g];
-                if (!needs_data(c, group) || !lists(group, node) || c->tenure[g].hold >= HOLD_STARTING)
+                if (!needs_data(c, group) || !lists(group, node) || c->tenure[g].hold >= HOLD_STARTING ||
+                    waits_for_level(c, g))
                         continue;
-                struct assignment *a = document_add_group(d, group->id);
+                struct assignment *a = maintenance_add_group(d, group);
                 if (a && !owes(c, group, node))
                         suspect(c, g, a, node);
         }
@@ -184,9 +193,10 @@ void fencing_doubt(struct cluster *c)
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 for (uint8_t i = 0; i < c->settings->node_count; i++) {
                         if (peer_present(c, i) || c->tenure[g].hold >= HOLD_STARTING ||
-                            !may_take_unheard(c, g, i))
+                            !may_take_unheard(c, g, i) || waits_for_level(c, g))
                                 continue;
-                        struct assignment *a = document_add_group(document_edit(c), c->settings->group[g].id);
+                        struct assignment *a =
+                                maintenance_add_group(document_edit(c), &c->settings->group[g]);
                         if (a)
                                 suspect(c, g, a, i);
                 }
@@ -209,7 +219,7 @@ static bool stands_in_the_way(const struct cluster *c, uint8_t node)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct cluster_group *group = &c->settings->group[g];
-                if (!needs_data(c, group))
+                if (!needs_data(c, group) || is_suspended(c, g))
                         continue;
                 if (owes(c, group, node) || (arbiter_kind(c) == CLUSTER_ARBITER_WEAK && lists(group, node)))
                         return true;
@@ -239,9 +249,18 @@ static bool silent(const struct cluster *c, uint8_t node)
                span_between(instant_max(p->heard, p->met), c->now).us >= 4 * dead.us;
 }
 
+/* With a weak arbiter, a leader that is in maintenance could power off the only node that may run the groups. */
+static bool maintenance_forbids(const struct cluster *c, uint8_t node)
+{
+        const struct document *d = &c->state.document;
+
+        return d->maintenance || d->member[node].maintenance.on ||
+               (d->member[c->settings->self].maintenance.on && arbiter_kind(c) == CLUSTER_ARBITER_WEAK);
+}
+
 static bool wants_off(const struct cluster *c, uint8_t node)
 {
-        return !c->state.document.maintenance && silent(c, node) && !c->peer[node].is.left &&
+        return !maintenance_forbids(c, node) && silent(c, node) && !c->peer[node].is.left &&
                boot_known(c, node) != 0 && !fenced(c, node) && c->settings->fenceable & 1ULL << node &&
                started_long_ago(c, node) && stands_in_the_way(c, node);
 }

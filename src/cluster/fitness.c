@@ -21,7 +21,7 @@ static enum place place_of_node(const struct cluster *c, uint8_t node)
                 return PLACE_STANDBY;
         if (!self && !peer_counts(c, node))
                 return PLACE_NO_VOTE;
-        return PLACE_FIT;
+        return c->state.document.member[node].maintenance.on ? PLACE_MAINTENANCE : PLACE_FIT;
 }
 
 /* A node in standby runs no groups; programs that somebody else runs there go on. */
@@ -29,7 +29,8 @@ bool may_have_locks(const struct cluster *c, uint8_t node)
 {
         enum place p = place_of_node(c, node);
 
-        return (p == PLACE_FIT || p == PLACE_STANDBY) && (is_self(c, node) || peer_counts(c, node));
+        return (p == PLACE_FIT || p == PLACE_STANDBY || p == PLACE_MAINTENANCE) &&
+               (is_self(c, node) || peer_counts(c, node));
 }
 
 static bool failed(const struct assignment *a, uint8_t node)

@@ -2,6 +2,7 @@
  * belong, and writes the next version if something must change. One version is in flight at a time: until a
  * quorum has it, nothing else is decided (rules 11-17). */
 #include "cluster/brain.h"
+#include "cluster/maintenance.h"
 #include "cluster/policies.h"
 
 #include <assert.h>
@@ -81,7 +82,7 @@ bool peer_holds(const struct cluster *c, uint8_t node, uint8_t group, struct epo
 
 static struct assignment *edit_group(struct cluster *c, uint8_t g)
 {
-        struct assignment *a = document_add_group(document_edit(c), c->settings->group[g].id);
+        struct assignment *a = maintenance_add_group(document_edit(c), &c->settings->group[g]);
 
         assert(a); /* the configuration has no more groups than the document has room for */
         if (is_lock(c, g))
@@ -191,7 +192,7 @@ static bool heal(struct cluster *c, uint8_t g, const struct assignment *a)
                 struct debt d = a->debt[i];
                 if (!peer_holds(c, d.node, g, d.epoch) || boot_of(c, d.node) != d.boot)
                         continue;
-                if (fitness(c, g, d.node) != PLACE_FIT)
+                if (fitness(c, g, d.node) != PLACE_FIT && fitness(c, g, d.node) != PLACE_MAINTENANCE)
                         continue; /* it has it, but it cannot serve it: the newer owner keeps it */
                 struct assignment *edit = edit_group(c, g);
                 note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, c->settings->group[g].name,
@@ -372,12 +373,14 @@ static bool make_room(struct cluster *c)
 }
 
 /* What is proven, owed, forgiven, failed. It is not placed if it has just been given back to its owner from
- * before a split, or has no owner. */
+ * before a split, has no owner, or is suspended. */
 bool govern_tend(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        bool everywhere = c->settings->group[g].everywhere;
+        bool everywhere = c->settings->group[g].everywhere, suspended = is_suspended(c, g);
 
         pay_debts(c, g, a);
+        if (suspended && (everywhere || a->spread != GROUP_ON_ONE))
+                return false;
         if (!everywhere && a->spread != GROUP_ON_ONE) {
                 everywhere_end(c, g);
                 return false;
@@ -390,6 +393,8 @@ bool govern_tend(struct cluster *c, uint8_t g, const struct assignment *a)
                 return false;
         forgive(c, g, a);
         settle_from(c, g, a);
+        if (suspended)
+                return false;
         if (a->owner != NODE_NONE && peer_present(c, a->owner))
                 judge_owner(c, g, a);
         if (is_declined(c, g, a)) {
@@ -574,6 +579,9 @@ const struct assignment *govern_known(struct cluster *c, uint8_t g)
 
         if (a)
                 return a;
+        if (c->settings->group[g].initial == CLUSTER_INITIAL_MAINTENANCE &&
+            !govern_require_level(c, FEATURE_MAINTENANCE))
+                return NULL; /* an earlier release would start it */
         if (make_room(c))
                 return edit_group(c, g);
         note(c, NOTE_GROUP_BLOCKED, CODE_STATE_FULL, c->settings->group[g].name,
@@ -596,7 +604,7 @@ static void govern_groups(struct cluster *c)
         placement_compute(&q, placement);
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 uint64_t unit = placement[g].unit;
-                if (__builtin_ctzll(unit) == g && !(unit & ~tended))
+                if (__builtin_ctzll(unit) == g && !(unit & ~tended) && !is_suspended(c, g))
                         place_unit(c, &q, unit, &placement[g]);
         }
 }

@@ -8,15 +8,17 @@ static uint8_t used_level(const struct cluster *c, uint8_t known)
 {
         bool copies = false;
 
-        if (known > FEATURE_LOCKS || (known == FEATURE_LOCKS && locks_wanted(c)))
+        if (known > FEATURE_NEWEST)
                 return known;
+        if (known >= FEATURE_LOCKS && locks_wanted(c))
+                return FEATURE_LOCKS;
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 copies |= has_copies(c, g);
         return known >= FEATURE_COPIES && copies ? FEATURE_COPIES : 1;
 }
 
-/* Rule 27: raised once every member is there and understands it, so that nobody is left behind. */
-static void govern_feature_level(struct cluster *c)
+/* Rule 27: raised once every member is there and understands it, so that nobody is left behind. 0: a member is missing. */
+static uint8_t common_level(const struct cluster *c)
 {
         uint8_t level = feature_level(c);
 
@@ -24,17 +26,28 @@ static void govern_feature_level(struct cluster *c)
                 if (!is_voter(c, i))
                         continue;
                 if (!peer_present(c, i) || (!is_self(c, i) && !peer_counts(c, i)))
-                        return;
+                        return 0;
                 if (!is_self(c, i) && c->peer[i].is.feature_level < level)
                         level = c->peer[i].is.feature_level;
         }
-        level = used_level(c, level);
+        return level;
+}
+
+static void raise_level(struct cluster *c, uint8_t level)
+{
         if (level <= c->state.document.feature_level)
                 return;
         document_edit(c)->feature_level = level;
         note(c, NOTE_MEMBER, CODE_FEATURE_LEVEL_RAISED, "",
              "all nodes support feature level %u, which is now in effect (the feature level is the version of the cluster protocol)",
              level);
+}
+
+bool govern_require_level(struct cluster *c, uint8_t level)
+{
+        if (common_level(c) >= level)
+                raise_level(c, level);
+        return c->state.document.feature_level >= level;
 }
 
 /* What is left of a span that counts down stands in the document, so that the next leader goes on from there:
@@ -64,9 +77,49 @@ static void count_down(struct cluster *c)
         }
 }
 
+/* Counts down the maintenance of the group or node `name`, and ends it when its time is over. */
+static void expire_maintenance(struct cluster *c, struct maintenance *m, instant *since, const char *name)
+{
+        span passed;
+
+        if (!m->on || m->left.us == 0)
+                return;
+        if (since->us == INSTANT_LONG_AGO.us)
+                *since = c->now;
+        if (passed_an_eighth(c, m->left, *since, &passed)) {
+                document_edit(c);
+                m->left = span_sub(m->left, passed);
+                *since = c->now;
+        } else if (passed.us >= m->left.us) {
+                document_edit(c);
+                *m = (struct maintenance){0};
+                note(c, NOTE_ORDER, CODE_MAINTENANCE_ENDED, name, "the maintenance period has expired");
+        }
+}
+
+static void expire_maintenances(struct cluster *c)
+{
+        struct document *d = &c->state.document;
+
+        if (d->feature_level < FEATURE_MAINTENANCE)
+                return;
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                expire_maintenance(c, &d->member[i].maintenance, &c->node_maintenance_since[i],
+                                   node_name(c, i));
+        for (uint8_t g = 0; g < c->settings->group_count; g++) {
+                struct assignment *a = document_group(d, c->settings->group[g].id);
+                if (a)
+                        expire_maintenance(c, &a->maintenance, &c->care[g].maintenance_since,
+                                           c->settings->group[g].name);
+        }
+}
+
 void govern_members(struct cluster *c)
 {
-        govern_feature_level(c);
+        uint8_t common = common_level(c);
+
+        if (common)
+                raise_level(c, used_level(c, common));
         membership_govern(c);
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 const struct member *m = &c->state.document.member[i];
@@ -85,6 +138,7 @@ void govern_members(struct cluster *c)
                      "the standby period has expired; the node is online again and can run groups");
         }
         count_down(c);
+        expire_maintenances(c);
         const struct document *d = &c->state.document;
         if (d->maintenance && d->maintenance_left.us != 0 &&
             instant_reached(c->now, instant_add(c->maintenance_since, d->maintenance_left))) {

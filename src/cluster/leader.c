@@ -201,6 +201,7 @@ void leader_begin(struct cluster *c)
                 c->peer[i].document_due = c->now;
                 c->peer[i].beat_due = c->now;
                 c->standby_since[i] = c->now;
+                c->node_maintenance_since[i] = c->now;
                 c->peer[i].fencing.off_at = c->now; /* at the latest, if it is off */
         }
         for (uint8_t g = 0; g < c->settings->group_count; g++)

@@ -13,9 +13,12 @@ static bool owns_nothing(const struct cluster *c)
 {
         if (c->state.document.maintenance)
                 return true; /* what is ours on paper stays so: nobody takes it now */
-        for (uint8_t g = 0; g < c->state.document.group_count; g++)
-                if (is_self(c, c->state.document.group[g].owner))
+        for (uint8_t g = 0; g < c->state.document.group_count; g++) {
+                const struct assignment *a = &c->state.document.group[g];
+                int index = group_index(c, a->group);
+                if (is_self(c, a->owner) && (index < 0 || !is_suspended(c, (uint8_t)index)))
                         return false;
+        }
         return true;
 }
 

@@ -20,6 +20,7 @@ cluster_sources = files(
   'leader.c',
   'leave.c',
   'lock.c',
+  'maintenance.c',
   'membership.c',
   'memory.c',
   'on_failure.c',

@@ -113,15 +113,26 @@ enum order_kind {
         ORDER_CONFIRM_OFF, /* a person says that it is off */
         ORDER_ACCEPT, /* what that node has is the group's data from now on, whatever is lost; not known below
                          FEATURE_COPIES */
+        /* A release below FEATURE_MAINTENANCE rejects a message with one of these. */
+        ORDER_GROUP_MAINTENANCE_ON,
+        ORDER_GROUP_MAINTENANCE_OFF,
+        ORDER_NODE_MAINTENANCE_ON,
+        ORDER_NODE_MAINTENANCE_OFF,
 };
 
 struct order {
         enum order_kind kind;
-        uint32_t id;    /* counts up per core; 0: none */
-        uint32_t group; /* text_id, 0: none */
-        uint8_t node;   /* NODE_NONE: none */
-        span lasts;     /* 0: until revoked */
+        uint32_t id;       /* counts up per core; 0: none */
+        uint32_t group;    /* text_id, 0: none */
+        uint8_t node;      /* NODE_NONE: none */
+        span lasts;        /* 0: until revoked */
+        uint32_t resource; /* text_id, 0: none; only if order_is_scoped_maintenance() */
 };
+
+static inline bool order_is_scoped_maintenance(enum order_kind kind)
+{
+        return kind >= ORDER_GROUP_MAINTENANCE_ON && kind <= ORDER_NODE_MAINTENANCE_OFF;
+}
 
 struct order_result {
         uint32_t id;  /* of the receiver's order that this answers; 0: none */

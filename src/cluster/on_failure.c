@@ -33,9 +33,11 @@ static uint64_t remaining(const struct cluster *c, uint8_t node)
 /* Whether another node would keep serving without `node`. */
 static bool has_other_node(const struct cluster *c, uint8_t node)
 {
-        for (uint64_t left = remaining(c, node); left; left &= left - 1)
-                if (!c->state.document.member[__builtin_ctzll(left)].standby)
+        for (uint64_t left = remaining(c, node); left; left &= left - 1) {
+                const struct member *m = &c->state.document.member[__builtin_ctzll(left)];
+                if (!m->standby && !m->maintenance.on)
                         return true;
+        }
         return false;
 }
 
@@ -57,8 +59,10 @@ bool on_failure_blames_stuck(const struct cluster *c, uint8_t g, uint8_t node)
 
 const char *on_failure_fence_reason(const struct cluster *c, uint8_t node)
 {
-        for (uint8_t g = 0; !c->state.document.maintenance && g < c->settings->group_count; g++) {
+        for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct cluster_group *group = &c->settings->group[g];
+                if (is_unmanaged_on(c, g, node))
+                        continue;
                 if (group->fences_after_stop_failure && is_stuck_on(c, g, node) && can_fence(c, node))
                         return "a group could not be stopped there (setting 'on-stop-failure = fence')";
                 if (group->on_failure == CLUSTER_ON_FAILURE_FENCE && has_failed_on(c, g, node) &&
@@ -121,7 +125,7 @@ void on_failure_unblock(struct cluster *c, uint8_t g)
 {
         struct assignment *a = document_group(&c->state.document, c->settings->group[g].id);
 
-        if (!on_failure_blocks(c, g, a) || a->from != NODE_NONE)
+        if (!on_failure_blocks(c, g, a) || a->from != NODE_NONE || is_suspended(c, g))
                 return;
         a->from = a->owner;
         a->from_epoch = a->epoch;

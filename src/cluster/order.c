@@ -22,7 +22,8 @@ static void order_end(struct cluster *c, uint8_t i, enum order_error error)
 void order_take(struct cluster *c, const struct order *order)
 {
         /* an earlier release would take the whole message for nonsense */
-        if (order->kind == ORDER_ACCEPT && !copies_in_force(c)) {
+        if ((order->kind == ORDER_ACCEPT && !copies_in_force(c)) ||
+            (order_is_scoped_maintenance(order->kind) && maintenance_is_unsupported(c))) {
                 c->todo->order[c->todo->order_count++] =
                         (struct order_done){.id = order->id, .error = ORDER_EARLIER};
                 return;
@@ -80,7 +81,8 @@ static enum order_error apply_move(struct cluster *c, uint8_t g, uint8_t node)
         const struct assignment *a = assigned(c, g);
         uint8_t to = node != NODE_NONE ? node : other_node(c, g, a ? a->owner : NODE_NONE);
 
-        if (!a || to == NODE_NONE || c->settings->group[g].everywhere || !can_run(c, g, to))
+        if (!a || to == NODE_NONE || c->settings->group[g].everywhere || is_suspended(c, g) ||
+            !can_run(c, g, to))
                 return ORDER_NOT_POSSIBLE;
         wish(c, g, to);
         return ORDER_DONE;
@@ -160,6 +162,10 @@ static enum order_error order_apply(struct cluster *c, const struct order *o)
         case ORDER_ONLINE: return apply_node(c, o);
         case ORDER_MAINTENANCE_ON:
         case ORDER_MAINTENANCE_OFF: return apply_maintenance(c, o);
+        case ORDER_GROUP_MAINTENANCE_ON:
+        case ORDER_GROUP_MAINTENANCE_OFF:
+        case ORDER_NODE_MAINTENANCE_ON:
+        case ORDER_NODE_MAINTENANCE_OFF: return maintenance_order(c, o);
         case ORDER_FENCE:
         case ORDER_CONFIRM_OFF: return fencing_order(c, o);
         case ORDER_NONE: return ORDER_UNKNOWN;

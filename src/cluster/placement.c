@@ -1,5 +1,7 @@
 #include "cluster/placement.h"
 
+#include "cluster/maintenance.h"
+
 #include <string.h>
 
 static const char *const place_texts[] = {
@@ -7,6 +9,7 @@ static const char *const place_texts[] = {
         [PLACE_OFFLINE] = "offline",
         [PLACE_LEAVING] = "shutting down",
         [PLACE_STANDBY] = "in standby",
+        [PLACE_MAINTENANCE] = "in maintenance",
         [PLACE_NO_VOTE] =
                 "cannot vote, because its state file is missing or invalid, or it has not finished joining the cluster",
         [PLACE_UNKNOWN] = "the group is not in that node's configuration",
@@ -30,6 +33,7 @@ static const char *const reason_texts[] = {
         [PLACEMENT_DISABLED] = "stopped by an operator",
         [PLACEMENT_HALTED] = "a group that this group depends on was stopped by an operator",
         [PLACEMENT_EVERYWHERE] = "the group runs on all of its configured nodes",
+        [PLACEMENT_SUSPENDED] = "the group is not started, stopped or moved during maintenance",
         [PLACEMENT_WANTED] = "moved there by an operator",
         [PLACEMENT_FAILBACK] = "failback to the preferred node",
         [PLACEMENT_STAYS] = "the group stays on its current node, which is still eligible",
@@ -56,6 +60,7 @@ enum code place_code(enum place p)
                 [PLACE_OFFLINE] = CODE_NODE_OFFLINE,
                 [PLACE_LEAVING] = CODE_NODE_LEAVING,
                 [PLACE_STANDBY] = CODE_NODE_STANDBY,
+                [PLACE_MAINTENANCE] = CODE_NODE_MAINTENANCE,
                 [PLACE_NO_VOTE] = CODE_NODE_NO_VOTE,
                 [PLACE_UNKNOWN] = CODE_GROUP_NOT_CONFIGURED,
                 [PLACE_FAILED] = CODE_MARKED_FAILED,
@@ -89,6 +94,7 @@ struct unit {
         uint8_t seat;   /* where it is, or NODE_NONE */
         uint8_t wanted; /* NODE_NONE: no operator has a wish */
         int16_t priority;
+        bool in_maintenance; /* one of its resources is */
         enum { SEAT_FIT, SEAT_UNFIT, SEAT_UNABLE, SEAT_NONE } rank;
 };
 
@@ -160,14 +166,17 @@ uint64_t placement_stopped(const struct cluster_settings *settings, const struct
         return stopped;
 }
 
-static uint64_t unit_of(const struct cluster_settings *s, uint64_t stopped, uint8_t g)
+static uint64_t unit_of(const struct cluster_settings *s, uint64_t ignored, uint8_t g)
 {
-        return (s->group[g].with | BIT(g)) & (~stopped | BIT(g));
+        return (s->group[g].with | BIT(g)) & (~ignored | BIT(g));
 }
 
 uint64_t placement_unit(const struct placement_query *q, uint8_t g)
 {
-        return unit_of(q->settings, placement_stopped(q->settings, q->document), g);
+        return unit_of(q->settings,
+                       placement_stopped(q->settings, q->document) |
+                               maintenance_suspended(q->settings, q->document),
+                       g);
 }
 
 /* How little can be expected of it: of those who cannot have it at all, none is worse than another. */
@@ -223,6 +232,7 @@ static struct unit make_unit(const struct placement_query *q, uint64_t groups)
                         u.seat = a->owner;
                 if (a && u.wanted == NODE_NONE)
                         u.wanted = a->wanted;
+                u.in_maintenance |= a && a->maintenance.on;
                 if (s->group[g].priority > u.priority)
                         u.priority = s->group[g].priority;
         }
@@ -297,7 +307,7 @@ static uint8_t failback_target(const struct seating *s, const struct unit *u)
         const uint8_t *seat = memchr(lead->node, u->seat, lead->node_count);
         uint8_t own = seat ? (uint8_t)(seat - lead->node) : lead->node_count, best = own;
 
-        if (lead->failback == FAILBACK_NEVER)
+        if (lead->failback == FAILBACK_NEVER || u->in_maintenance)
                 return NODE_NONE;
         for (uint8_t i = 0; i < lead->node_count; i++) {
                 uint8_t node = lead->node[i];
@@ -368,10 +378,24 @@ static void place_unit(struct seating *s, const struct unit *u, struct placement
                 ret[__builtin_ctzll(left)] = p;
 }
 
+/* A suspended group keeps its room, whatever its priority is. */
+static struct placement keep_in_place(struct seating *s, uint8_t g)
+{
+        const struct assignment *a = assigned(s->q, g);
+        struct placement p = {.to = NODE_NONE, .why = PLACEMENT_SUSPENDED, .lead = g, .unit = BIT(g)};
+
+        if (a && a->owner < s->q->settings->node_count && s->q->place[g][a->owner] != PLACE_OFFLINE) {
+                p.to = a->owner;
+                s->placed[p.to] |= BIT(g);
+        }
+        return p;
+}
+
 void placement_compute(const struct placement_query *q, struct placement ret[static CLUSTER_GROUPS_MAX])
 {
         const struct cluster_settings *settings = q->settings;
         uint64_t stopped = placement_stopped(settings, q->document), done = 0;
+        uint64_t suspended = maintenance_suspended(settings, q->document);
         struct seating s;
 
         s.q = q;
@@ -384,9 +408,12 @@ void placement_compute(const struct placement_query *q, struct placement ret[sta
                         ret[g].why = PLACEMENT_EVERYWHERE;
                 if (stopped & BIT(g))
                         ret[g].why = disabled(q, g) ? PLACEMENT_DISABLED : PLACEMENT_HALTED;
-                if (settings->group[g].everywhere || settings->group[g].lock || (stopped | done) & BIT(g))
+                if (suspended & BIT(g))
+                        ret[g] = keep_in_place(&s, g);
+                if (settings->group[g].everywhere || settings->group[g].lock ||
+                    (stopped | suspended | done) & BIT(g))
                         continue;
-                uint64_t groups = unit_of(settings, stopped, g);
+                uint64_t groups = unit_of(settings, stopped | suspended, g);
                 done |= groups;
                 add_unit(&s, make_unit(q, groups));
         }

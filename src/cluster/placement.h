@@ -17,6 +17,7 @@ enum place {
         PLACE_OFFLINE,
         PLACE_LEAVING,
         PLACE_STANDBY,
+        PLACE_MAINTENANCE,
         PLACE_NO_VOTE,   /* lost its state and is not readmitted yet */
         PLACE_UNKNOWN,   /* its configuration does not have the group */
         PLACE_FAILED,    /* the group failed there; `clear` forgives */
@@ -59,6 +60,7 @@ enum placement_reason {
         PLACEMENT_DISABLED,   /* `haven stop` */
         PLACEMENT_HALTED,     /* `haven stop` of a group that it comes after */
         PLACEMENT_EVERYWHERE, /* has no one node */
+        PLACEMENT_SUSPENDED,  /* by maintenance (maintenance.h): it stays where it is */
         PLACEMENT_WANTED,     /* `haven move` */
         PLACEMENT_FAILBACK,   /* a preferred node is well again */
         PLACEMENT_STAYS,      /* the owner is fit */

@@ -1,8 +1,8 @@
 #include "cluster/document.h"
 
 /* 1: the first release. 2 (FEATURE_COPIES): groups whose nodes each have a copy of their data. 3
- * (FEATURE_LOCKS): locks. */
+ * (FEATURE_LOCKS): locks. 4 (FEATURE_MAINTENANCE): maintenance of one group, resource or node. */
 uint8_t release_feature_level(void)
 {
-        return FEATURE_LOCKS;
+        return FEATURE_NEWEST;
 }

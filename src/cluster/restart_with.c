@@ -107,7 +107,7 @@ static const char *restart_reason(struct cluster *c, uint8_t g)
         struct providers *known = &c->tenure[g].providers;
 
         /* A new haven-core does not know at first which version of the replicated state is committed. */
-        if (!c->settings->group[g].restart_with || c->state.document.maintenance ||
+        if (!c->settings->group[g].restart_with || is_unmanaged_on(c, g, c->settings->self) ||
             c->committed.version.n == 0)
                 return NULL;
         for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
@@ -139,12 +139,12 @@ void restart_with_settle(struct cluster *c, uint8_t g)
 /* Whether a dependent is in one of the `states` (a mask). Nodes with another configuration might lack the setting. */
 static bool has_dependent_in(const struct cluster *c, uint8_t provider, unsigned states)
 {
-        for (uint8_t g = 0; !c->state.document.maintenance && g < c->settings->group_count; g++) {
+        for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 if (!(c->settings->group[g].restart_with & 1ULL << provider))
                         continue;
                 for (uint8_t i = 0; i < c->settings->node_count; i++)
                         if (peer_present(c, i) && !cluster_config_differs(c, i) &&
-                            states & 1U << hold_on(c, i, g).state)
+                            !is_unmanaged_on(c, g, i) && states & 1U << hold_on(c, i, g).state)
                                 return true;
         }
         return false;

@@ -184,6 +184,8 @@ static void say_order(struct cluster *c, uint8_t to, struct message *m)
 
         bool known = c->order_count && (c->order[0].kind != ORDER_ACCEPT || copies_in_force(c));
 
+        if (known && order_is_scoped_maintenance(c->order[0].kind))
+                known = p->is.feature_level >= FEATURE_MAINTENANCE;
         if (known && follows(c, to) && arranged(c))
                 m->order = c->order[0];
         if (c->role == ROLE_LEADER && p->result.id &&

@@ -203,6 +203,8 @@ static const char *start_obstacle(struct cluster *c, uint8_t g, const struct ass
         if (has_copies(c, g) &&
             !(document_group_const(&c->committed, group->id)->current & 1ULL << c->settings->self))
                 return "this node's copy of the data is not in sync"; /* K3 */
+        if (c->tenure[g].unmanaged_on_disk)
+                return "this node has not saved the end of the group's maintenance yet"; /* rule 13 */
         /* under a weak arbiter the user may accept that the silent peer's release is presumed */
         bool presumed = arbiter_kind(c) == CLUSTER_ARBITER_WEAK && group->accept_split;
         if (a->debt_count != 0 && group->data && !presumed)
@@ -306,7 +308,8 @@ static bool dependents_go_too(const struct cluster *c, uint8_t g)
 {
         for (uint8_t o = 0; o < c->settings->group_count; o++)
                 if (c->settings->group[o].after & 1ULL << g && tenure_hold(c, o).state >= HOLD_STARTING &&
-                    !claim_of(c, &c->state.document, o).owner && !c->settings->group[o].everywhere)
+                    (!claim_of(c, &c->state.document, o).owner || (c->leaving && is_suspended(c, o))) &&
+                    !c->settings->group[o].everywhere)
                         return true;
         return restart_with_delays_stop(c, g);
 }
@@ -318,7 +321,7 @@ static void settle_held(struct cluster *c, uint8_t g, const struct assignment *a
         struct tenure *t = &c->tenure[g];
         struct claim claim = claim_of(c, &c->state.document, g);
 
-        if (c->leaving && c->state.document.maintenance)
+        if (maintenance_stops_now(c, g))
                 tenure_stop(
                         c, g,
                         "havend is shutting down, which stops this node's groups even in maintenance mode");
@@ -388,6 +391,7 @@ static void settle_group(struct cluster *c, uint8_t g)
         struct epoch epoch;
 
         track_conflict(c, g, a);
+        maintenance_track(c, g);
         switch (t->hold) {
         case HOLD_NONE:
                 if (!a)
@@ -637,11 +641,6 @@ void tenure_event(struct cluster *c, const struct cluster_event *event)
         }
 }
 
-struct tenure tenure_unknown(void)
-{
-        return (struct tenure){.hold = HOLD_STOPPING, .unasked = true};
-}
-
 static bool known_to_this_boot(const struct cluster *c, uint32_t group)
 {
         for (uint8_t i = 0; i < c->promise.tenure_count; i++)
@@ -658,7 +657,7 @@ void tenure_adopt(struct cluster *c)
          * is stopped before it is given: by the first core, or by the first whose file names it */
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 if (!known_to_this_boot(c, c->settings->group[g].id))
-                        c->tenure[g] = tenure_unknown();
+                        c->tenure[g] = tenure_unknown(c, &c->settings->group[g]);
         for (uint8_t i = 0; i < c->promise.tenure_count; i++) {
                 const struct cluster_tenure *was = &c->promise.tenure[i];
                 if (was->lock[0] && !lock_resume(c, was))

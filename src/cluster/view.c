@@ -201,7 +201,12 @@ static const char *halted_by(const struct cluster *c, uint8_t g)
 static bool tell_stopped(const struct cluster *c, uint8_t g, const struct assignment *a,
                          struct state_reason *r)
 {
-        if (a->admin == GROUP_DISABLED)
+        if (a->admin == GROUP_DISABLED && epoch_none(a->epoch) &&
+            c->settings->group[g].initial == CLUSTER_INITIAL_STOPPED)
+                set_reason(r, CODE_STOPPED_BY_OPERATOR,
+                           "starts out stopped (setting 'initial-state'); 'haven start %s' starts it",
+                           c->settings->group[g].name);
+        else if (a->admin == GROUP_DISABLED)
                 set_reason(r, CODE_STOPPED_BY_OPERATOR, "stopped by an operator; 'haven start %s' starts it",
                            c->settings->group[g].name);
         else if (halted_by(c, g)[0])
@@ -507,7 +512,8 @@ enum group_state cluster_group_status(const struct cluster *c, uint8_t group, in
                                       struct state_reason *ret_reason)
 {
         const struct assignment *a = assigned(c, group);
-        enum group_state state = group_state(c, group, now, ret_reason);
+        enum group_state state =
+                maintenance_status(c, group, group_state(c, group, now, ret_reason), ret_reason);
         bool pending = state == GROUP_STARTING || ret_reason->code == CODE_WAITING_FOR_CAPACITY;
 
         if (!pending || c->settings->group[group].everywhere || !lacks_quorum(c, now))

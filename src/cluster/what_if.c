@@ -27,7 +27,7 @@ static bool carry_out(const struct cluster_settings *s, const struct placement *
 
         for (uint8_t g = 0; g < s->group_count; g++) {
                 struct assignment *a = document_group(d, s->group[g].id);
-                if (!a || s->group[g].everywhere)
+                if (!a || s->group[g].everywhere || to[g].why == PLACEMENT_SUSPENDED)
                         continue;
                 moved |= a->owner != to[g].to;
                 a->owner = to[g].to;
@@ -62,6 +62,6 @@ bool would_switch_over(const struct cluster *c, uint8_t group, uint8_t node)
 {
         enum place p = fitness(c, group, node);
 
-        return (p == PLACE_FIT || p == PLACE_LEAVING || p == PLACE_STANDBY) &&
+        return (p == PLACE_FIT || p == PLACE_LEAVING || p == PLACE_STANDBY || p == PLACE_MAINTENANCE) &&
                (!is_self(c, node) || cluster_has_lease(c, c->now));
 }

@@ -260,6 +260,7 @@ enum failure_action {
         ON_FAILURE_STANDBY,
 };
 
+enum initial_state { INITIAL_STARTED, INITIAL_STOPPED, INITIAL_MAINTENANCE };
 enum failback_kind { FAILBACK_AUTO, FAILBACK_MANUAL, FAILBACK_AFTER };
 enum exclusive_kind { EXCLUSIVE_ADDRESS, EXCLUSIVE_DATA };
 
@@ -278,6 +279,7 @@ struct config_group {
         span forgive_after;  /* 0: a node marked failed stays so until `haven clear` */
         enum exclusive_kind exclusive;
         bool accept_split;
+        enum initial_state initial_state;
         enum failure_action on_failure;
         enum stop_failure on_stop_failure;
         char **require, **prefer; /* conditions on node attributes; `node` already reflects them */

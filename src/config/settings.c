@@ -18,6 +18,12 @@ static const enum cluster_on_failure on_failure[] = {
         [ON_FAILURE_STANDBY] = CLUSTER_ON_FAILURE_STANDBY,
 };
 
+static const enum cluster_initial initial[] = {
+        [INITIAL_STARTED] = CLUSTER_INITIAL_STARTED,
+        [INITIAL_STOPPED] = CLUSTER_INITIAL_STOPPED,
+        [INITIAL_MAINTENANCE] = CLUSTER_INITIAL_MAINTENANCE,
+};
+
 static void set_copies(const struct config *c, const struct config_resource *copy, struct cluster_group *to)
 {
         if (!copy)
@@ -50,6 +56,7 @@ static void set_group(const struct config *c, const struct config_group *from, s
         to->accept_split = from->accept_split;
         to->everywhere = from->everywhere;
         to->instances = (uint8_t)from->instances;
+        to->initial = initial[from->initial_state];
         to->on_failure = on_failure[from->on_failure];
         to->fences_after_stop_failure = from->on_stop_failure == STOP_FAILURE_FENCE;
         to->load = (uint16_t)from->load;

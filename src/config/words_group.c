@@ -17,6 +17,8 @@ const char *const failure_actions[] = {"restart", "move",  "stop",    "block",
                                        "ignore",  "fence", "standby", NULL};
 const char *const exclusive_kinds[] = {"address", "data", NULL};
 
+static const char *const initial_states[] = {"started", "stopped", "maintenance", NULL};
+
 const struct word group_words[] = {
         {"group", "nodes", &type_nodes, .list = true, .required = true, .offset = GROUP(node),
          .count_offset = GROUP(node_count), .most = NODES_MAX,
@@ -29,6 +31,9 @@ const struct word group_words[] = {
         {"group", "prefer", &type_conditions, .list = true, .offset = GROUP(prefer), .fallback = "",
          .at_first = "",
          .help = "conditions on node attributes, in order of importance, that make a node preferred"},
+        {"group", "initial-state", &type_later_choice, .choices = initial_states,
+         .offset = GROUP(initial_state), .fallback = "", .at_first = "",
+         .help = "state of the group when it is added to the cluster; default: started"},
         {"group", "failback", &type_failback, .fallback = "auto",
          .help = "whether the group returns to a preferred node"},
         {"group", "restart", &type_restart, .fallback = "3 in 5m",

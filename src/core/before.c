@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "cluster/maintenance.h"
 #include "main/state.h"
 
 #include <errno.h>
@@ -65,7 +66,8 @@ static bool is_changed_in_maintenance(const struct core *core, const char *path)
         struct state s;
         bool good;
 
-        if (state_load(core->options.state_dir, &s, text) != 0 || !s.document.maintenance)
+        if (state_load(core->options.state_dir, &s, text) != 0 ||
+            !(s.document.maintenance || maintenance_any(&s.document)))
                 return false;
         struct config *before = config_load_at_start(path, ignore_mistake, NULL, &good);
         int self = before ? config_find_node(before, core->options.node) : -1;

@@ -2,14 +2,25 @@
 #include "core/core.h"
 
 #include "base/text.h"
+#include "cluster/maintenance.h"
 #include "config/words.h"
 #include "core/database.h"
+#include "core/maintenance.h"
 #include "core/problems.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+
+static enum order_kind maintenance_order_of(const struct request *r)
+{
+        if (r->group[0])
+                return r->on ? ORDER_GROUP_MAINTENANCE_ON : ORDER_GROUP_MAINTENANCE_OFF;
+        if (r->node[0])
+                return r->on ? ORDER_NODE_MAINTENANCE_ON : ORDER_NODE_MAINTENANCE_OFF;
+        return r->on ? ORDER_MAINTENANCE_ON : ORDER_MAINTENANCE_OFF;
+}
 
 static enum order_kind order_of(const struct request *r)
 {
@@ -21,7 +32,7 @@ static enum order_kind order_of(const struct request *r)
         case REQUEST_UNLOCK: return ORDER_CLEAR;
         case REQUEST_STANDBY: return ORDER_STANDBY;
         case REQUEST_ONLINE: return ORDER_ONLINE;
-        case REQUEST_MAINTENANCE: return r->on ? ORDER_MAINTENANCE_ON : ORDER_MAINTENANCE_OFF;
+        case REQUEST_MAINTENANCE: return maintenance_order_of(r);
         case REQUEST_FENCE: return ORDER_FENCE;
         case REQUEST_CONFIRM_OFF: return ORDER_CONFIRM_OFF;
         default: return ORDER_NONE;
@@ -63,6 +74,29 @@ int core_find_node(const struct core *core, const char *name, char *text, size_t
         return -ENOENT;
 }
 
+int core_find_resource(const struct core *core, int group, const char *name, char *text, size_t size)
+{
+        const struct config_group *g = &core->config->group[group];
+        size_t used;
+
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (strcmp(g->resource[i].name, name) == 0)
+                        return (int)i;
+        used = text_format(text, size, "group %s has no resource '%s'", g->name, name);
+        for (size_t i = 0; i < g->resource_count; i++)
+                used += text_format(text + used, size - used, "%s%s", i ? ", " : "; its resources are ",
+                                    g->resource[i].name);
+        return -ENOENT;
+}
+
+/* A replica runs on several nodes, and haven itself keeps addresses, directors and mirrors working. */
+bool core_resource_is_separable(const struct config_resource *r)
+{
+        return !r->promotable &&
+               (r->kind == RESOURCE_SERVICE || r->kind == RESOURCE_PROCESS || r->kind == RESOURCE_SCRIPT ||
+                r->kind == RESOURCE_OCF || r->kind == RESOURCE_FILESYSTEM || r->kind == RESOURCE_NFS);
+}
+
 /* Who is in no file any more may still have to be said to be off. */
 static int find_node(const struct core *core, const struct request *c, char *text, size_t size)
 {
@@ -94,7 +128,17 @@ static bool fill(struct core *core, const struct request *c, struct order *o, ch
         o->group = group < 0 ? 0 : core->config->group[group].id;
         o->node = node < 0 ? NODE_NONE : (uint8_t)node;
         o->lasts = c->lasts;
-        return true;
+        if (group < 0 || !c->resource[0])
+                return true;
+        int resource = core_find_resource(core, group, c->resource, text, size);
+        if (resource < 0)
+                return false;
+        o->resource = text_id(c->resource);
+        const struct config_resource *r = &core->config->group[group].resource[resource];
+        text_format(text, size,
+                    "%s %s cannot be in maintenance by itself; use 'haven maintenance group %s on'",
+                    resource_kind_name(r->kind), r->name, c->group);
+        return core_resource_is_separable(r);
 }
 
 static void give_order(struct core *core, const struct request *c, struct api_reply *reply)
@@ -185,6 +229,71 @@ static bool has_place(const struct core *core, const struct config_group *g)
         return false;
 }
 
+/* The first suspended group that runs on the node, or -1. */
+static int suspended_on(const struct core *core, int node)
+{
+        const struct document *d = cluster_document(core->brain);
+
+        for (uint64_t left = maintenance_suspended(core->settings, d); left && node >= 0; left &= left - 1) {
+                int group = __builtin_ctzll(left);
+                if (cluster_group_on(core->brain, (uint8_t)group, (uint8_t)node, instant_now()) !=
+                    GROUP_STOPPED)
+                        return group;
+        }
+        return -1;
+}
+
+/* The first suspended group that has to stop for `haven stop`: the group itself, or one that depends on it. Or -1. */
+static int suspended_dependent(const struct core *core, int group)
+{
+        const struct cluster_settings *s = core->settings;
+        const struct document *d = cluster_document(core->brain);
+        uint64_t stopping = 1ULL << group, before = 0;
+
+        while (stopping != before) {
+                before = stopping;
+                for (uint8_t g = 0; g < s->group_count; g++)
+                        stopping |= (uint64_t)((s->group[g].after & before) != 0) << g;
+        }
+        for (uint64_t left = stopping & maintenance_suspended(s, d); left; left &= left - 1)
+                if (!maintenance_never_managed(&s->group[__builtin_ctzll(left)], d))
+                        return __builtin_ctzll(left);
+        return -1;
+}
+
+/* The response to a command that was recorded but has no effect yet because of maintenance, or NULL. */
+static const char *deferred_text(const struct core *core, const struct request *c, char *text, size_t size)
+{
+        int group = config_find_group(core->config, c->group);
+        char why[NOTE_TEXT];
+
+        if (c->kind == REQUEST_STANDBY)
+                group = suspended_on(core, config_find_node(core->config, c->node));
+        else if (c->kind == REQUEST_STOP && group >= 0)
+                group = suspended_dependent(core, group);
+        else if (c->kind != REQUEST_START && c->kind != REQUEST_CLEAR &&
+                 (c->kind != REQUEST_MAINTENANCE || c->on))
+                return NULL;
+        if (group < 0 || !core_maintenance_explain(core, group, why, sizeof(why)))
+                return NULL;
+        text_format(text, size, "recorded, but not in full effect yet: %s", why);
+        return text;
+}
+
+static const char *refused_maintenance_text(const struct request *c, enum order_error error, char *text,
+                                            size_t size)
+{
+        if (error == ORDER_EARLIER)
+                return "when maintenance of a single group, resource or node is first used, all nodes must be online and run a release that supports it; start or upgrade the other nodes, or use 'haven maintenance on' for the whole cluster";
+        if (error != ORDER_NOT_POSSIBLE)
+                return order_error_text(error);
+        text_format(
+                text, size,
+                "group %s or another of its resources is in maintenance; to work on several resources, use 'haven maintenance group %s on', and end it with 'haven maintenance group %s off'",
+                c->group, c->group, c->group);
+        return text;
+}
+
 /* Whoever empties the last node of a group stops it, and may not have meant to. */
 static const char *standby_text(const struct core *core, char *text, size_t size)
 {
@@ -210,7 +319,9 @@ static const char *refused_move_text(const struct core *core, const struct reque
                                                : cluster_eligibility(core->brain, (uint8_t)group,
                                                                      (uint8_t)node, why, sizeof(why));
 
-        if (code == CODE_ELIGIBLE)
+        if (group >= 0 && core_maintenance_explain(core, group, why, sizeof(why)))
+                text_format(text, size, "cannot move the group: %s", why);
+        else if (code == CODE_ELIGIBLE)
                 text_format(text, size, "cannot move %s%s%s now; see 'haven explain %s'", c->group,
                             c->node[0] ? " to " : "", c->node, c->group);
         else if (code == CODE_MARKED_FAILED)
@@ -232,6 +343,10 @@ static const char *refused_move_text(const struct core *core, const struct reque
 static const char *order_text(const struct core *core, const struct request *c, enum order_error error,
                               char *text, size_t size)
 {
+        if (error == ORDER_DONE && deferred_text(core, c, text, size))
+                return text;
+        if (c->kind == REQUEST_MAINTENANCE && error != ORDER_DONE)
+                return refused_maintenance_text(c, error, text, size);
         if (c->kind == REQUEST_STANDBY && error == ORDER_DONE)
                 return standby_text(core, text, size);
         if (c->kind == REQUEST_MOVE && error == ORDER_NOT_POSSIBLE)

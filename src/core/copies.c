@@ -29,8 +29,8 @@ static bool rests(const struct core *core, const struct config_group *g, const s
 {
         const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
 
-        return a && a->admin == GROUP_DISABLED && wish->follow == NODE_NONE &&
-               !cluster_holds(core->brain, g->id);
+        return (a ? a->admin == GROUP_DISABLED : g->initial_state == INITIAL_STOPPED) &&
+               wish->follow == NODE_NONE && !cluster_holds(core->brain, g->id);
 }
 
 static bool has_alternative(const struct core *core, uint8_t group)

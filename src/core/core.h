@@ -183,6 +183,8 @@ void core_addresses_reload(struct core *core);
 void core_checks_reload(struct core *core, const struct config *old);
 /* Removes floating addresses that an earlier run left in the kernel. */
 void core_clear_leftovers(struct core *core);
+/* Restarts the group's checks that are down, so that a failure which was ignored is reported again. */
+void core_checks_repeat_failed(struct core *core, int group);
 
 /* mirror.c */
 void core_mirrors_turn(struct core *core);
@@ -411,6 +413,10 @@ void core_drain(struct core *core, const struct request *c, struct api_reply *re
 /* command.c */
 /* Index of what an operator has typed, or -ENOENT: then the text says so, and what may have been meant. */
 int core_find_group(const struct core *core, const char *name, char *text, size_t size);
+/* Returns the index of the resource in the group, or -ENOENT with a message in `text`. */
+int core_find_resource(const struct core *core, int group, const char *name, char *text, size_t size);
+/* Whether the resource can be restarted, or be in maintenance, without the rest of its group. */
+bool core_resource_is_separable(const struct config_resource *r);
 int core_find_node(const struct core *core, const char *name, char *text, size_t size);
 void core_command(void *user, const struct request *command, struct api_reply *reply);
 void core_order_done(struct core *core, const struct order_done *done);

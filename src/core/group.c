@@ -5,7 +5,9 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "cluster/maintenance.h"
 #include "core/notify.h"
+#include "main/state.h"
 #include "takeover/remove.h"
 
 #include <errno.h>
@@ -312,6 +314,18 @@ static void checks_stop(struct core *core, int group)
                 checker_stop(core->checker, g->check[i].id);
 }
 
+void core_checks_repeat_failed(struct core *core, int group)
+{
+        const struct config_group *g = &core->config->group[group];
+        struct check_result result;
+        char text[REASON_TEXT];
+
+        for (size_t i = 0; core->checker && i < g->check_count; i++)
+                if (checker_result(core->checker, g->check[i].id, &result, text) &&
+                    result.state == VERDICT_DOWN)
+                        look_anew(core, &g->check[i]);
+}
+
 /* What is started in the place of what the core before has left is as new as any: its checks said so of the other. */
 static void begin_anew(struct core *core, int group)
 {
@@ -363,7 +377,8 @@ static const char *event_kind_of_resource(enum resource_kind kind)
 static void tell_broken(struct core *core, const struct engine_report *r)
 {
         bool *missed = &core->started[r->group].missed;
-        bool news = !*missed && !core->started[r->group].down && !cluster_document(core->brain)->maintenance;
+        bool news =
+                !*missed && !core->started[r->group].down && !engine_in_maintenance(core->engine, r->group);
 
         *missed |= news;
         core_tell(core, "group-broken", CODE_RESOURCE_FAILED, core->config->group[r->group].name,
@@ -464,16 +479,31 @@ void core_report(void *user, const struct engine_report *r)
         }
 }
 
+/* Bit i: haven has never managed group i, so its addresses are not leftovers. */
+static uint64_t never_managed(const struct core *core)
+{
+        char text[STATE_TEXT];
+        uint64_t groups = 0;
+        struct state s;
+
+        if (state_load(core->options.state_dir, &s, text) != 0 || !s.valid)
+                return 0;
+        for (size_t g = 0; g < core->config->group_count; g++)
+                groups |= (uint64_t)maintenance_never_managed(&core->settings->group[g], &s.document) << g;
+        return groups;
+}
+
 void core_clear_leftovers(struct core *core)
 {
         const struct config *config = core->config;
+        uint64_t kept = never_managed(core);
         struct removal removal = {0};
 
         takeover_gate_clear_left(core->takeover, core_gate_instance(core));
         for (size_t g = config->group_count; g > 0; g--)
                 for (size_t i = config->group[g - 1].resource_count; i > 0; i--) {
                         const struct config_resource *r = &config->group[g - 1].resource[i - 1];
-                        if (r->kind != RESOURCE_ADDRESS)
+                        if (r->kind != RESOURCE_ADDRESS || kept & 1ULL << (g - 1))
                                 continue;
                         int error = removal_do(&removal, &r->ip, r->prefix, 0);
                         if (error)

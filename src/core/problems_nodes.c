@@ -2,6 +2,7 @@
 #include "core/problems.h"
 
 #include "base/text.h"
+#include "core/maintenance.h"
 
 #include <string.h>
 
@@ -230,6 +231,7 @@ void core_node_problems(const struct core *core, const struct problem_sink *to)
         }
         examine_own_checks(core, to);
         examine_quorum(core, online, &cluster);
+        core_maintenance_problems(core, to);
         if (cluster_document(core->brain)->maintenance)
                 problem_raise(&cluster, &maintenance,
                               "maintenance mode is on: no group fails over or switches over");

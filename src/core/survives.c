@@ -168,6 +168,8 @@ static void forecast_group(const struct core *core, int group, const struct plac
                 conclude(f, SURVIVES_NO, false, "the group is configured for one node only");
         } else if (cluster_document(core->brain)->maintenance) {
                 conclude(f, SURVIVES_NO, true, "maintenance mode is on");
+        } else if (to->why == PLACEMENT_SUSPENDED) {
+                conclude(f, SURVIVES_NO, true, "it is in maintenance");
         } else if (!core_has_quorum_without(core, f->active, now)) {
                 conclude(f, SURVIVES_NO, true, "the quorum would be lost");
         } else if (to->to == NODE_NONE) {

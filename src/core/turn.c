@@ -4,6 +4,8 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "cluster/maintenance.h"
+#include "core/maintenance.h"
 #include "core/problems.h"
 #include "resource/cgroup.h"
 
@@ -110,8 +112,10 @@ static void get_ready(struct core *core)
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
                 const struct assignment *a = document_group_at(d, g->id, i);
-                bool wanted = !a || a->admin == GROUP_ENABLED;
-                engine_ready(core->engine, (int)i, works && wanted, cluster_holds(core->brain, g->id));
+                bool wanted = a ? a->admin == GROUP_ENABLED : g->initial_state == INITIAL_STARTED;
+                if (!maintenance_never_managed(&core->settings->group[i], d))
+                        engine_ready(core->engine, (int)i, works && wanted,
+                                     cluster_holds(core->brain, g->id));
         }
 }
 
@@ -159,7 +163,7 @@ static void do_todo(struct core *core)
         core_page_write(core);
         for (uint8_t i = 0; i < todo->note_count; i++)
                 core_note(core, &todo->note[i]);
-        engine_maintenance(core->engine, cluster_document(core->brain)->maintenance);
+        core_maintenance_turn(core);
         core_copies_turn(core);
         core_mirrors_turn(core);
         for (uint8_t i = 0; i < todo->action_count; i++)

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "core/foresee.h"
 #include "core/held.h"
+#include "core/maintenance.h"
 #include "core/problems.h"
 
 #include <errno.h>
@@ -98,6 +99,7 @@ static void view_node(struct core *core, int node, instant now, struct view_node
         text_copy(v->text, sizeof(v->text), reason.text);
         if (reason.code == CODE_NODE_OFF && fencer_outcome(core->fencer, node)[0])
                 text_format(v->text, sizeof(v->text), "fenced: %s", fencer_outcome(core->fencer, node));
+        core_maintenance_view_node(core, node, v);
         view_power(core, node, v);
         v->config_differs = cluster_config_differs(core->brain, (uint8_t)node);
         v->boot = inc.boot;
@@ -212,9 +214,10 @@ static void view_group(struct core *core, int group, instant now, struct view_gr
         text_copy(v->state, sizeof(v->state), group_state_name(state));
         text_copy(v->code, sizeof(v->code), code_name(reason.code));
         text_copy(v->text, sizeof(v->text), reason.text);
+        core_maintenance_view_group(core, group, v);
         v->age_us = -1;
         if (a && a->owner != NODE_NONE) {
-                if (reason.code != CODE_NO_QUORUM)
+                if (reason.code != CODE_NO_QUORUM && reason.code != CODE_RECOVERY_SUSPENDED)
                         view_since(core, group, a->owner, a->epoch, &v->since_us, &v->age_us);
                 text_copy(v->node, sizeof(v->node), core->config->node[a->owner].name);
                 snprintf(v->epoch, sizeof(v->epoch), "%u.%u", a->epoch.term, a->epoch.n);
@@ -432,14 +435,17 @@ void core_view_turn(struct core *core)
                 return;
         digest(&hash, cluster_leader(core->brain));
         digest(&hash, d->maintenance);
-        for (size_t i = 0; i < core->config->node_count; i++)
+        for (size_t i = 0; i < core->config->node_count; i++) {
                 digest(&hash, cluster_node(core->brain, (uint8_t)i, now, text, sizeof(text)));
+                digest(&hash, d->member[i].maintenance.on);
+        }
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct assignment *a = document_group_const(d, core->config->group[i].id);
                 struct state_reason reason;
                 digest(&hash, cluster_group_status(core->brain, (uint8_t)i, now, &reason));
                 digest(&hash, a ? a->owner : NODE_NONE);
                 digest(&hash, a ? a->epoch.n : 0);
+                digest(&hash, a ? a->maintenance.on + a->maintenance.resource : 0);
                 digest(&hash, core_copies_digest(core, (int)i));
         }
         for (int g = (int)core->config->group_count; g < cluster_group_count(core->brain); g++) {

@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/duration.h"
 #include "base/text.h"
+#include "core/maintenance.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -131,6 +132,8 @@ static bool refuses(const struct core *core, int group, char *text, size_t size)
                          "maintenance mode is on, so %s would not fail over; run 'haven maintenance "
                          "off' first",
                          name);
+        else if (core_maintenance_explain(core, group, state, sizeof(state)))
+                text_format(text, size, "the group would not fail over: %s", state);
         else if (!a || a->owner == NODE_NONE || !started)
                 snprintf(text, size,
                          "%s is not started, so its failover cannot be tested; see 'haven explain %s'", name,

@@ -6,6 +6,8 @@
 #include "base/bytes.h"
 #include "base/duration.h"
 #include "base/text.h"
+#include "cluster/append.h"
+#include "core/maintenance.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -15,9 +17,18 @@
 #define RECORD_VERSION 1
 #define SLACK_US       60000000 /* the leader counts the time, by its own clock */
 
-static uint64_t key(void)
+/* `name` is empty for the whole cluster. */
+static uint64_t key_of(const char *type, const char *name)
 {
-        return board_key(BOARD_REASON, "maintenance");
+        char text[2 * NAME_SIZE];
+
+        text_format(text, sizeof(text), "maintenance/%s/%s", type, name);
+        return board_key(BOARD_REASON, name[0] ? text : "maintenance");
+}
+
+static uint64_t key(const struct request *c)
+{
+        return c->group[0] ? key_of("group", c->group) : key_of("node", c->node);
 }
 
 static void write_reason(struct watching *w, const struct request *c)
@@ -31,24 +42,26 @@ static void write_reason(struct watching *w, const struct request *c)
         put_text(&out, c->who);
         put_text(&out, c->text);
         put_u64(&out, c->lasts.us ? (uint64_t)(now + c->lasts.us) : 0);
-        board_put(w->board, key(), BOARD_REASON, bytes, (size_t)(out.at - bytes), (uint32_t)(now / 1000000));
+        board_put(w->board, key(c), BOARD_REASON, bytes, (size_t)(out.at - bytes), (uint32_t)(now / 1000000));
 }
 
 void core_maintenance_ordered(struct core *core, const struct request *c)
 {
-        char text[sizeof(c->who) + sizeof(c->text) + SPAN_TEXT + 64], lasts[SPAN_TEXT];
+        char text[sizeof(c->who) + sizeof(c->text) + sizeof(c->resource) + SPAN_TEXT + 80], lasts[SPAN_TEXT];
         struct watching *w = core->watching;
 
         if (w && c->on)
                 write_reason(w, c);
         else if (w)
-                board_erase(w->board, key(), (uint32_t)(watching_time().wall_us / 1000000));
+                board_erase(w->board, key(c), (uint32_t)(watching_time().wall_us / 1000000));
         if (w)
                 keeper_changed(w->keeper);
-        snprintf(text, sizeof(text), "maintenance is %s%s%s, by %s%s%s", c->on ? "on" : "off",
+        snprintf(text, sizeof(text), "maintenance%s%s is %s%s%s, by %s%s%s",
+                 c->resource[0] ? " of resource " : "", c->resource, c->on ? "on" : "off",
                  c->lasts.us ? " for " : "", c->lasts.us ? duration_readable(c->lasts, lasts) : "",
                  c->who[0] ? c->who : "an unknown user", c->text[0] ? ": " : "", c->text);
-        core_tell(core, "order", c->on ? CODE_MAINTENANCE_STARTED : CODE_MAINTENANCE_ENDED, "", 0, text);
+        core_tell(core, "order", c->on ? CODE_MAINTENANCE_STARTED : CODE_MAINTENANCE_ENDED,
+                  c->group[0] ? c->group : c->node, 0, text);
 }
 
 static void add(char *text, size_t size, const char *before, const char *part, const char *after)
@@ -59,33 +72,52 @@ static void add(char *text, size_t size, const char *before, const char *part, c
                 text_format(text + n, size - n, "%s%s%s%s", n ? ", " : "", before, part, after);
 }
 
+struct explanation {
+        char who[32], why[64];
+        char text[160]; /* both, and the remaining time */
+};
+
 /* Nothing is said by nodes of earlier releases: what an order before theirs has left is over by its time. */
-static void read_reason(const struct core *core, struct view *v)
+static struct explanation read_reason(const struct core *core, uint64_t record, span left)
 {
-        const struct board_record *r = core->watching ? board_get(core->watching->board, key()) : NULL;
+        const struct board_record *r = core->watching ? board_get(core->watching->board, record) : NULL;
+        struct explanation e = {0};
+        char remaining[AGE_TEXT] = "";
         struct reader in;
 
         reader_init(&in, r ? r->bytes : NULL, r ? r->n : 0);
         uint8_t version = get_u8(&in);
-        get_text(&in, v->maintenance_who, sizeof(v->maintenance_who));
-        get_text(&in, v->maintenance_why, sizeof(v->maintenance_why));
+        get_text(&in, e.who, sizeof(e.who));
+        get_text(&in, e.why, sizeof(e.why));
         int64_t until = (int64_t)get_u64(&in);
         if (in.failed || version != RECORD_VERSION || (until && until + SLACK_US < watching_time().wall_us))
-                v->maintenance_who[0] = v->maintenance_why[0] = '\0';
+                e.who[0] = e.why[0] = '\0';
+        if (left.us)
+                age_format(left.us, remaining);
+        add(e.text, sizeof(e.text), "", e.why, "");
+        add(e.text, sizeof(e.text), "by ", e.who, "");
+        add(e.text, sizeof(e.text), "", remaining, " remaining");
+        return e;
 }
 
 void core_maintenance_view(const struct core *core, struct view *v)
 {
         const struct document *d = cluster_document(core->brain);
-        char left[AGE_TEXT] = "";
 
         v->maintenance = d->maintenance;
         if (!d->maintenance)
                 return;
-        read_reason(core, v);
-        if (d->maintenance_left.us)
-                age_format(d->maintenance_left.us, left);
-        add(v->maintenance_text, sizeof(v->maintenance_text), "", v->maintenance_why, "");
-        add(v->maintenance_text, sizeof(v->maintenance_text), "by ", v->maintenance_who, "");
-        add(v->maintenance_text, sizeof(v->maintenance_text), "", left, " remaining");
+        struct explanation e = read_reason(core, key_of("", ""), d->maintenance_left);
+        text_copy(v->maintenance_who, sizeof(v->maintenance_who), e.who);
+        text_copy(v->maintenance_why, sizeof(v->maintenance_why), e.why);
+        text_copy(v->maintenance_text, sizeof(v->maintenance_text), e.text);
+}
+
+void core_maintenance_append_reason(const struct core *core, const char *type, const char *name, span left,
+                                    char *text, size_t size)
+{
+        struct explanation e = read_reason(core, key_of(type, name), left);
+
+        if (e.text[0])
+                append(text, size, " (%s)", e.text);
 }

@@ -181,6 +181,8 @@ static void put_order(struct writer *w, const struct order *o)
         put_u32(w, o->group);
         put_u8(w, o->node);
         put_span(w, o->lasts);
+        if (order_is_scoped_maintenance(o->kind))
+                put_u32(w, o->resource);
         part_end(w, content);
 }
 
@@ -445,12 +447,13 @@ static void get_order(struct reader *r, struct message *m, bool *good)
 {
         uint8_t kind = get_u8(r);
 
-        *good = *good && kind > ORDER_NONE && kind <= ORDER_ACCEPT;
+        *good = *good && kind > ORDER_NONE && kind <= ORDER_NODE_MAINTENANCE_OFF;
         m->order.kind = kind;
         m->order.id = get_u32(r);
         m->order.group = get_u32(r);
         m->order.node = get_node_or_none(r, good);
         m->order.lasts = get_span(r, good);
+        m->order.resource = order_is_scoped_maintenance(m->order.kind) ? get_u32(r) : 0;
 }
 
 static void get_result(struct reader *r, struct message *m, bool *good)

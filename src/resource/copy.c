@@ -178,7 +178,7 @@ static struct data_want wanted(const struct database *c)
                               .strict = k->strict,
                               .asynchronous = k->asynchronous,
                               .delay = delay_of(c),
-                              .alone = c->r.world->maintenance,
+                              .alone = c->r.maintenance,
                               .lost = is_lost(c),
                               .switchover = c->switchover.epoch,
                               .hung = c->hung,
@@ -341,7 +341,7 @@ static void check_for_hang(struct database *c)
 
         copy_hang_count(&c->hang, r, c->process);
         c->view.unresponsive = copy_hang_is_suspected(&c->hang, r);
-        if (!c->view.unresponsive || !c->placement.alternative || r->world->maintenance || is_given_up(c))
+        if (!c->view.unresponsive || !c->placement.alternative || r->maintenance || is_given_up(c))
                 return;
         if (r->state == RESOURCE_STARTED && copy_hang_has_expired(&c->hang, r)) {
                 c->hung = epoch_of(r);

@@ -36,7 +36,7 @@ void copy_hang_count(struct copy_hang *h, const struct resource *r, struct copy_
 {
         instant now = instant_now();
         span step = span_min(span_between(h->counted, now), STEP_MOST);
-        bool supervised = r->state == RESOURCE_STARTED && hang_timeout(r).us > 0 && !r->world->maintenance;
+        bool supervised = r->state == RESOURCE_STARTED && hang_timeout(r).us > 0 && !r->maintenance;
 
         h->counted = now;
         if (!copy_process_runs(process)) {
@@ -79,7 +79,7 @@ void copy_hang_problems(const struct copy_hang *h, const struct resource *r, con
         }
         const char *outlook =
                 hang_timeout(r).us == 0 ? "haven does not fail over, because the setting 'hang-timeout' is 0"
-                : r->world->maintenance ? "haven does not fail over in maintenance mode"
+                : r->maintenance        ? "haven does not fail over in maintenance mode"
                 : copy_hang_has_expired(h, r)
                         ? "haven does not kill the server, because no replica can take over"
                         : "a synchronous replica takes over after the time set by 'hang-timeout'";

@@ -26,6 +26,8 @@ struct engine {
         struct loop_timer *made;             /* what was found out while making them is reported from here */
         instant notes_due;                   /* for group_run_refresh_note() */
         struct prerequisites *check_users;
+        bool maintenance; /* of the whole cluster */
+        struct engine_maintenance wanted[GROUPS_MAX];
 };
 
 static int index_of(const struct engine *e, const struct group_run *g)
@@ -147,26 +149,34 @@ void engine_lapse(struct engine *e, int group)
 
 void engine_check_failed(struct engine *e, int group, const char *text)
 {
-        if (!e->world.maintenance)
-                group_run_check_failed(group_at(e, group), text);
+        group_run_check_failed(group_at(e, group), text);
+}
+
+void engine_group_maintenance(struct engine *e, int group, struct engine_maintenance wanted)
+{
+        assert(group >= 0 && (size_t)group < e->group_count);
+        e->wanted[group] = wanted;
 }
 
 void engine_maintenance(struct engine *e, bool on)
 {
-        bool changed = e->world.maintenance != on;
         instant now = instant_now();
+        bool due = instant_reached(now, e->notes_due);
 
-        if (!changed && !instant_reached(now, e->notes_due))
-                return;
-        e->world.maintenance = on;
-        e->notes_due = instant_add(now, NOTES_EVERY);
+        e->maintenance = on;
+        if (due)
+                e->notes_due = instant_add(now, NOTES_EVERY);
         for (size_t i = 0; i < e->group_count; i++) {
-                if (changed && on)
-                        group_run_forget_probes(e->group[i]);
-                else if (changed)
-                        group_run_resume(e->group[i]);
-                group_run_refresh_note(e->group[i]);
+                struct engine_maintenance wanted = e->wanted[i];
+                wanted.group |= on;
+                if (group_run_maintenance(e->group[i], wanted) || due)
+                        group_run_refresh_note(e->group[i]);
         }
+}
+
+bool engine_in_maintenance(const struct engine *e, int group)
+{
+        return group_run_has_maintenance(group_at(e, group));
 }
 
 void engine_ask(struct engine *e, int group)
@@ -324,16 +334,28 @@ bool engine_refuses_reload(const struct engine *e, const struct config *config, 
         const struct config *old = e->world.setup.config;
         const struct config_group *changed = engine_changed_group(old, e->world.setup.self, config);
 
-        if (changed && e->world.maintenance) {
+        if (changed && e->maintenance) {
                 text_format(
                         text, size,
                         "cannot change the resources of group %s during maintenance, because haven would have to stop or start resources; run 'haven maintenance off', and reload again",
                         changed->name);
                 return true;
         }
-        for (size_t i = 0; i < e->group_count; i++)
-                if (is_changed(&old->group[i], config) && group_run_refuses_change(e->group[i], text, size))
+        for (size_t i = 0; i < e->group_count; i++) {
+                const struct config_group *g = &old->group[i];
+                if (!is_changed(g, config))
+                        continue;
+                if (memchr(g->node, e->world.setup.self, g->node_count) &&
+                    group_run_maintenance_forbids_change(e->group[i])) {
+                        text_format(
+                                text, size,
+                                "cannot change the resources of group %s, because haven would have to stop or start resources that are in maintenance; end the maintenance that 'haven status' shows, and reload again",
+                                g->name);
                         return true;
+                }
+                if (group_run_refuses_change(e->group[i], text, size))
+                        return true;
+        }
         return false;
 }
 

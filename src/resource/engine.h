@@ -132,6 +132,16 @@ void engine_ask(struct engine *e, int group);
 void engine_ask_no_more(struct engine *e, int group);
 /* While it is on, what breaks is left as it is, and said; when it goes off, it is mended. */
 void engine_maintenance(struct engine *e, bool on);
+/* Maintenance that covers less than the whole cluster. */
+struct engine_maintenance {
+        bool group;        /* of the group, on all nodes */
+        bool node;         /* of this node only: other nodes keep managing the group */
+        uint32_t resource; /* text_id of the name of one resource; 0: none */
+};
+/* Takes effect at the next engine_maintenance(). */
+void engine_group_maintenance(struct engine *e, int group, struct engine_maintenance wanted);
+/* Whether any resource of the group is in maintenance on this node. */
+bool engine_in_maintenance(const struct engine *e, int group);
 /* Whether the group may have to be started here any time: what can be made ready beforehand is. `held`: this
  * node held it under an earlier core, and has not let go of it. To be said as often as one likes. */
 void engine_ready(struct engine *e, int group, bool ready, bool held);

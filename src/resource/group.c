@@ -198,7 +198,7 @@ static bool step_looking(struct group_run *g)
                 group_set_state(g, GROUP_UP);
                 return true;
         }
-        if (!all && g->world->maintenance && !reloads) {
+        if (!all && group_defers_recovery(g, g->mend_from) && !reloads) {
                 become_up(g);
                 group_report(g, ENGINE_BROKEN,
                              "some resources are not running; haven does not start them during maintenance");
@@ -454,7 +454,7 @@ static void on_broken(struct group_run *g, struct resource *r, bool hopeless)
         for (size_t k = 0; k < g->leaving_count; k++)
                 if (g->leaving[k].resource == r)
                         return; /* a reload is about to stop it anyway */
-        if (g->state == GROUP_UP && g->world->maintenance) {
+        if (g->state == GROUP_UP && group_defers_recovery(g, i)) {
                 char said[sizeof(g->why) + 64];
                 text_format(said, sizeof(said), "%s; not recovering it during maintenance", g->why);
                 group_report(g, ENGINE_BROKEN, said);
@@ -486,7 +486,7 @@ static void on_ended(struct group_run *g)
 
         switch (g->state) {
         case GROUP_UP:
-                if (g->world->maintenance) {
+                if (group_in_maintenance(g)) {
                         text_format(said, sizeof(said), "%s; not recovering it during maintenance", g->why);
                         group_report(g, ENGINE_BROKEN, said);
                         return;
@@ -623,6 +623,8 @@ void group_run_check_failed(struct group_run *g, const char *text)
 {
         size_t i = 0;
 
+        if (group_defers_recovery(g, 0))
+                return;
         g->intact = false;
         if (g->state != GROUP_UP || !g->whole)
                 return; /* it is being mended, moved or stopped already */

@@ -28,6 +28,13 @@ void group_run_lapse(struct group_run *g);
 /* Begins what may begin before the start itself. */
 void group_run_ask(struct group_run *g);
 void group_run_ask_no_more(struct group_run *g);
+/* Applies the maintenance that is now in effect. Returns whether it has changed. */
+bool group_run_maintenance(struct group_run *g, struct engine_maintenance now);
+bool group_run_has_maintenance(const struct group_run *g);
+/* Marks the resources that are in maintenance; needed again after a reload. */
+void group_run_mark_maintenance(struct group_run *g);
+/* Whether a reload must not change the resources of the group because of maintenance. */
+bool group_run_maintenance_forbids_change(const struct group_run *g);
 /* An administrator may now move the resources, or the group has left: having run here no longer proves anything. */
 void group_run_forget_probes(struct group_run *g);
 /* Maintenance is over: probes the resources and recovers those that failed. */

@@ -103,7 +103,7 @@ static bool closes(const struct group_run *g)
 
 void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bool rests)
 {
-        if (!wish && g->world->maintenance)
+        if (!wish && group_in_maintenance(g))
                 return; /* a reload has taken this node out of the group; its replica stops after maintenance */
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->kind->copies)

@@ -4,6 +4,7 @@
  * group_each.c   what all its resources are told alike, and what is asked of it
  * group_host.c   resources that run in another resource (runs-in)
  * group_life.c   creating and freeing it
+ * group_maintenance.c which of its resources are in maintenance
  * group_orders.c starting, stopping and adopting it
  * group_probe.c  instances that were started outside of haven, and the end of maintenance
  * group_problems.c its entries in the cluster's list of problems
@@ -72,8 +73,9 @@ struct group_run {
         size_t mend_from; /* this one and those after it go down first */
         char why[RESOURCE_TEXT + 128];
 
-        bool ignores_failures; /* on-failure = ignore */
-        bool recovering;       /* resources are being restarted after a failure */
+        struct engine_maintenance maintenance; /* `group` includes maintenance of the whole cluster */
+        bool ignores_failures;                 /* on-failure = ignore */
+        bool recovering;                       /* resources are being restarted after a failure */
         int restart_max;
         span restart_window;
         size_t restart_count;
@@ -125,6 +127,15 @@ void group_end_reloading(struct group_run *g);
 bool group_host_step(struct group_run *g, struct resource *r, bool *ret_more);
 /* Whether the failed stop of `r` is not final, because its host has failed and is stopped next. */
 bool group_host_takes_over_stop(const struct group_run *g, const struct resource *r);
+
+/* group_maintenance.c */
+/* Whether all of the group is in maintenance on this node. */
+bool group_in_maintenance(const struct group_run *g);
+/* Whether the recovery of the resources from index `from` on must wait for the end of maintenance. */
+bool group_defers_recovery(const struct group_run *g, size_t from);
+
+/* group_reload.c. Whether the group, or a running group that would restart with it, has a resource in maintenance. */
+bool group_restart_meets_maintenance(const struct group_run *g);
 
 /* group_probe.c */
 void group_probe(struct group_run *g);

@@ -71,7 +71,7 @@ void group_probe(struct group_run *g)
 {
         bool was_stepping = g->stepping, listed = own_config(g);
 
-        if (g->world->maintenance && g->state == GROUP_IDLE)
+        if (group_in_maintenance(g) && g->state == GROUP_IDLE)
                 return;
         group_set_state(g, GROUP_PROBING);
         g->stepping = true; /* all are asked before the first answer counts */
@@ -133,7 +133,7 @@ void group_on_stray(struct group_run *g, struct resource *r)
         if (span_between(g->stray_at, now).us > STRAYS_FAR.us)
                 g->strays = 0;
         bool mounted = r->config.kind == RESOURCE_FILESYSTEM; /* by a person, to look at it or to mend it */
-        bool stops = g->data && !g->world->maintenance && g->strays < STRAYS_MAX && !mounted;
+        bool stops = g->data && !group_in_maintenance(g) && g->strays < STRAYS_MAX && !mounted;
         if (mounted)
                 action = "; unmount it on this node, because writes from two nodes destroy the file system";
         else if (stops)
@@ -141,7 +141,7 @@ void group_on_stray(struct group_run *g, struct resource *r)
                         "; stopping it, because the group has the setting exclusive = data and must run on one node only";
         else if (g->data)
                 action =
-                        g->world->maintenance
+                        group_in_maintenance(g)
                                 ? "; not stopping it during maintenance"
                                 : "; not stopping it again, because something keeps restarting it; find and disable whatever starts it outside haven";
         text_format(text, sizeof(text), "%s %s: %s, but the group does not run on this node%s", r->kind->name,
@@ -238,7 +238,7 @@ static const char *own_note(const struct group_run *g, char value[static NOTE_VA
                         return value;
                 }
         }
-        return g->state == GROUP_PROBING ? "probe" : g->world->maintenance ? "maintenance" : NULL;
+        return g->state == GROUP_PROBING ? "probe" : g->maintenance.group ? "maintenance" : NULL;
 }
 
 void group_publish_note(struct group_run *g)
@@ -317,7 +317,7 @@ static size_t first_affected(const struct group_run *g, const char *note)
  * been running here adds no instance. A switchover that began before maintenance does not wait for its end. */
 static struct resource *blocked_by(const struct group_run *g, const char *note, const struct resource *r)
 {
-        if (g->world->maintenance && strcmp(note, "maintenance") == 0 && !g->whole &&
+        if (g->maintenance.group && strcmp(note, "maintenance") == 0 && !g->whole &&
             g->waiting_since.us == INSTANT_LONG_AGO.us)
                 return NULL;
         for (size_t i = first_affected(g, note); i < g->count; i++)

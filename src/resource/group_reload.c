@@ -174,6 +174,17 @@ static bool starts_after(const struct group_run *g, const struct group_run *firs
         return false;
 }
 
+bool group_restart_meets_maintenance(const struct group_run *g)
+{
+        if (group_defers_recovery(g, 0))
+                return true;
+        for (const struct group_run *d = g->world->groups; d; d = d->next)
+                if (d->state != GROUP_IDLE && d->state != GROUP_PROBING && starts_after(d, g) &&
+                    group_restart_meets_maintenance(d))
+                        return true;
+        return false;
+}
+
 static bool is_leaving(const struct group_run *g, const struct resource *r)
 {
         for (size_t i = 0; i < g->leaving_count; i++)
@@ -334,6 +345,7 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
         bool was_unfit = has_unfit(g, RESOURCE_FILESYSTEM);
         bool was_lesser = has_lesser(g);
         bool disruptive = adopt_list(g, list, fresh, count);
+        group_run_mark_maintenance(g);
         changed = changed || g->leaving_count > 0;
         if (changed && (g->state == GROUP_UP || g->state == GROUP_LOOKING))
                 text_copy(g->why, sizeof(g->why), "changed by a reload");

@@ -57,7 +57,6 @@ struct resource_world {
         struct engine_setup setup; /* its config is the present generation */
         instant lease_end;
         bool begun;                   /* the loop turns by now: nothing of ours may wait any more */
-        bool maintenance;             /* people are at work: what breaks is left alone */
         struct bus *bus;              /* to systemd; NULL until the first service needs it (bus.h) */
         struct copy_process *ending;  /* databases that stop in good order, whose resources are gone */
         void (*on_ended)(void *user); /* the last of them has; may be NULL */
@@ -135,8 +134,9 @@ struct resource {
         bool on_standby;        /* the current probe is on a node that does not run the group */
         bool host_is_stopped; /* during this stop, the resource in which it runs (runs-in) is confirmed stopped */
         bool unclear;         /* the state is UNKNOWN because a probe failed */
-        bool ran_here; /* seen running since the last maintenance, and the group has not left this node */
-        bool seen;     /* see resource_was_seen() */
+        bool maintenance; /* of the resource, its group, this node or the cluster: a failure is only reported */
+        bool ran_here;    /* seen running since the last maintenance, and the group has not left this node */
+        bool seen;        /* see resource_was_seen() */
         struct loop_timer *timer;
         resource_event_fn *on_event;
         void *user;

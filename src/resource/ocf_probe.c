@@ -145,7 +145,7 @@ void ocf_probe_check(struct ocf_probe *probe, const struct problem_sink *to)
         check->conclusive = SLOW_FAILURE;
         if (r->state == RESOURCE_STARTED)
                 readiness_passed(check, to->now);
-        if (r->world->maintenance || (r->state != RESOURCE_STOPPED && !r->unclear))
+        if (r->maintenance || (r->state != RESOURCE_STOPPED && !r->unclear))
                 return;
         int error = !probe->action && readiness_due(check, to) ? start_probe(probe) : 0;
         if (error)

@@ -159,7 +159,7 @@ static void on_watched(struct program *p, const struct action_result *result)
                              p->how->explain(p, PROGRAM_LOOK, result, text));
                 return;
         }
-        if (answer != PROGRAM_UNCLEAR && !p->hurry && !p->r.world->maintenance)
+        if (answer != PROGRAM_UNCLEAR && !p->hurry && !p->r.maintenance)
                 p->r.ran_here = true;
         watch_again(p);
         if (answer == PROGRAM_UNCLEAR)

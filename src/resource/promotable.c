@@ -302,7 +302,7 @@ static void on_stopped(struct promotable *p, const struct action_result *result)
 /* During maintenance a replica is monitored, but neither started, stopped nor demoted. */
 static bool is_left_alone(const struct promotable *p)
 {
-        return p->r.world->maintenance && (p->r.state == RESOURCE_STOPPED || p->r.state == RESOURCE_UNKNOWN);
+        return p->r.maintenance && (p->r.state == RESOURCE_STOPPED || p->r.state == RESOURCE_UNKNOWN);
 }
 
 static void on_looked(struct promotable *p, const struct action_result *result)

@@ -302,8 +302,7 @@ void resource_say(struct resource *r, enum resource_event event, const char *for
                 enter(r, transition[event].to, SPAN_ZERO);
                 r->unclear = event == RESOURCE_EV_UNCLEAR;
                 if (r->state == RESOURCE_STARTED)
-                        r->ran_here =
-                                !r->world->maintenance && (event == RESOURCE_EV_STARTED || !r->on_standby);
+                        r->ran_here = !r->maintenance && (event == RESOURCE_EV_STARTED || !r->on_standby);
                 text_copy(r->text, sizeof(r->text), text);
         } else if (event == RESOURCE_EV_UNFIT || event == RESOURCE_EV_FIT) {
                 if (r->unfit == (event == RESOURCE_EV_UNFIT))

@@ -3,5 +3,5 @@
 
 uint8_t release_feature_level(void)
 {
-        return FEATURE_LOCKS + 1;
+        return FEATURE_NEWEST + 1;
 }

@@ -173,7 +173,7 @@ REMOVALS = [
      "                if (!known_to_this_boot(c, c->settings->group[g].id) && c->first_core)",
      "next-core-is-the-first-to-name-the-group"),
     ("a group that a reload names is not cleaned up", 13, "src/cluster/cluster.c",
-     "c->tenure[i] : tenure_unknown();", "c->tenure[i] : (struct tenure){0};", "reload-is-the-first-to-name-the-group"),
+     "c->tenure[i] : tenure_unknown(c, &settings->group[j]);", "c->tenure[i] : (struct tenure){0};", "reload-is-the-first-to-name-the-group"),
     ("who waits for itself to let go gets ready", 16, T,
      "a->from != NODE_NONE && !is_self(c, a->from)) {", "a->from != NODE_NONE) {", "waits-for-nobody-but-itself"),
     ("taking notes no debt", 14, G,

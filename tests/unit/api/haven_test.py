@@ -68,6 +68,7 @@ def test_done_is_0_with_a_daemon_and_3_without(daemon, words):
     ["status", "--json=yes"], ["status", "--json", "--links"], ["explain"], ["explain", "a", "b"],
     ["move"], ["move", "a", "b", "c"], ["standby"], ["standby", "b", "for"], ["standby", "b", "for", "2"],
     ["standby", "b", "until", "2h"], ["maintenance"], ["maintenance", "maybe"], ["maintenance", "off", "2h"],
+    ["maintenance", "group", "web"], ["maintenance", "resource", "web", "on"], ["maintenance", "node", "b", "off", "2h"],
     ["maintenance", "on", "2hours", "why"], ["reload", "--confirm"], ["reload", "--confirm", "soon"],
     ["events", "-n"], ["events", "-n", "x"], ["events", "-n", "1001"], ["check", "a", "b"], ["help", "nonsense"]])
 def test_wrong_usage_is_2_before_anybody_is_asked(words):
@@ -172,12 +173,14 @@ def test_orders_arrive_as_they_were_meant(daemon):
             (["maintenance", "on", "2h", "new", "kernel"], "maintenance group= node= lasts=7200 on=1 text=new kernel"),
             (["move", "--no-wait", "web", "to", "beta"], "move group=web node=beta lasts=0 on=0 text="),
             (["maintenance", "on", "new kernel"], "maintenance group= node= lasts=0 on=1 text=new kernel"),
+            (["maintenance", "group", "web", "on", "2h", "why"], "maintenance group=web node= lasts=7200 on=1 text=why"),
+            (["maintenance", "node", "beta", "off"], "maintenance group= node=beta lasts=0 on=0 text="),
             (["maintenance", "off"], "maintenance group= node= lasts=0 on=0 text="),
             (["reload", "--confirm", "1m"], "reload group= node= lasts=60 on=0 text="),
             (["stop", "--", "web"], "stop group=web node= lasts=0 on=0 text=")):
         assert haven(*words, path=daemon).stdout == text + "\n"
     events = [json.loads(line) for line in haven("events", "--json", path=daemon).stdout.splitlines()]
-    assert [e["number"] for e in events] == list(range(1, 10))
+    assert [e["number"] for e in events] == list(range(1, 12))
     assert haven("events", "-n", "1", path=daemon).stdout == (
         "2023-11-14 22:13:20.000  order           web: stop group=web node= lasts=0 on=0 text=\n")
 
@@ -382,6 +385,9 @@ def test_bash_completes_commands_options_groups_and_nodes(daemon):
     assert complete(daemon, "move", "web", "b") == ["beta"]
     assert complete(daemon, "standby", "beta", "") == ["for"]
     assert complete(daemon, "maintenance", "o") == ["on", "off"]
+    assert complete(daemon, "maintenance", "g") == ["group"]
+    assert complete(daemon, "maintenance", "node", "") == complete(daemon, "online", "")
+    assert complete(daemon, "maintenance", "resource", "web", "nginx", "") == ["on", "off"]
     assert complete(daemon, "status", "--") == ["--help", "--json", "--links"]
     assert complete(daemon, "status", "--json", "--l") == ["--links"]
     assert complete("/nonexistent", "-s", str(daemon), "stop", "w") == ["web"]

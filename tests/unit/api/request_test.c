@@ -111,6 +111,8 @@ static void what_is_wrong_is_said(void **state)
                 {"{\"command\":\"drain\"}", "drain needs the member 'server'"},
                 {"{\"command\":\"lvs\",\"server\":\"10.0.0.11\"}", "lvs takes no member 'server'"},
                 {"{\"command\":\"maintenance\",\"on\":\"yes\"}", "true or false"},
+                {"{\"command\":\"maintenance\",\"on\":true,\"resource\":\"r\"}", "needs the member 'group'"},
+                {"{\"command\":\"maintenance\",\"on\":true,\"group\":\"g\",\"node\":\"n\"}", "but not both"},
                 {"{\"command\":\"maintenance\"}", "needs the member 'on'"},
                 {"{\"command\":\"maintenance\",\"on\":true,\"text\":"
                  "\"0123456789012345678901234567890123456789"

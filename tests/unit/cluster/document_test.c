@@ -177,6 +177,27 @@ static void it_says_that_the_cluster_was_founded_without_times(void **state)
         assert_false(back.paces);
 }
 
+static void maintenance_of_a_node_and_of_a_resource_has_these_bytes(void **state)
+{
+        static struct document d, back;
+        uint8_t bytes[DOCUMENT_BYTES_MAX];
+
+        sample_document(&d);
+        size_t before = (size_t)document_encode(&d, bytes, sizeof(bytes));
+        d.member[0].maintenance = (struct maintenance){.on = true, .left = span_us(0x0102)};
+        d.group[1].maintenance = (struct maintenance){.on = true, .resource = 0x0a0b0c0d, .left = span_us(3)};
+        size_t n = (size_t)document_encode(&d, bytes, sizeof(bytes));
+        assert_int_equal(n, before + 11 + 15);
+        assert_non_null(memmem(bytes, n, "\6\0\x08\0\0\0\0\0\0\1\2", 11));
+        assert_non_null(memmem(bytes, n, "\x09\0\x0c\0\0\0\0\0\0\0\3\x0a\x0b\x0c\x0d", 15));
+        assert_int_equal(document_decode(bytes, n, &back), 0);
+        assert_true(back.member[0].maintenance.on && back.group[1].maintenance.on);
+        assert_false(back.member[1].maintenance.on || back.group[0].maintenance.on);
+        assert_int_equal(back.member[0].maintenance.left.us, 0x0102);
+        assert_int_equal(back.group[1].maintenance.left.us, 3);
+        assert_int_equal(back.group[1].maintenance.resource, 0x0a0b0c0d);
+}
+
 static void more_unknown_than_can_be_kept_is_refused(void **state)
 {
         static struct document back;
@@ -300,6 +321,7 @@ int main(void)
                 cmocka_unit_test(fields_of_a_later_release_are_handed_on),
                 cmocka_unit_test(an_earlier_release_reads_a_shorter_heartbeat),
                 cmocka_unit_test(it_says_that_the_cluster_was_founded_without_times),
+                cmocka_unit_test(maintenance_of_a_node_and_of_a_resource_has_these_bytes),
                 cmocka_unit_test(more_unknown_than_can_be_kept_is_refused),
                 cmocka_unit_test(changed_bits_never_read_as_the_same),
                 cmocka_unit_test(random_bytes_are_read_as_they_are_or_not_at_all),

@@ -116,12 +116,16 @@ void sample_largest_document(struct document *ret_document)
 
         *d = (struct document){.member_count = DOCUMENT_NODES_MAX, .maintenance = true};
         for (size_t i = 0; i < DOCUMENT_NODES_MAX; i++)
-                d->member[i] = (struct member){
-                        .standby = true, .watchdog = span_us(1), .fencing = true, .fenced = 1};
+                d->member[i] = (struct member){.maintenance.on = true,
+                                               .standby = true,
+                                               .watchdog = span_us(1),
+                                               .fencing = true,
+                                               .fenced = 1};
         for (size_t i = 0; i < DOCUMENT_GROUPS_MAX; i++) {
                 struct assignment *a = document_add_group(d, (uint32_t)i + 1);
                 a->from = a->wanted = 0;
                 a->admin = GROUP_DISABLED;
+                a->maintenance.on = true;
                 a->spread = GROUP_ENDING;
                 a->failed = a->current = 1;
                 a->debt_count = DOCUMENT_DEBTS_MAX;

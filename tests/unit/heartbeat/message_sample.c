@@ -108,8 +108,14 @@ static void random_sections(uint64_t *seed, struct message *m)
                                             coin(seed), coin(seed), random_span(seed)};
         if (coin(seed))
                 m->order =
-                        (struct order){ORDER_MOVE + (enum order_kind)below(seed, ORDER_ACCEPT), number(seed),
-                                       number(seed), random_node_or_none(seed), random_span(seed)};
+                        (struct order){ORDER_MOVE + (enum order_kind)below(seed, ORDER_NODE_MAINTENANCE_OFF),
+                                       number(seed),
+                                       number(seed),
+                                       random_node_or_none(seed),
+                                       random_span(seed),
+                                       0};
+        if (order_is_scoped_maintenance(m->order.kind))
+                m->order.resource = number(seed);
         if (coin(seed))
                 m->result = (struct order_result){1 + number(seed) / 2, (int8_t)number(seed)};
         if (coin(seed)) {
@@ -163,7 +169,7 @@ void sample_largest_message(struct message *ret_message)
                               .answer = {.present = true},
                               .grant = {.present = true},
                               .ballot = {.kind = BALLOT_VOTE},
-                              .order = {.kind = ORDER_MOVE},
+                              .order = {.kind = ORDER_GROUP_MAINTENANCE_ON},
                               .result = {.id = 1},
                               .watchdog = {1},
                               .hold_count = DOCUMENT_GROUPS_MAX,
@@ -215,9 +221,10 @@ static bool sections_equal(const struct message *a, const struct message *b)
                a->ballot.term == b->ballot.term && a->ballot.reply == b->ballot.reply &&
                a->ballot.granted == b->ballot.granted && a->ballot.age.us == b->ballot.age.us &&
                a->order.kind == b->order.kind && a->order.id == b->order.id &&
-               a->order.group == b->order.group && a->order.node == b->order.node &&
-               a->order.lasts.us == b->order.lasts.us && a->result.id == b->result.id &&
-               a->result.error == b->result.error && a->watchdog.us == b->watchdog.us;
+               a->order.group == b->order.group && a->order.resource == b->order.resource &&
+               a->order.node == b->order.node && a->order.lasts.us == b->order.lasts.us &&
+               a->result.id == b->result.id && a->result.error == b->result.error &&
+               a->watchdog.us == b->watchdog.us;
 }
 
 bool sample_messages_equal(const struct message *a, const struct message *b)

@@ -1,0 +1,95 @@
+haven-maintenance(7)
+
+# NAME
+
+haven-maintenance - maintenance mode for a haven cluster, or for one of its groups, nodes or resources
+
+# DESCRIPTION
+
+In maintenance mode, haven keeps monitoring but does not react to failures, so that you can work on services manually. The mode lasts until
+you turn it off or until _DURATION_ has passed, and survives restarts of the nodes. _TEXT_ is a comment that appears in the status.
+
+*haven status* shows each group, node and resource that is in maintenance, and *haven health* lists it as a warning.
+
+The first use of maintenance for a group, node or resource requires that all nodes are online and run a release that supports it.
+Afterwards, the cluster cannot be downgraded to a release without this feature.
+
+# THE WHOLE CLUSTER
+
+*haven maintenance on* [_DURATION_] [_TEXT_] | *off*
+
+The cluster does not start, stop or move anything on any node, even after a failure.
+
+In maintenance mode, a node refuses a reload that changes the resources of one of its groups. If the automatic rollback of
+*haven reload --confirm* would change a group's resources, haven postpones the rollback until maintenance ends.
+
+Even in maintenance mode, haven stops resources in the following three cases, because it could not otherwise prevent split brain:
+
+- You stop havend on a node. havend then stops that node's groups, because the other nodes will assume that these groups no longer run.
+  The groups start again when maintenance ends. To restart or upgrade havend while the resources keep running, use *haven restart*.
+- A node cannot renew its time-limited permission to run groups (its lease), for example because it has no quorum. The node then stops
+  every group that must not run on two nodes at once.
+- havend starts, or a reload adds a group. If havend was not managing the group before, it stops any of the group's resources that are
+  already running. The exception is a group with *initial-state = maintenance* (see *haven-groups*(5)).
+
+When maintenance ends, every node checks which resources are actually running locally, for all groups that the node is allowed to run.
+If someone has manually started a resource on a node that is not supposed to run its group, haven stops the resource there, or unmounts it
+if it is a file system. haven makes an exception for systemd units, and for resources that may briefly run on two nodes (*warm = yes*).
+It stops these only in a group that protects data (*exclusive = data*). The group's active node first waits for the other online nodes
+to confirm that they are not running the group. It then restarts any stopped resources.
+
+haven might fail to stop a resource that was started manually on the wrong node. The group's active node then reports the problem and waits
+for the resource to stop. Until the resource has stopped on the wrong node, haven behaves as follows, even if you turn maintenance mode
+on again:
+
+- The active node starts neither that resource nor the resources that are listed after it in the group.
+- A switchover to a third node (neither the active node nor the node with the manually started resource) does not begin.
+- The active node refuses a reload that changes the resources of the group.
+- A resource that has been running on the active node since maintenance ended is still restarted there if it fails.
+
+When maintenance ends, haven looks for manually started resources only on the nodes that are online.
+
+# ONE GROUP
+
+*haven maintenance group* _GROUP_ *on* [_DURATION_] [_TEXT_] | *off*
+
+haven does not start, stop, move or recover the group, even if its node fails. The rules
+and the three exceptions above apply to this group, and all other groups are managed as usual. While the group is assigned to a node,
+the maintenance includes the groups that must run with it (setting *with*). *haven move* is refused. *haven stop*, *haven start* and
+*haven standby* are recorded, and affect the group when the maintenance ends. *off* also ends the maintenance of a resource of the group.
+
+# ONE NODE
+
+*haven maintenance node* _NODE_ *on* [_DURATION_] [_TEXT_] | *off*
+
+The groups that run on the node stay there, as if each were in maintenance, and do not
+fail over if the node fails. No other group starts on the node. haven does not start or stop the node's database replicas, or its
+instances of groups with *everywhere = yes*. Other nodes keep managing their own groups, so do not start resources of those groups
+manually. The node still votes, and is not fenced automatically unless the cluster needs that for its quorum (*arbiter fence*). To
+reboot a node, use *haven standby* instead, which moves the groups away.
+
+# ONE RESOURCE
+
+*haven maintenance resource* _GROUP_ _RESOURCE_ *on* [_DURATION_] [_TEXT_] | *off*
+
+Use this form to stop or restart one resource manually. _RESOURCE_ is the name of a *service*,
+*process*, *script*, *ocf*, *filesystem* or *nfs* section; promotable agents are not supported. Only one resource of a group can be in
+maintenance at a time.
+
+haven only reports failures of the resource and of the group's health checks. It recovers another resource of the group only if that
+resource is listed later and the resource in maintenance is running. The group does not fail back. Unlike a group in maintenance, it
+still fails over and obeys *haven move*, *haven stop* and *haven standby*, and haven then stops and starts the resource with the group.
+
+# EXAMPLES
+
+Upgrade nginx without causing a failover:
+
+```
+haven maintenance resource web nginx on 30m "nginx upgrade"
+apt-get install nginx
+haven maintenance resource web nginx off
+```
+
+# SEE ALSO
+
+*haven*(8), *haven-groups*(5), *havend*(8)

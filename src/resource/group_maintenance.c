@@ -1,0 +1,59 @@
+/* Which resources of a group are in maintenance, and which recovery has to wait for its end. */
+#include "resource/group_inside.h"
+
+#include "base/text.h"
+
+bool group_in_maintenance(const struct group_run *g)
+{
+        return g->maintenance.group || g->maintenance.node;
+}
+
+void group_run_mark_maintenance(struct group_run *g)
+{
+        uint32_t only = g->maintenance.resource;
+
+        for (size_t i = 0; i < g->count; i++)
+                g->resource[i]->maintenance =
+                        group_in_maintenance(g) || (only && only == text_id(g->resource[i]->config.name));
+}
+
+bool group_run_maintenance(struct group_run *g, struct engine_maintenance now)
+{
+        struct engine_maintenance was = g->maintenance;
+
+        if (was.group == now.group && was.node == now.node && was.resource == now.resource)
+                return false;
+        g->maintenance = now;
+        group_run_mark_maintenance(g);
+        if (group_in_maintenance(g))
+                group_run_forget_probes(g);
+        else if (was.group || was.node || was.resource)
+                group_run_resume(g);
+        return true;
+}
+
+/* Recovery restarts all later resources too. And while the resource in maintenance is down, those after it cannot work. */
+bool group_defers_recovery(const struct group_run *g, size_t from)
+{
+        for (size_t i = 0; g->maintenance.resource && i < g->count; i++)
+                if (g->resource[i]->maintenance && (i >= from || g->resource[i]->state != RESOURCE_STARTED))
+                        return true;
+        return group_in_maintenance(g);
+}
+
+bool group_run_has_maintenance(const struct group_run *g)
+{
+        return group_defers_recovery(g, 0);
+}
+
+/* A reload starts and stops nothing in a group that is not here, unless the group has a replica on this node. */
+bool group_run_maintenance_forbids_change(const struct group_run *g)
+{
+        bool active = g->state != GROUP_IDLE;
+
+        for (size_t i = 0; i < g->count; i++) {
+                const struct resource *r = g->resource[i];
+                active |= r->kind->copies || r->kind->follow || r->config.promotable;
+        }
+        return active && group_restart_meets_maintenance(g);
+}

@@ -1,0 +1,213 @@
+"""Maintenance of one group, node or resource, and the setting initial-state, with real processes."""
+import json
+import os
+import signal
+
+import pytest
+
+import databases
+from databases_haven import ENGINES, GROUP, make_cluster, missing
+from lab import wait_for
+from lab.haven import CALM, group_text
+from lab.health import wait_cleared, wait_healthy, wait_problem
+from lab.tools import tool
+
+pytestmark = pytest.mark.memory
+PORTS = {name: 7320 + i for i, name in enumerate(["first", "second", "third", "other"])}
+
+
+def group(name, processes, settings="nodes = {alpha, beta}"):
+    return "group %s {\n    %s\n%s}\n" % (
+        name, settings, "".join('    process %s { command = "%s - %d" }\n' % (p, tool("echo"), PORTS[p]) for p in processes))
+
+
+def pids(c, node, name):
+    found = []
+    for pid in c.machine(node).pids("lab-echo"):
+        try:
+            with open("/proc/%d/cmdline" % pid, "rb") as f:
+                if b"%d" % PORTS[name] in f.read().split(b"\0"):
+                    found.append(pid)
+        except OSError:
+            pass
+    return found
+
+
+def kill(c, node, name):
+    before = wait_for(lambda: pids(c, node, name), 30, "%s runs on %s" % (name, node))
+    c.machine(node).kill(before, signal.SIGKILL)
+    return before
+
+
+def recovers(c, node, name):
+    before = kill(c, node, name)
+    wait_for(lambda: pids(c, node, name) not in ([], before), 30, "%s has been restarted" % name)
+
+
+def stays_down(c, node, name):
+    def reports():
+        return [e for e in c[node].events() if "process " + name in e["text"] and "not recovering it during maintenance" in e["text"]]
+
+    before = len(reports())
+    kill(c, node, name)
+    wait_for(lambda: len(reports()) > before, 30, "the failure is only reported")
+    assert not pids(c, node, name)
+
+
+def refusal(c, *words):
+    done = c.haven(*words, node="alpha", check=False)
+    assert done.returncode == 1, done
+    return done.stderr
+
+
+def state(c, name):
+    return next(g for g in c.running()[0].status()["groups"] if g["name"] == name)
+
+
+def test_maintenance_of_a_group(cluster):
+    c = cluster(nodes=2, timing=CALM, service=None, groups=[group("app", ["first"]), group("mail", ["other"])])
+    c.start()
+    wait_healthy(c)
+    c.haven("maintenance", "group", "app", "on", "1h", "new version", node="beta")
+    assert "haven maintenance group app off" in wait_problem(c, "maintenance", group="app")["remedy"]
+    wait_for(lambda: "in maintenance (new version, by " in c.haven("status", node="alpha").stdout, 30, "alpha shows the comment")
+    assert (state(c, "app")["maintenance"], state(c, "app")["survives"], "maintenance" in state(c, "mail")) == ("group", False, False)
+    stays_down(c, "alpha", "first")
+    recovers(c, "alpha", "other")
+    assert "app is in maintenance" in refusal(c, "move", "app", "beta")
+
+    text = c.text
+    c.reconfigure(text.replace("process first { ", 'process first { environment = "CHANGED=1"  '))
+    assert "in maintenance" in refusal(c, "reload")
+    c.reconfigure(text)
+    c.haven("restart", node="alpha")
+    c.wait_group("mail", "alpha")
+    assert not pids(c, "alpha", "first"), "the new haven-core started it"
+
+    c.power_cut("alpha")
+    c.wait_group("mail", "beta")
+    assert "does not fail over" in wait_problem(c, "group-blocked", group="app")["cause"]
+    assert not pids(c, "beta", "first")
+    c.haven("maintenance", "group", "app", "off")
+    c.wait_group("app", "beta")
+    wait_cleared(c, "maintenance")
+
+
+def test_maintenance_of_a_node(cluster):
+    c = cluster(nodes=3, timing=CALM, arbiter="none", service=None,
+                groups=[group("app", ["first"]), group("mail", ["other"], "nodes = {beta, alpha, gamma}")])
+    c.start()
+    wait_healthy(c)
+    c.haven("maintenance", "node", "alpha", "on")
+    wait_problem(c, "maintenance", node="alpha")
+    assert "haven maintenance node alpha off" in c.haven("status", node="gamma").stdout
+    assert (state(c, "app")["maintenance"], state(c, "mail")["failover_node"]) == ("node", "gamma")
+    stays_down(c, "alpha", "first")
+    recovers(c, "beta", "other")
+    assert "in maintenance" in refusal(c, "move", "mail", "alpha")
+    assert "not in full effect yet" in c.haven("stop", "app").stdout
+    c.haven("start", "app")
+    c.power_cut("beta")
+    c.wait_group("mail", "gamma")
+    assert not pids(c, "alpha", "first")
+    c.haven("maintenance", "node", "alpha", "on", "1s")
+    wait_for(lambda: pids(c, "alpha", "first"), 30, "app is recovered when the maintenance has expired")
+
+
+def test_maintenance_of_a_resource(cluster):
+    c = cluster(nodes=2, timing=CALM, service=None, groups=[group("app", ["first", "second", "third"])])
+    c.start()
+    wait_healthy(c)
+    assert "its resources are first, second, third" in refusal(c, "maintenance", "resource", "app", "secnod", "on")
+    c.haven("maintenance", "resource", "app", "second", "on")
+    assert "resource second of group app" in wait_problem(c, "maintenance", group="app")["cause"]
+    assert "another of its resources" in refusal(c, "maintenance", "resource", "app", "first", "on")
+    recovers(c, "alpha", "third")
+    second = pids(c, "alpha", "second")
+    stays_down(c, "alpha", "first")
+    assert pids(c, "alpha", "second") == second
+    c.haven("maintenance", "resource", "app", "second", "off")
+    wait_healthy(c)
+
+    c.haven("maintenance", "resource", "app", "second", "on", node="alpha")
+    stays_down(c, "alpha", "second")
+    c.power_cut("alpha")
+    c.wait_group("app", "beta")
+    assert pids(c, "beta", "second")
+
+
+@pytest.mark.parametrize("scope", [(), ("group", "app")])
+def test_a_check_that_is_still_down_counts_after_maintenance(cluster, scope):
+    check = 'check command { command = "/usr/bin/test ! -e /run/broken"  interval = 3s  timeout = 3s  fall = 1  rise = 1 }'
+    c = cluster(nodes=2, timing=CALM, service=None, groups=[group("app", ["first"], "nodes = {alpha, beta}  on-failure = move  " + check)])
+    c.start()
+    c.wait_group("app", "alpha")
+    wait_healthy(c)
+    c.haven("maintenance", *scope, "on", node="alpha")
+    c.machine("alpha").run("touch", "/run/broken")
+    wait_problem(c, "group-check-down", group="app")
+    assert state(c, "app")["node"] == "alpha"
+    c.haven("maintenance", *scope, "off")
+    c.wait_group("app", "beta")
+
+
+def test_initial_state(cluster, lab, tmp_path):
+    address = lab.floating()
+    script = tmp_path / "legacy"
+    script.write_text('#!/bin/sh\nf=%s/running.$(hostname)\ncase $1 in\nstart) touch $f;;\nstop) rm -f $f;;\n'
+                      'status) test -e $f || exit 3;;\nesac\n' % tmp_path)
+    script.chmod(0o755)
+    c = cluster(nodes=2, timing=CALM, service=None, groups=[
+        group("app", ["first"], "nodes = {alpha, beta}  initial-state = stopped"), group("mail", ["other"]),
+        group_text("legacy", ["alpha", "beta"], address, "initial-state = maintenance\nscript legacy { command = %s }" % script)])
+
+    def running():
+        return sorted(path.suffix[1:] for path in tmp_path.glob("running.*"))
+
+    (tmp_path / "running.beta").touch()
+    c.machine("beta").run("ip", "address", "add", address + "/24", "dev", "front")
+    proof = json.loads(c.haven("prove", "--json", c.config_path("alpha"), node="alpha").stdout)
+    assert {g["name"]: g["node"] for g in proof["cases"][0]["groups"]} == {"app": "", "legacy": "", "mail": "alpha"}
+    c.start(wait=False)
+    c.wait_group("mail", "alpha")
+    wait_problem(c, "maintenance", group="legacy")
+    assert [p["code"] for p in c["alpha"].status()["problems"]] == ["maintenance"]
+    assert "initial-state" in state(c, "app")["text"] and state(c, "legacy")["code"] == "in-maintenance"
+    assert running() == ["beta"] and c.machine("beta").holds(address) and not pids(c, "alpha", "first")
+
+    c.haven("start", "app")
+    c.haven("maintenance", "group", "legacy", "off")
+    c.wait_group("legacy", "alpha")
+    assert running() == ["alpha"] and not c.machine("beta").holds(address)
+    c.power_cut_all()
+    for name in c.nodes:
+        c.power_on(name)
+    for name in ("app", "legacy"):
+        c.wait_group(name)
+
+
+@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+def test_maintenance_is_refused_beside_an_earlier_release(cluster):
+    c = cluster(nodes=2, timing=CALM, service=None, groups=[group("app", ["first"])])
+    c["beta"].program = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main/havend")
+    c.start()
+    assert "run a release that supports it" in refusal(c, "maintenance", "group", "app", "on")
+    c.haven("move", "app", "beta", node="alpha")
+
+
+@pytest.mark.skipif(bool(missing("postgresql")), reason="PostgreSQL is not installed")
+def test_a_replica_on_a_node_in_maintenance_stays_stopped(request, lab):
+    c = make_cluster(lab, "postgresql")
+    request.node.haven_clusters = [c]
+    c.start(timeout=120)
+    c.wait_group(GROUP, "alpha")
+    wait_healthy(c)
+    writer = databases.Writer(lab.add_client(), "postgresql", c.address, interval=0.1, **ENGINES["postgresql"].client)
+    c.haven("maintenance", "node", "beta", "on", node="beta")
+    c.machine("beta").kill(c.machine("beta").pids("postgres"), signal.SIGQUIT)
+    wait_problem(c, "replica-not-synchronous", node="beta")
+    writer.wait_commit()
+    assert not c.machine("beta").pids("postgres")
+    c.haven("maintenance", "node", "beta", "off")
+    wait_healthy(c)
+    c.haven("move", GROUP, "beta")
