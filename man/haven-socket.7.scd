@@ -95,8 +95,10 @@ These requests correspond to the commands of the same name in *haven*(8). havend
 :  on, [group, resource, node, for, text, who]
 |  reload
 :  [for]
-|  confirm, restart
+|  confirm
 :  none
+|  restart
+:  [group, resource] (both, or neither)
 |  fence, confirm-off
 :  node, [text]
 |  ack, disable

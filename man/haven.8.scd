@@ -352,6 +352,16 @@ takes two to four bytes).
 	- An ldirectord configuration file is invalid.
 	- etcd's storage is full while the cluster depends on etcd (*arbiter etcd*) for quorum, because the other node is offline.
 
+*restart* _GROUP_ _RESOURCE_
+	Restarts one resource, and waits until the group is running again. Run the command on the node where the group is running. _RESOURCE_
+	is the name of a *service*, *process*, *script*, *ocf*, *filesystem* or *nfs* section; promotable agents are not supported. For a
+	database server, see *haven-database*(8).
+
+	As during a reload, haven also restarts the resources that are listed after _RESOURCE_, and the dependent groups on the same node. Virtual
+	IPs stay up. Groups that name _GROUP_ in their *restart-with* setting restart on any node. The restart does not count toward the group's
+	*restart* limit. If the resource does not stop or does not start again, the command reports the error, and haven handles it like any
+	other failure. The command is refused if a resource that it would stop is in maintenance.
+
 ## Adding and removing nodes
 
 To add a node, add it to the configuration, copy the configuration and the key to the new node, and start *havend* there. Do not run

@@ -51,7 +51,7 @@ static const struct {
         [REQUEST_CONFIRM] = {"confirm", 0, 0},
         [REQUEST_FENCE] = {"fence", PART_NODE, PART_TEXT},
         [REQUEST_CONFIRM_OFF] = {"confirm-off", PART_NODE, PART_TEXT},
-        [REQUEST_RESTART] = {"restart", 0, 0},
+        [REQUEST_RESTART] = {"restart", 0, PART_GROUP | PART_RESOURCE},
         [REQUEST_ACK] = {"ack", PART_ABOUT, PART_TEXT | PART_WHO},
         [REQUEST_SILENCE] = {"silence", PART_ABOUT | PART_FOR, PART_TEXT | PART_WHO},
         [REQUEST_DISABLE] = {"disable", PART_ABOUT, PART_TEXT | PART_WHO},
@@ -221,6 +221,9 @@ static enum api_error take_parts(json_t *json, struct request *r, char *error)
         if (r->resource[0] && !r->group[0])
                 snprintf(error, REQUEST_ERROR_SIZE, "%s needs the member 'group' together with 'resource'",
                          kinds[r->kind].name);
+        else if (r->kind == REQUEST_RESTART && r->group[0] && !r->resource[0])
+                snprintf(error, REQUEST_ERROR_SIZE,
+                         "restart needs the member 'resource' together with 'group'");
         else if (r->kind == REQUEST_MAINTENANCE && r->group[0] && r->node[0])
                 snprintf(error, REQUEST_ERROR_SIZE,
                          "maintenance takes the member 'group' or 'node', but not both");

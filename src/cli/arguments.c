@@ -142,12 +142,6 @@ static enum cli_status say_too_many(const struct command *c, const char *word)
                         c,
                         "unexpected argument '%s'; to see the state of a single group, run 'haven explain %s'",
                         word, word);
-        if (strcmp(c->name, "restart") == 0)
-                return command_usage_error(
-                        c,
-                        "unexpected argument '%s'; this command restarts havend; to restart a group, run "
-                        "'haven stop %s', then 'haven start %s'",
-                        word, word, word);
         return command_usage_error(c, "unexpected argument '%s'", word);
 }
 

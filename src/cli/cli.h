@@ -141,6 +141,7 @@ enum cli_status command_events(const struct command *command, const struct argum
 enum cli_status command_group_order(const struct command *command, const struct arguments *a);
 enum cli_status command_move(const struct command *command, const struct arguments *a);
 enum cli_status command_node_order(const struct command *command, const struct arguments *a);
+enum cli_status command_restart_resource(const struct command *command, const struct arguments *a);
 enum cli_status command_maintenance(const struct command *command, const struct arguments *a);
 enum cli_status command_fence(const struct command *command, const struct arguments *a);
 enum cli_status command_confirm_off(const struct command *command, const struct arguments *a);

@@ -47,6 +47,16 @@ enum cli_status command_group_order(const struct command *command, const struct 
         return order(a, request(command->name, "group", a->word[0]));
 }
 
+enum cli_status command_restart_resource(const struct command *command, const struct arguments *a)
+{
+        if (a->count < 2)
+                return command_usage_error(
+                        command,
+                        "expected the name of a resource after the group; to restart a whole group, run 'haven stop %s', then 'haven start %s'",
+                        a->word[0], a->word[0]);
+        return order(a, with(request(command->name, "group", a->word[0]), "resource", a->word[1]));
+}
+
 enum cli_status command_node_order(const struct command *command, const struct arguments *a)
 {
         const char *lasts = NULL;

@@ -39,7 +39,7 @@ static json_int_t core_number(const char *socket, json_int_t *ret_boot)
         return core;
 }
 
-enum cli_status command_restart(const struct command *command, const struct arguments *a)
+static enum cli_status restart_havend(const struct command *command, const struct arguments *a)
 {
         const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
         json_int_t boot = 0, boot_after = 0, core, before = core_number(a->socket, &boot);
@@ -64,4 +64,9 @@ enum cli_status command_restart(const struct command *command, const struct argu
                                  "havend does not respond after the restart; see the system log ('journalctl -u havend')")
                        : cli_fail(
                                  "havend was not restarted; see the system log ('journalctl -u havend') for the cause");
+}
+
+enum cli_status command_restart(const struct command *command, const struct arguments *a)
+{
+        return a->count > 0 ? command_restart_resource(command, a) : restart_havend(command, a);
 }

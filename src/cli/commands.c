@@ -271,12 +271,15 @@ const struct command commands[] = {
          "  haven reload --confirm 60s\n"
          "  haven confirm\n",
          command_confirm},
-        {"restart", "", 0, 0, 0, "restart havend without interrupting its groups",
+        {"restart", "[GROUP RESOURCE]", 0, 2, 0, "restart havend in place, or restart one resource",
          "Replaces the running havend with the installed version while the groups keep running. To upgrade\n"
          "a cluster, run this command on each node in turn.\n"
          "The new havend is tested first; if that test fails, nothing changes.\n"
          "In contrast, 'systemctl restart havend' moves the groups to other nodes first.\n\n"
-         "  haven restart\n",
+         "With GROUP and RESOURCE, restarts that resource and the resources that are listed after it instead.\n"
+         "Run this form on the node where the group is running.\n\n"
+         "  haven restart\n"
+         "  haven restart web nginx\n",
          command_restart},
         {"check", "[FILE]", 0, 1,
          BIT(OPTION_PRINT) | BIT(OPTION_SECRETS) | BIT(OPTION_RUNNING) | BIT(OPTION_NODE),

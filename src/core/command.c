@@ -177,7 +177,12 @@ void core_command(void *user, const struct request *c, struct api_reply *reply)
 
         switch (c->kind) {
         case REQUEST_RELOAD: core_reload(core, c->lasts, reply); break;
-        case REQUEST_RESTART: core_restart(core, reply); break;
+        case REQUEST_RESTART:
+                if (c->group[0])
+                        core_restart_resource(core, c, reply);
+                else
+                        core_restart(core, reply);
+                break;
         case REQUEST_CONFIRM:
                 error = core_confirm(core);
                 api_reply_send(

@@ -96,6 +96,7 @@ struct core {
                 uint8_t served; /* which of its checks have been up since: a bit for each */
                 uint8_t down;   /* likewise, those whose failure an alert has told, and not yet its end */
                 bool missed;    /* the same of the group itself */
+                struct api_reply *restart; /* to a `haven restart` that is in progress, or NULL */
         } started[GROUPS_MAX];
         struct journal *journal;
         bool journal_lost; /* its newest event could not be written */
@@ -281,6 +282,11 @@ void core_health_tell(struct core *core, int group, const char *text);
 void core_drill_turn(struct core *core);
 /* The last drill of the group, if there was one. */
 void core_drill_view(const struct core *core, const char *group, struct view_drill *ret_drill);
+
+/* restart_resource.c */
+void core_restart_resource(struct core *core, const struct request *c, struct api_reply *reply);
+/* Sends the response if the report ends such a restart. */
+void core_restart_resource_report(struct core *core, const struct engine_report *report);
 
 /* watch_since.c */
 /* After each turn: notes what has started here. */

@@ -423,6 +423,7 @@ void core_report(void *user, const struct engine_report *r)
         struct core *core = user;
         const char *name = core->config->group[r->group].name;
 
+        core_restart_resource_report(core, r);
         switch (r->kind) {
         case ENGINE_WARMED: tell_brain(core, r, CLUSTER_EV_WARMED, false); break;
         case ENGINE_STARTED:

@@ -432,6 +432,11 @@ struct director *engine_director(const struct engine *e, int group, size_t i)
         return NULL;
 }
 
+const char *engine_restart(struct engine *e, int group, size_t resource)
+{
+        return group_run_restart(group_at(e, group), resource);
+}
+
 bool engine_restarting(const struct engine *e, int group)
 {
         return group_run_restarting(group_at(e, group));

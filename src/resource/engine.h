@@ -165,6 +165,9 @@ void engine_announce(struct engine *e, int group);
 bool engine_lacks_files(const struct engine *e, int group);
 /* Whether resources of the started group are being restarted, after a failure or for a reload. */
 bool engine_restarting(const struct engine *e, int group);
+/* Restarts a resource of a started group, and what a reload would restart with it. Ends in ENGINE_RESTARTED or a report of a
+ * failure, never before it returns. Returns NULL, or the reason why nothing is done. */
+const char *engine_restart(struct engine *e, int group, size_t resource);
 /* Raises the problems of all resources that can run on this node. */
 void engine_problems(struct engine *e, const struct problem_sink *to);
 /* A new generation of the configuration (reload). Groups absent from it must have been stopped; groups that

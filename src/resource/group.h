@@ -51,6 +51,9 @@ void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bo
  * restarted (group_reload.c). 0, or a negative errno: then nothing has changed. */
 int group_run_reload(struct group_run *g, const struct config_group *config);
 
+/* As engine_restart(). */
+const char *group_run_restart(struct group_run *g, size_t index);
+
 /* Whether a reload from `a` to `b` would start or stop a resource. */
 bool group_resources_differ(const struct config_group *a, const struct config_group *b);
 /* Whether the group runs here while another node has an instance that would keep changed resources from starting. */

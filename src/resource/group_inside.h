@@ -50,6 +50,7 @@ struct group_run {
         bool stop_has_failed; /* since the group was last idle or starting */
         bool postponed; /* the reload waits for a stuck group that starts after this one; the old resources keep running */
         bool reloading; /* a reload restarts resources, and the local groups that start after this one are held down */
+        bool requested; /* `reloading` is for `haven restart` */
         bool abandoned; /* a group that this one starts after did not come back from a reload; see `why` */
         bool routine; /* nothing had failed when the current probe began, so finding everything is no event */
         bool noted;   /* other nodes have been told that the group may be running here */

@@ -223,8 +223,10 @@ static void begin_reloading(struct group_run *g)
                         leave_up(d);
                 if (!group_is_rising(d))
                         continue;
-                text_format(d->why, sizeof(d->why),
-                            "a reload changed group %s, which must start before this group", g->name);
+                text_format(d->why, sizeof(d->why), "%s group %s, which must start before this group",
+                            g->requested ? "an operator restarted a resource of" : "a reload changed",
+                            g->name);
+                d->requested = g->requested;
                 loop_timer_set_next(d->turn);
                 if (!d->reloading)
                         begin_reloading(d);
@@ -234,16 +236,16 @@ static void begin_reloading(struct group_run *g)
 void group_end_reloading(struct group_run *g)
 {
         bool failed = g->reloading && g->state != GROUP_UP;
+        const char *cause = g->requested ? "'haven restart'" : "a reload";
 
-        g->reloading = false;
+        g->reloading = g->requested = false;
         for (struct group_run *d = g->world->groups; failed && d; d = d->next) {
                 if (!group_is_rising(d) || !starts_after(d, g))
                         continue;
                 d->abandoned = true;
-                text_format(
-                        d->why, sizeof(d->why),
-                        "group %s, which must start before this group, did not start again after a reload",
-                        g->name);
+                text_format(d->why, sizeof(d->why),
+                            "group %s, which must start before this group, did not start again after %s",
+                            g->name, cause);
         }
 }
 
@@ -254,8 +256,9 @@ static void postpone(struct group_run *g, const struct group_run *stuck)
         g->postponed = true;
         text_format(
                 text, sizeof(text),
-                "the reload is postponed until group %s, which starts after this group, has stopped; until then, the resources of the previous configuration keep running",
-                stuck->name);
+                "the %s is postponed until group %s, which starts after this group, has stopped; until then, the resources%s keep running",
+                g->requested ? "restart" : "reload", stuck->name,
+                g->requested ? "" : " of the previous configuration");
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->state != RESOURCE_STARTED)
                         text_copy(g->resource[i]->text, sizeof(g->resource[i]->text), text);
@@ -297,6 +300,27 @@ bool group_waits_for_prerequisite(const struct group_run *g)
                 if (first->reloading && !first->postponed && starts_after(g, first))
                         return true;
         return false;
+}
+
+/* ---- `haven restart`, which keeps the same order ---- */
+
+const char *group_run_restart(struct group_run *g, size_t index)
+{
+        if (g->state != GROUP_UP || !g->whole || g->later)
+                return "its group is starting, stopping or has failed; see 'haven status'";
+        if (group_restart_meets_maintenance(g))
+                return "its group, or a group that starts after it, is in maintenance on this node; end the maintenance that 'haven status' shows, or restart the resource manually";
+        const struct resource *first = g->resource[index];
+        for (size_t i = index; i < g->count; i++)
+                if (depends_on(g->resource[i], first) && group_must_stop(g->resource[i], false))
+                        g->leaving[g->leaving_count++] = (struct group_leaver){g->resource[i], true};
+        text_format(g->why, sizeof(g->why), "an operator restarted %s %s", first->kind->name,
+                    first->config.name);
+        leave_up(g);
+        g->requested = true;
+        begin_reloading(g);
+        loop_timer_set_next(g->turn);
+        return NULL;
 }
 
 /* ---- applying a reload ---- */

@@ -1,4 +1,4 @@
-"""Maintenance of one group, node or resource, and the setting initial-state, with real processes."""
+"""Maintenance of one group, node or resource, the setting initial-state, and the restart of a resource, with real processes."""
 import json
 import os
 import signal
@@ -184,6 +184,33 @@ def test_initial_state(cluster, lab, tmp_path):
         c.power_on(name)
     for name in ("app", "legacy"):
         c.wait_group(name)
+
+
+def test_restart_of_a_resource(cluster, tmp_path):
+    script = tmp_path / "fragile"
+    script.write_text('#!/bin/sh\ncase $1 in\nstart) test ! -e %s/broken.$(hostname);;\nstatus) exit 0;;\nesac\n' % tmp_path)
+    script.chmod(0o755)
+    c = cluster(nodes=2, timing=CALM, service=None, groups=[
+        group("app", ["first", "second", "third"], 'nodes = {alpha, beta}  restart = "0 in 5m"'),
+        group("mail", ["other"], "nodes = beta  restart-with = app"),
+        "group fragile { nodes = {alpha, beta}  script fragile { command = %s } }\n" % script])
+    c.start()
+    for name in ("app", "fragile"):
+        c.wait_group(name, "alpha")
+    before, other = {name: pids(c, "alpha", name) for name in ("first", "second", "third")}, pids(c, "beta", "other")
+    assert "run the command on that node" in c.haven("restart", "app", "second", node="beta", check=False).stderr
+    assert "has no resource 'fourth'" in refusal(c, "restart", "app", "fourth")
+    assert c.haven("restart", "app", "second", node="alpha").stdout == "restarted\n"
+    after = {name: pids(c, "alpha", name) for name in before}
+    assert all(after.values()) and [name for name in before if after[name] != before[name]] == ["second", "third"]
+    wait_for(lambda: pids(c, "beta", "other") not in ([], other), 30, "the dependent group has restarted")
+    wait_healthy(c)
+
+    c.haven("maintenance", "resource", "app", "third", "on", node="alpha")
+    assert "in maintenance" in refusal(c, "restart", "app", "first")
+    (tmp_path / "broken.alpha").touch()
+    assert "the restart did not complete: script fragile" in refusal(c, "restart", "fragile", "fragile")
+    c.wait_group("fragile", "beta")
 
 
 @pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")

@@ -113,6 +113,7 @@ static void what_is_wrong_is_said(void **state)
                 {"{\"command\":\"maintenance\",\"on\":\"yes\"}", "true or false"},
                 {"{\"command\":\"maintenance\",\"on\":true,\"resource\":\"r\"}", "needs the member 'group'"},
                 {"{\"command\":\"maintenance\",\"on\":true,\"group\":\"g\",\"node\":\"n\"}", "but not both"},
+                {"{\"command\":\"restart\",\"group\":\"g\"}", "needs the member 'resource'"},
                 {"{\"command\":\"maintenance\"}", "needs the member 'on'"},
                 {"{\"command\":\"maintenance\",\"on\":true,\"text\":"
                  "\"0123456789012345678901234567890123456789"
