@@ -232,11 +232,30 @@ static bool reload_step(struct group_run *g, bool *ret_more)
         return true;
 }
 
+/* A second failure during a recovery can extend the recovery to a resource in maintenance. The recovery then ends as soon as no
+ * action is in progress. Like group_leaving_step(). */
+static bool suspend_recovery(struct group_run *g, size_t from, bool *ret_more)
+{
+        if (!g->recovering || g->reloading || group_in_maintenance(g) || !group_defers_recovery(g, from))
+                return false;
+        *ret_more = false;
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->state == RESOURCE_STARTING || g->resource[i]->state == RESOURCE_STOPPING)
+                        return true;
+        char said[sizeof(g->why) + 64];
+        text_format(said, sizeof(said), "%s; not recovering it during maintenance", g->why);
+        g->mend_from = g->count;
+        g->recovering = false;
+        group_set_state(g, GROUP_UP);
+        group_report(g, ENGINE_BROKEN, said);
+        return true;
+}
+
 static bool step_starting(struct group_run *g)
 {
         bool more;
 
-        if (reload_step(g, &more))
+        if (reload_step(g, &more) || (g->whole && suspend_recovery(g, g->count, &more)))
                 return more;
         if (g->abandoned) {
                 give_up(g);
@@ -295,7 +314,7 @@ static bool step_mending(struct group_run *g)
         struct resource *r;
         bool more;
 
-        if (reload_step(g, &more))
+        if (reload_step(g, &more) || (g->whole && suspend_recovery(g, g->mend_from, &more)))
                 return more;
         r = last_to_mend(g);
         if (r)

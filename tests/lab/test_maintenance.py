@@ -127,6 +127,8 @@ def test_maintenance_of_a_resource(cluster):
     stays_down(c, "alpha", "first")
     assert pids(c, "alpha", "second") == second
     c.haven("maintenance", "resource", "app", "second", "off")
+    wait_for(lambda: all(pids(c, "alpha", name) for name in ("first", "third")) and pids(c, "alpha", "second") not in ([], second), 30,
+             "the group has been recovered")
     wait_healthy(c)
 
     c.haven("maintenance", "resource", "app", "second", "on", node="alpha")
