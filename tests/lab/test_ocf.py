@@ -17,6 +17,9 @@ from test_services import resource
 AGENTS = "/usr/lib/ocf/resource.d/heartbeat"
 pytestmark = pytest.mark.skipif(not os.path.isdir(AGENTS), reason="the package resource-agents is not installed")
 
+# Some agents run `su - root`. The profile of the host's root user may hang, or leave a lock behind when a server loses power.
+NO_PROFILE = "for f in /root/.bash_profile /root/.profile; do [ ! -f $f ] || mount --bind /dev/null $f; done"
+
 
 def told(node, *words):
     """Texts of all the node's events that have all of these words."""
@@ -43,7 +46,7 @@ def test_every_agent_describes_itself():
 @pytest.mark.parametrize("here", chosen(), ids=lambda here: "-".join(a.agent for a in here))
 def test_agents_are_started_watched_mended_and_stopped(servers, here):
     """Beside each other."""
-    c = servers(nodes=1, groups=[a.text() for a in here], prepare="\n".join([RUN] + [a.prepare for a in here]))
+    c = servers(nodes=1, groups=[a.text() for a in here], prepare="\n".join([RUN, NO_PROFILE] + [a.prepare for a in here]))
     c.start(wait=False)
     alpha = c["alpha"]
     wrong = {}
@@ -99,7 +102,7 @@ def test_a_group_of_three_moves_and_survives_a_power_cut(servers):
     ocf vip { agent = heartbeat:IPaddr2  ip = 10.77.0.150  nic = front }
 }
 """
-    c = servers(groups=[], prepare="mkdir /var/data")
+    c = servers(groups=[], prepare=NO_PROFILE + "\nmkdir /var/data")
     disk = os.path.join(c.lab.directory, "shared")
     run("truncate", "-s", "16M", disk)
     run("mkfs.ext4", "-q", disk)
