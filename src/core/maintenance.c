@@ -4,10 +4,10 @@
 #include "cluster/append.h"
 #include "cluster/maintenance.h"
 
-static const struct problem_type maintenance = {
+const struct problem_type core_maintenance_problem = {
         .code = "maintenance",
         .severity = SEVERITY_WARNING,
-        .remedy = "end the maintenance when the work is finished",
+        .remedy = "run 'haven maintenance off' when the work is finished",
 };
 
 static struct suspension suspension_of(const struct core *core, int group)
@@ -139,12 +139,12 @@ static void examine_group(const struct core *core, int group, const struct probl
         text_format(object, sizeof(object), "group %s", g->name);
         if (own.resource)
                 set_remedy(
-                        problem_raise(&about, &maintenance,
+                        problem_raise(&about, &core_maintenance_problem,
                                       "resource %s of group %s is in maintenance: haven does not recover it",
                                       resource_name(g, own.resource), g->name),
                         "group", g->name);
         else
-                set_remedy(problem_raise(&about, &maintenance,
+                set_remedy(problem_raise(&about, &core_maintenance_problem,
                                          "group %s is in maintenance: haven does not start, stop, move or "
                                          "recover it",
                                          g->name),
@@ -161,7 +161,7 @@ static void examine_node(const struct core *core, int node, const struct problem
         if (!about.node[0] || !cluster_document(core->brain)->member[node].maintenance.on)
                 return;
         text_format(object, sizeof(object), "node %s", about.node);
-        set_remedy(problem_raise(&about, &maintenance,
+        set_remedy(problem_raise(&about, &core_maintenance_problem,
                                  "%s is in maintenance: its groups do not fail over, and no group fails over "
                                  "to it",
                                  about.node),

@@ -3,6 +3,9 @@
 
 #include "core/core.h"
 
+/* Its default remedy is for maintenance of the whole cluster. */
+extern const struct problem_type core_maintenance_problem;
+
 /* Tells the engine which groups and resources it must leave alone. */
 void core_maintenance_turn(struct core *core);
 /* Adds the maintenance to the text of the status, if there is any. */

@@ -45,12 +45,6 @@ static const struct problem_type config_differs = {
                 "use the same file on all nodes, then run 'haven reload' on each node where the file changed",
 };
 
-static const struct problem_type maintenance = {
-        .code = "maintenance",
-        .severity = SEVERITY_WARNING,
-        .remedy = "run 'haven maintenance off' when the work is finished",
-};
-
 static const struct problem_type no_quorum = {
         .code = "no-quorum",
         .severity = SEVERITY_SERVICE_DOWN,
@@ -233,6 +227,6 @@ void core_node_problems(const struct core *core, const struct problem_sink *to)
         examine_quorum(core, online, &cluster);
         core_maintenance_problems(core, to);
         if (cluster_document(core->brain)->maintenance)
-                problem_raise(&cluster, &maintenance,
+                problem_raise(&cluster, &core_maintenance_problem,
                               "maintenance mode is on: no group fails over or switches over");
 }
