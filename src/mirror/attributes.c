@@ -96,15 +96,18 @@ static bool inspect(int fd, const char *dir, const char *name)
         char path[ITEM_NAME + 32], names[8192];
 
         text_format(path, sizeof(path), "/proc/self/fd/%d/%s", fd, name);
-        return inspect_names(names, llistxattr(path, names, sizeof(names)), dir, name);
+        ssize_t n = llistxattr(path, names, sizeof(names));
+        return inspect_names(names, n, dir, name);
 }
 
 void attributes_report_open(int file, const char *dir, const char *name)
 {
         char names[8192];
 
-        if (security_mode == MIRROR_SECURITY_REPORT)
-                (void)inspect_names(names, flistxattr(file, names, sizeof(names)), dir, name);
+        if (security_mode != MIRROR_SECURITY_REPORT)
+                return;
+        ssize_t n = flistxattr(file, names, sizeof(names));
+        (void)inspect_names(names, n, dir, name);
 }
 
 void attributes_report(int fd, const char *dir, const char *name)
