@@ -100,12 +100,12 @@ Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disa
 *nfsv3* = yes|no
 	With *yes*, clients may also use NFS version 3. After a failover, haven asks each client that held a lock to reclaim it. Default: no.
 
-	NFSv3 has no way to tell that all clients have reclaimed their locks. After every start, the server therefore grants no new locks, and
+	An NFSv3 server cannot tell when all clients have reclaimed their locks. After every start, the server therefore grants no new locks, and
 	NFSv4 clients cannot open files, for the whole grace period (see *lease*). Reading and writing continue. NFSv3 locks do not expire: the
 	locks of a client that has crashed are released when that client has rebooted.
 
 	Every node must run rpcbind (*systemctl enable --now rpcbind*). haven runs its own rpc.statd, from the package _nfs-common_, so the
-	node's must not run (*systemctl mask --now rpc-statd*), and the node can mount NFSv3 exports only with the option *nolock*. A node can
+	node's own rpc.statd must not run (*systemctl mask --now rpc-statd*), and the node can mount NFSv3 exports only with the option *nolock*. A node can
 	run only one NFSv3 server. The group must have a virtual IP, and *address* must not be set.
 
 	Clients must be able to reach the TCP and UDP ports 111, 4045, 4046 and 20048 in addition to *port*. The virtual IP must be able to
@@ -299,7 +299,8 @@ Before haven unmounts a file system, it removes whatever keeps the file system b
 
 haven never unmounts another file system outside the mount point, except that of such a loop device. It does not remove swap files, exports
 of the kernel's NFS server, sockets that systemd holds, loop devices whose file is on another file system, or mapped devices on top of a
-loop device. It also does not unmount a file system that another group manages, but waits ten seconds for that group to unmount it.
+loop device. If another group manages a mount below the mount point, haven waits ten seconds for that group to unmount it. The stop fails
+if the mount remains.
 
 If the file system remains busy, the group cannot move (its state is *blocked*), and *haven status* shows what is using the file system.
 

@@ -1,9 +1,9 @@
-/* maintenance.h - maintenance of one group, resource or node: what the engine is told, and what operators see. */
+/* maintenance.h - passes the maintenance of one group, resource or node to the resource engine, and reports it in the status. */
 #pragma once
 
 #include "core/core.h"
 
-/* Its default remedy is for maintenance of the whole cluster. */
+/* The problem type for all forms of maintenance. The default remedy applies to maintenance of the whole cluster. */
 extern const struct problem_type core_maintenance_problem;
 
 /* Tells the engine which groups and resources it must leave alone. */
