@@ -42,6 +42,9 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	Until then, havend does not stop resources of the group that are already running, not even when havend starts. When the
 	maintenance ends, haven stops them as it stops any manually started resource, and starts the group on the preferred node.
 
+	The value *maintenance* requires that all nodes run a release that supports it. Afterwards, the cluster cannot be downgraded to a
+	release without this feature.
+
 	The setting takes effect only once. The cluster remembers the state across restarts, and even if the group is removed and added again.
 	*haven prove* does not simulate a group that has the value *stopped* or *maintenance*, so remove the setting when the group is in
 	service. Default: started.
