@@ -67,11 +67,19 @@ haven powers a node off automatically at most three times in ten minutes. After 
 *haven fence*. While this limit applies to a node that is online, *haven health* lists the problem *fence-limit-reached*.
 
 *agent* = _PROGRAM_
-	The fence agent: the name of a program in /usr/sbin, an absolute path, or the keyword *disk* for fencing through a shared disk (the
-	poison pill, described below). Required.
+	The fence agent: the name of a program in /usr/sbin, an absolute path, *stonith:*_PLUGIN_ (see *STONITH PLUGINS*), or the keyword *disk*
+	for fencing through a shared disk (the poison pill, described below). Required.
 
 *node* = _LIST_
 	Nodes whose power the device controls. Required.
+
+*list-nodes* = *yes*|*no*
+	With *yes*, the nodes in *node* are only candidates. Before haven uses the device, it runs the agent's *list* action. The device controls
+	a node if a line of the output begins with the node's *plug*, or with the node's name if it has no plug. In the second case, the name is
+	passed to the agent as the plug. Default: no.
+
+	If a device does not list the node, haven switches nothing at that *level*, and tries the next one. Give alternative devices different
+	levels, for example two hypervisors between which the nodes can migrate. *haven health* reports a node that no level can fence.
 
 *level* = _NUMBER_
 	Order in which haven tries the fence devices of a node, starting with level 1. All devices of the same level are used together, which is
@@ -169,6 +177,34 @@ to power off the leader. The wait is the fence device's *delay* setting if the w
 the *delay* otherwise. A node that starts while the other node is unreachable runs no groups until the other node appears or you run
 *haven confirm-off*. This arbiter has no settings.
 
+# STONITH PLUGINS
+
+With *agent* = *stonith:*_PLUGIN_, haven uses a STONITH plugin of the package cluster-glue, through the program _/usr/sbin/stonith_.
+*stonith -L* lists the plugins, and *stonith -t* _PLUGIN_ *-n* lists the parameters of one plugin. Prefer an agent of the package
+fence-agents if there is one for the device, because a plugin cannot confirm that a node is off.
+
+```
+fence ipmi-beta {
+	agent         = stonith:external/ipmi
+	node          = beta
+	option        = {"hostname=beta", "ipaddr=192.168.7.22", "userid=admin", "interface=lanplus"}
+	password-file = /etc/haven/ipmi-password
+}
+```
+
+The settings of the *fence* section apply with these differences:
+
+- The plugin gets the entries of *option* as environment variables. It gets the password of *password-file* as both *passwd* and *password*.
+- The plugin's host list must contain the node, or the name that *plug* assigns to the node. Case is ignored. haven checks the list before
+  every use, because many plugins switch their machine whichever node is requested. With *list-nodes* = yes, a node that is missing from the
+  list is not reported as a problem while another *level* lists it.
+- *action* = reboot uses the plugin's *reset* operation, and *action* = off uses *off*. The node counts as fenced when that operation has
+  succeeded.
+- *confirm* only determines whether the readiness check tests the device (*stonith -S*).
+
+The plugins *null*, *ssh* and *external/ssh* can report success while the node is running, so use them only in tests. With these plugins,
+*haven health* lists the problem *fence-test-plugin*, and *haven check* refuses *arbiter fence*.
+
 # READINESS CHECKS
 
 A readiness check finds a faulty fence device before a failover depends on it. For this check, each node periodically asks the fence devices
@@ -183,6 +219,8 @@ the problem without waiting for a second failure.
 	haven requests. A fault in a device with *confirm* = no therefore goes unnoticed until haven tries to fence a node with it. haven checks
 	only that the agent's program, user account and password file are usable. *haven status* shows such a device as "not verified" for each
 	group whose failover depends on it.
+
+	For a STONITH plugin and with *list-nodes* = yes, each query begins with the action *list*, even with *confirm* = no.
 
 *Rate*
 	Every 22 s, a node sends a fence device one query about each node that the device controls, one query at a time. In larger clusters the

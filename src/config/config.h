@@ -244,7 +244,9 @@ struct config_fence {
         span timeout;            /* of one call */
         span delay;              /* weak arbiter: of the second of two leaders that shoot each other */
         enum fence_action action;
-        bool confirm; /* off is believed only once a status query says so too */
+        bool confirm;    /* off is believed only once a status query says so too */
+        bool list_nodes; /* of the nodes in `node`, the device fences those that its agent lists */
+        bool unfence;    /* each node enables its own access to the storage when havend starts */
 };
 
 enum stop_failure { STOP_FAILURE_BLOCK, STOP_FAILURE_RESET, STOP_FAILURE_FENCE };

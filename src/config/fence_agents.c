@@ -27,3 +27,31 @@ bool fence_agent_is_bmc(const char *program)
                              "fence_redfish,fence_rsa,fence_rsb",
                              fence_agent_name(program));
 }
+
+const char *fence_agent_plugin(const char *program)
+{
+        return strncmp(program, "stonith:", strlen("stonith:")) == 0 ? program + strlen("stonith:") : NULL;
+}
+
+bool fence_plugin_is_name(const char *plugin)
+{
+        char first[64];
+        const char *slash = strchr(plugin, '/');
+
+        if (!slash)
+                return text_is_name(plugin);
+        text_format(first, sizeof(first), "%.*s", (int)(slash - plugin), plugin);
+        return text_is_name(first) && text_is_name(slash + 1);
+}
+
+bool fence_agent_is_bmc_plugin(const char *program)
+{
+        return text_has_word("stonith:ipmilan,stonith:external/ipmi,stonith:external/drac5,"
+                             "stonith:external/ibmrsa,stonith:external/ibmrsa-telnet",
+                             program);
+}
+
+bool fence_agent_is_for_tests(const char *program)
+{
+        return text_has_word("stonith:null,stonith:ssh,stonith:external/ssh", program);
+}

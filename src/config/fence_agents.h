@@ -9,3 +9,10 @@ bool fence_agent_is_fabric(const char *program);
 bool fence_agent_is_bmc(const char *program);
 /* The name of the program without its directory. */
 const char *fence_agent_name(const char *program);
+/* "external/ipmi" for "stonith:external/ipmi"; NULL if the agent is not a STONITH plugin of cluster-glue. */
+const char *fence_agent_plugin(const char *program);
+bool fence_plugin_is_name(const char *plugin);
+/* Whether the agent is a STONITH plugin that talks to the management controller of one machine. */
+bool fence_agent_is_bmc_plugin(const char *program);
+/* Whether the agent is a STONITH plugin that can report success while the node is running. */
+bool fence_agent_is_for_tests(const char *program);

@@ -14,7 +14,7 @@
 #define SESSION_KEYS                                                                                         \
         "username,login,password,passwd,password_script,passwd_script,identity_file,community,lanplus,"      \
         "privlvl,cipher,auth,method,delay,power_wait,power_timeout,login_timeout,shell_timeout,retry_on,"    \
-        "ssl,ssl_insecure,ssl_secure,verbose"
+        "ssl,ssl_insecure,ssl_secure,verbose,userid,interface,priv,passwd_method"
 
 /* A device, as used for one node. */
 struct target {
@@ -63,7 +63,8 @@ static const char *value_of(char **entries, const char *keys)
 static bool options_are_in(const struct config_fence *a, const struct config_fence *b)
 {
         for (char **o = a->option; o && *o; o++) {
-                bool found = has_key(*o, ADDRESS_KEYS "," PLUG_KEYS "," SESSION_KEYS);
+                bool found = has_key(*o, ADDRESS_KEYS "," PLUG_KEYS "," SESSION_KEYS) ||
+                             (fence_agent_plugin(a->agent) && has_key(*o, "hostname"));
                 for (char **other = b->option; !found && other && *other; other++)
                         found = strcmp(*o, *other) == 0;
                 if (!found)
@@ -97,7 +98,8 @@ static void judge_pair(const struct reporter *to, struct target a, struct target
         const char *address = value_of(f->option, ADDRESS_KEYS);
         char plug[256];
 
-        if (address && fence_agent_is_bmc(f->agent)) {
+        if (address && (fence_agent_is_bmc(f->agent) ||
+                        (fence_agent_is_bmc_plugin(f->agent) && a.fence != f && !f->list_nodes))) {
                 report(to, f,
                        "fence %s: the BMC %s is used for both %s and %s, but a BMC controls only one machine; "
                        "write one fence section for each node, with the address of that node's BMC",
@@ -134,7 +136,7 @@ static bool level_switches_power(const struct config *c, int level, int node)
 {
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++)
                 if (f->level == level && memchr(f->node, node, f->node_count) &&
-                    !fence_agent_is_fabric(f->agent))
+                    !fence_agent_is_fabric(f->agent) && !fence_agent_is_for_tests(f->agent))
                         return true;
         return false;
 }
@@ -145,6 +147,12 @@ static void judge_tiebreaker(const struct reporter *to, const struct config *c, 
         for (size_t i = 0; i < f->node_count; i++) {
                 if (level_switches_power(c, f->level, f->node[i]))
                         continue;
+                if (fence_agent_is_for_tests(f->agent)) {
+                        report(to, f,
+                               "fence %s: %s can report success while the node is running, whereas 'arbiter fence' requires the node to be powered off; use a device that cuts the power, or another arbiter",
+                               f->name, f->agent);
+                        return;
+                }
                 report(to, f,
                        "fence %s: %s disconnects node %s but leaves it running, whereas 'arbiter fence' "
                        "requires the node to be powered off; add a fence section with level = %d that "
@@ -171,8 +179,32 @@ static void refuse(void *tree, const struct config_fence *f, const char *text)
         tree_mistake(tree, f->place, "%s", text);
 }
 
+/* stonith(8) passes the host name to a shell. */
+static void judge_plugin(struct tree *t, const struct config_fence *f)
+{
+        for (char **p = f->plug; p && *p; p++)
+                if (!text_is_name(strchr(*p, '=') + 1))
+                        tree_mistake(
+                                t, f->place,
+                                "fence %s: the 'plug' entry %s is not valid for a STONITH plugin; write NODE=NAME, with one name from the plugin's host list",
+                                f->name, *p);
+        if (fence_agent_is_for_tests(f->agent))
+                tree_note(
+                        t, f->place,
+                        "fence %s: %s is meant for tests and can report success while the node is running, which can corrupt shared data; use a device that cuts the power",
+                        f->name, f->agent);
+}
+
 void judge_fence_targets(struct tree *t, const struct config *c)
 {
+        for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++) {
+                if (fence_agent_plugin(f->agent))
+                        judge_plugin(t, f);
+                if (f->list_nodes && config_fence_is_pill(f))
+                        tree_mistake(t, f->place,
+                                     "fence %s: agent = disk has no list of nodes; remove list-nodes",
+                                     f->name);
+        }
         if (strict())
                 fence_targets_check(c, refuse, t);
 }

@@ -1,6 +1,7 @@
 #include "config/words.h"
 
 #include "base/text.h"
+#include "config/fence_agents.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -237,7 +238,15 @@ const struct value_type type_signal = {"a signal", signal_set, signal_put};
 /* Agents lie in /usr/sbin; where else, it says. */
 static int agent_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
-        if (text[0] == '\0' || strpbrk(text, " \t") || (text[0] != '/' && strchr(text, '/'))) {
+        const char *plugin = fence_agent_plugin(text);
+
+        if (plugin && !fence_plugin_is_name(plugin)) {
+                snprintf(
+                        why, size,
+                        "is not a valid STONITH plugin; write stonith: and a name that 'stonith -L' lists, such as stonith:external/ipmi");
+                return -EINVAL;
+        }
+        if (!plugin && (text[0] == '\0' || strpbrk(text, " \t") || (text[0] != '/' && strchr(text, '/')))) {
                 snprintf(why, size,
                          "is not a valid fence agent; use a program name, such as fence_ipmilan, or an "
                          "absolute path");

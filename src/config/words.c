@@ -186,6 +186,8 @@ static const struct word words[] = {
          .fallback = "reboot", .help = "whether the fenced node is rebooted or stays off"},
         {"fence", "confirm", &type_bool, .offset = FENCE(confirm), .fallback = "yes",
          .help = "whether to confirm with the device that the node is off"},
+        {"fence", "list-nodes", &type_bool, .offset = FENCE(list_nodes), .fallback = "no", .at_first = "",
+         .help = "whether to ask the device which of the nodes it controls"},
 
         {"address", "device", &type_device, .offset = RESOURCE(device), .most = 16, .fallback = "",
          .help = "network interface; default: the one in the same subnet"},

@@ -2,12 +2,15 @@
 
 #include "base/text.h"
 #include "child/child.h"
+#include "config/fence_agents.h"
 #include "fence/fencer.h"
+#include "fence/legacy.h"
 #include "fence/metadata.h"
 
 #include <assert.h>
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <sodium.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -19,7 +22,7 @@
 
 #define AGENT_DIRECTORY "/usr/sbin"
 #define EXIT_IS_OFF     2
-#define METADATA_MAX    (256 << 10) /* the longest known metadata has 18 KB */
+#define OUTPUT_MAX      (1 << 20) /* of metadata, and of a list that can name thousands of virtual machines */
 
 struct agent_call {
         const struct agent *agent;
@@ -31,7 +34,7 @@ struct agent_call {
         void *user;
 };
 
-static const char *const action_names[] = {"off", "on", "status", "metadata"};
+static const char *const action_names[] = {"off", "on", "status", "metadata", "list"};
 
 const char *agent_action_name(enum agent_action action)
 {
@@ -58,8 +61,9 @@ static bool add(struct agent *a, const char *format, ...)
 static bool add_value(struct agent *a, const char *name, size_t name_length, const char *value)
 {
         size_t n = strlen(value);
-        bool bare = n == 0 || !(isspace((unsigned char)value[n - 1]) ||
-                                (n > 1 && value[0] == '"' && value[n - 1] == '"'));
+        bool bare =
+                n == 0 || a->plugin[0] ||
+                !(isspace((unsigned char)value[n - 1]) || (n > 1 && value[0] == '"' && value[n - 1] == '"'));
 
         return add(a, bare ? "%.*s=%s\n" : "%.*s=\"%s\"\n", (int)name_length, name, value);
 }
@@ -89,6 +93,8 @@ void agent_needs(const struct config_fence *f, const struct fencer_pill *pill, s
         memset(n, 0, sizeof(*n)); /* they are compared byte by byte */
         if (config_fence_is_pill(f) && pill)
                 text_copy(n->program, sizeof(n->program), pill->program);
+        else if (fence_agent_plugin(f->agent))
+                text_copy(n->program, sizeof(n->program), LEGACY_PROGRAM);
         else
                 snprintf(n->program, sizeof(n->program), "%s%s%s", f->agent[0] == '/' ? "" : AGENT_DIRECTORY,
                          f->agent[0] == '/' ? "" : "/", f->agent);
@@ -96,12 +102,46 @@ void agent_needs(const struct config_fence *f, const struct fencer_pill *pill, s
         text_copy(n->user, sizeof(n->user), f->user);
 }
 
+/* The value of the entry NAME=VALUE, or NULL. */
+static const char *find_value(char *const *entries, const char *name)
+{
+        size_t n = strlen(name);
+
+        for (; entries && *entries; entries++)
+                if (strncmp(*entries, name, n) == 0 && (*entries)[n] == '=')
+                        return *entries + n + 1;
+        return NULL;
+}
+
+static void use_plugin(struct agent *a, const char *plugin)
+{
+        text_copy(a->plugin, sizeof(a->plugin), plugin);
+        a->resets = a->on_again;
+        a->on_again = a->confirm = false;
+        a->must_list = true;
+}
+
+static bool tell_node(struct agent *a, const struct config_fence *f, const char *name)
+{
+        const char *plug = find_value(f->plug, name), *option = find_value(f->option, "plug");
+
+        option = option ? option : find_value(f->option, "port");
+        if (a->plugin[0])
+                return text_copy(a->plug, sizeof(a->plug), plug ? plug : name);
+        if (!plug && !option && f->list_nodes)
+                plug = name;
+        bool fits = text_copy(a->plug, sizeof(a->plug),
+                              plug     ? plug
+                              : option ? option
+                                       : name) ||
+                    !a->must_list;
+        return fits && (!plug || add(a, "plug=%s\n", plug)) && add(a, "nodename=%s\n", name);
+}
+
 int agent_prepare(const struct config *c, const struct config_fence *f, int node,
                   const struct fencer_pill *pill, struct agent *ret_agent, char text[static AGENT_TEXT])
 {
         struct agent *a = ret_agent;
-        const char *name = c->node[node].name;
-        size_t n = strlen(name);
         bool fits = true;
 
         memset(a, 0, sizeof(*a));
@@ -111,6 +151,9 @@ int agent_prepare(const struct config *c, const struct config_fence *f, int node
         a->confirm = f->confirm;
         a->on_again = f->action == FENCE_ACTION_REBOOT;
         a->level = f->level;
+        a->must_list = a->may_omit = f->list_nodes;
+        if (fence_agent_plugin(f->agent))
+                use_plugin(a, fence_agent_plugin(f->agent));
         if (config_fence_is_pill(f) && !pill) {
                 snprintf(
                         text, AGENT_TEXT,
@@ -122,16 +165,20 @@ int agent_prepare(const struct config *c, const struct config_fence *f, int node
         for (char **o = f->option; o && *o; o++)
                 fits &= strchr(*o, '=') ? add_value(a, *o, strcspn(*o, "="), strchr(*o, '=') + 1)
                                         : add(a, "%s\n", *o);
-        for (char **p = f->plug; p && *p; p++)
-                if (strncmp(*p, name, n) == 0 && (*p)[n] == '=')
-                        fits &= add(a, "plug=%s\n", *p + n + 1);
-        fits &= add(a, "nodename=%s\n", name);
+        fits &= tell_node(a, f, c->node[node].name);
         if (fits)
                 return 0;
         snprintf(text, AGENT_TEXT,
                  "the agent's options exceed the limit of %d bytes; shorten them in the fence section",
                  AGENT_INPUT);
         return -E2BIG;
+}
+
+/* STONITH plugins differ in the name of this parameter. */
+static bool add_password(struct agent *a, const char *password)
+{
+        return add_value(a, "password", strlen("password"), password) &&
+               (!a->plugin[0] || add_value(a, "passwd", strlen("passwd"), password));
 }
 
 int agent_complete(struct agent *a, const struct known_one *known, char text[static AGENT_TEXT])
@@ -150,7 +197,7 @@ int agent_complete(struct agent *a, const struct known_one *known, char text[sta
                 text_copy(text, AGENT_TEXT, known->text);
                 return known->error;
         }
-        if (n->password_file[0] && !add_value(a, "password", strlen("password"), known->password)) {
+        if (n->password_file[0] && !add_password(a, known->password)) {
                 snprintf(
                         text, AGENT_TEXT,
                         "the agent's options exceed the limit of %d bytes; shorten them in the fence section",
@@ -205,16 +252,62 @@ static void end(struct agent_call *call, enum agent_result result, const char *t
                 on_end(user, result, text);
 }
 
+/* The caller frees the result. NULL: out of memory. */
+static char *read_output(const struct agent_call *call)
+{
+        char *output = malloc(OUTPUT_MAX);
+        ssize_t n = output ? pread(call->output, output, OUTPUT_MAX - 1, 0) : -1;
+
+        if (output)
+                output[n > 0 ? n : 0] = '\0';
+        return output;
+}
+
+/* Whether a line begins with the name, followed by one of the delimiters or the end of the list. */
+static bool is_listed(const char *list, const char *name, size_t length, const char *delimiters)
+{
+        for (const char *line = list; *line; line += strcspn(line, "\n"), line += *line == '\n')
+                if (strncasecmp(line, name, length) == 0 && strchr(delimiters, line[length]))
+                        return true;
+        return false;
+}
+
+static void end_list(struct agent_call *call)
+{
+        const struct agent *a = call->agent;
+        char *list = read_output(call), text[AGENT_TEXT] = "";
+
+        if (!list) {
+                end(call, AGENT_FAILED, strerror(ENOMEM));
+                return;
+        }
+        for (const char *plug = a->plug; *plug && !text[0]; plug += strspn(plug, ",")) {
+                size_t n = strcspn(plug, ",");
+                if (!is_listed(list, plug, n, a->plugin[0] ? "\n" : ",; \t\r\n"))
+                        text_format(text, sizeof(text), "the device does not list %.*s", (int)n, plug);
+                plug += n;
+        }
+        free(list);
+        end(call, text[0] ? AGENT_NOT_LISTED : AGENT_DONE, text);
+}
+
+static void find_cause(const struct agent_call *call, char cause[static AGENT_TEXT])
+{
+        char *output = call->agent->plugin[0] ? read_output(call) : NULL;
+        const char *error = output ? legacy_find_error(output) : NULL;
+
+        if (error)
+                text_format(cause, AGENT_TEXT, "%.*s", (int)strcspn(error, "\n"), error);
+        else
+                last_line(call->output, cause, AGENT_TEXT);
+        free(output);
+}
+
 static void end_metadata(struct agent_call *call)
 {
-        char *xml = malloc(METADATA_MAX);
-        ssize_t n = xml ? pread(call->output, xml, METADATA_MAX - 1, 0) : -1;
-        enum fence_type type = FENCE_TYPE_UNKNOWN;
+        char *xml = read_output(call);
+        enum fence_type type = xml ? fence_type_from_metadata(xml) : FENCE_TYPE_UNKNOWN;
 
-        if (n > 0) {
-                xml[n] = '\0';
-                type = fence_type_from_metadata(xml);
-        }
         free(xml);
         if (type == FENCE_TYPE_UNKNOWN)
                 end(call, AGENT_FAILED, "the fence agent did not print valid XML for the action 'metadata'");
@@ -231,13 +324,18 @@ static void on_exit_status(void *user, int status)
         call->child = NULL;
         if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
                 result = AGENT_DONE;
-        else if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_IS_OFF && call->action == AGENT_STATUS)
+        else if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_IS_OFF && call->action == AGENT_STATUS &&
+                 !call->agent->plugin[0])
                 result = AGENT_IS_OFF;
         if (result == AGENT_DONE && call->action == AGENT_METADATA) {
                 end_metadata(call);
                 return;
         }
-        last_line(call->output, said, sizeof(said));
+        if (result == AGENT_DONE && call->action == AGENT_LIST) {
+                end_list(call);
+                return;
+        }
+        find_cause(call, said);
         text_format(text, sizeof(text), "%s%s%s", child_status_format(status, how), said[0] ? ": " : "",
                     said);
         end(call, result, text);
@@ -262,7 +360,7 @@ static int input_make(const struct agent *a, enum agent_action action)
         if (fd == -1)
                 return -errno;
         if (dprintf(fd, "action=%s\n%s", agent_action_name(action),
-                    action == AGENT_METADATA ? "" : a->input) < 0 ||
+                    action == AGENT_METADATA || a->plugin[0] ? "" : a->input) < 0 ||
             lseek(fd, 0, SEEK_SET) == -1) {
                 int error = errno;
                 close(fd);
@@ -271,18 +369,18 @@ static int input_make(const struct agent *a, enum agent_action action)
         return fd;
 }
 
-static int run(struct agent_call *call, uv_loop_t *loop, int input)
+/* `arguments` has at most LEGACY_ARGUMENTS entries. */
+static int spawn(struct agent_call *call, uv_loop_t *loop, int input, char *const *arguments,
+                 char *const *environment)
 {
+        enum { SETPRIV_WORDS = 6 };
         const struct agent *a = call->agent;
-        char *const environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C",
-                                     a->readiness_check ? "HAVEN_READINESS_CHECK=1" : NULL, NULL};
         char uid[32], gid[32];
-        char *as_user[] = {
-                "/usr/bin/setpriv",       uid, gid, "--clear-groups", "--no-new-privs", "--inh-caps=-all",
-                (char *)a->needs.program, NULL};
-        char *as_root[] = {(char *)a->needs.program, NULL};
+        char *argv[SETPRIV_WORDS + 1 + LEGACY_ARGUMENTS + 1] = {
+                "/usr/bin/setpriv",      uid, gid, "--clear-groups", "--no-new-privs", "--inh-caps=-all",
+                (char *)a->needs.program};
         const struct child_setup setup = {.loop = loop,
-                                          .argv = a->as_user ? as_user : as_root,
+                                          .argv = a->as_user ? argv : argv + SETPRIV_WORDS,
                                           .environment = environment,
                                           .stdin_fd = input,
                                           .output_fd = call->output,
@@ -290,9 +388,30 @@ static int run(struct agent_call *call, uv_loop_t *loop, int input)
                                           .on_exit = on_exit_status,
                                           .user = call};
 
+        for (size_t i = 0; arguments[i]; i++)
+                argv[SETPRIV_WORDS + 1 + i] = arguments[i];
         snprintf(uid, sizeof(uid), "--reuid=%u", a->uid);
         snprintf(gid, sizeof(gid), "--regid=%u", a->gid);
         return child_start(&setup, &call->child);
+}
+
+static int run(struct agent_call *call, uv_loop_t *loop, int input)
+{
+        const struct agent *a = call->agent;
+        char *const environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C",
+                                     a->readiness_check ? "HAVEN_READINESS_CHECK=1" : NULL, NULL};
+        struct legacy_call legacy;
+
+        if (!a->plugin[0])
+                return spawn(call, loop, input, (char *[]){NULL}, environment);
+        /* A plugin opens /dev/stderr again to log, and the writers must not overwrite each other. */
+        if (fcntl(call->output, F_SETFL, O_APPEND) == -1)
+                return -errno;
+        int error = legacy_call_make(a, call->action, environment, &legacy);
+        if (!error)
+                error = spawn(call, loop, input, legacy.argument, legacy.environment);
+        explicit_bzero(&legacy, sizeof(legacy));
+        return error;
 }
 
 int agent_start(uv_loop_t *loop, const struct agent *a, enum agent_action action, agent_end_fn *on_end,

@@ -9,11 +9,13 @@
 
 #include <uv.h>
 
-enum agent_action { AGENT_OFF, AGENT_ON, AGENT_STATUS, AGENT_METADATA };
+enum agent_action { AGENT_OFF, AGENT_ON, AGENT_STATUS, AGENT_METADATA, AGENT_LIST };
 const char *agent_action_name(enum agent_action action);
 
-/* AGENT_METADATA is DONE if the agent switches power, and NOT_POWER if its metadata says that it does not. */
-enum agent_result { AGENT_DONE, AGENT_IS_OFF, AGENT_NOT_POWER, AGENT_FAILED };
+/* AGENT_METADATA is DONE if the agent switches power, and NOT_POWER if its metadata says that it does not.
+ * AGENT_LIST is DONE if the device lists every plug of the node, and otherwise NOT_LISTED.
+ * For a STONITH plugin (legacy.h), AGENT_STATUS tests the device and says nothing about the node. */
+enum agent_result { AGENT_DONE, AGENT_IS_OFF, AGENT_NOT_POWER, AGENT_NOT_LISTED, AGENT_FAILED };
 
 #define AGENT_TEXT  KNOWN_TEXT
 #define AGENT_INPUT 16384
@@ -28,7 +30,12 @@ struct agent {
         bool confirm, on_again;
         bool proves;          /* its "off" is proof in itself: a pill that was taken */
         bool readiness_check; /* the call is periodic, and not part of a fencing */
+        bool must_list;       /* the device is used only if it lists the node */
+        bool may_omit;        /* it is normal that the device does not list the node */
+        bool resets;          /* AGENT_OFF restarts the node */
         int level;
+        char plugin[256];        /* name of the STONITH plugin; "": an ordinary fence agent */
+        char plug[256];          /* the node, as the device names it; several are separated by commas */
         char input[AGENT_INPUT]; /* all but the action */
 };
 

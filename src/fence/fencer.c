@@ -18,9 +18,9 @@
 #define LOOK_EVERY   span_s(20)
 #define READ_MS      300 /* for a disk to say what it says now; then counts what it said before */
 
-enum phase { PHASE_OFF, PHASE_STATUS, PHASE_METADATA, PHASE_ON };
+enum phase { PHASE_LIST, PHASE_OFF, PHASE_STATUS, PHASE_METADATA, PHASE_ON };
 
-static const enum agent_action action_of[] = {AGENT_OFF, AGENT_STATUS, AGENT_METADATA, AGENT_ON};
+static const enum agent_action action_of[] = {AGENT_LIST, AGENT_OFF, AGENT_STATUS, AGENT_METADATA, AGENT_ON};
 
 struct device {
         struct job *job;
@@ -93,7 +93,7 @@ static bool may_switch_on(const struct job *j, const struct device *d)
 {
         for (size_t i = 0; d->agent.level != j->level && i < j->count; i++) {
                 const struct agent *a = &j->device[i].agent;
-                if (a->level == j->level && !a->on_again && !a->proves)
+                if (a->level == j->level && !a->on_again && !a->proves && !a->resets)
                         return false;
         }
         return d->switched_off && d->agent.on_again && !fence_agent_is_fabric(d->agent.needs.program);
@@ -102,6 +102,7 @@ static bool may_switch_on(const struct job *j, const struct device *d)
 static bool takes_part(const struct job *j, const struct device *d)
 {
         switch (j->phase) {
+        case PHASE_LIST: return d->agent.level == j->level && d->agent.must_list;
         case PHASE_OFF: return d->agent.level == j->level;
         case PHASE_STATUS: return d->agent.level == j->level && d->agent.confirm;
         case PHASE_METADATA: return may_switch_on(j, d);
@@ -132,7 +133,7 @@ static bool next_level(struct job *j)
                 if (j->device[i].agent.level > j->level && j->device[i].agent.level < next)
                         next = j->device[i].agent.level;
         j->level = next;
-        j->phase = PHASE_OFF;
+        j->phase = PHASE_LIST;
         j->tries = 0;
         return next <= LEVELS;
 }
@@ -149,7 +150,7 @@ static void level_failed(struct job *j)
                 step_later(j, SPAN_ZERO);
                 return;
         }
-        tell(j, false, j->text);
+        tell(j, false, j->text[0] ? j->text : "at every level, a fence device does not list the node");
         job_end(j);
 }
 
@@ -174,6 +175,29 @@ static void is_off(struct job *j)
                             : ", confirmed by a status query");
         tell(j, true, text);
         j->phase = PHASE_METADATA;
+        step_later(j, SPAN_ZERO);
+}
+
+/* A level needs all of its devices. One that does not list the node may be its second power supply with a wrong label. */
+static void after_list(struct job *j)
+{
+        bool failed = false;
+
+        for (size_t i = 0; i < j->count; i++) {
+                const struct device *d = &j->device[i];
+                if (!takes_part(j, d) || d->result == AGENT_DONE)
+                        continue;
+                failed = true;
+                if (d->result == AGENT_NOT_LISTED && d->agent.may_omit)
+                        log_info("fence device %s, node %s: %s", d->agent.name, j->name, d->text);
+                else
+                        blame(j, d, d->text);
+        }
+        if (failed) {
+                level_failed(j);
+                return;
+        }
+        j->phase = PHASE_OFF;
         step_later(j, SPAN_ZERO);
 }
 
@@ -241,6 +265,10 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
                 text_copy(text, size, "the node was reset by a poison pill");
                 return "reset by a poison pill";
         }
+        if (d->agent.resets) {
+                text_copy(text, size, "the node was reset");
+                return "reset";
+        }
         if (d->power && d->result == AGENT_DONE) {
                 text_copy(text, size, "the node was powered off and on again");
                 return "powered off and on again";
@@ -271,7 +299,10 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
 /* The same for a device that was switched off although its level failed. */
 static void describe_leftover(const struct device *d, char *text, size_t size)
 {
-        if (d->power && d->result == AGENT_DONE)
+        if (d->agent.resets)
+                text_format(text, size, "fencing level %d failed after this fence device had sent its reset",
+                            d->agent.level);
+        else if (d->power && d->result == AGENT_DONE)
                 text_format(
                         text, size,
                         "fencing level %d failed, so haven restored the power that this fence device had cut",
@@ -315,6 +346,7 @@ static void after_on(struct job *j)
 static void after(struct job *j)
 {
         switch (j->phase) {
+        case PHASE_LIST: after_list(j); break;
         case PHASE_OFF: after_off(j); break;
         case PHASE_STATUS: after_status(j); break;
         case PHASE_METADATA: after_metadata(j); break;

@@ -3,6 +3,7 @@
  *     all devices of a level: off -> all of them: status says off -> told "off" -> metadata -> on
  *                  |  one failed, or is still on: the next level; after the last one: told "could not"
  *
+ * A level fails at once if one of its devices has to list the node and does not.
  * "Off" is told as soon as it is certain. With action = reboot, a device is then switched on again if its agent's metadata
  * shows that it switches power (metadata.h). Whether a node is to be powered off is decided elsewhere. */
 #pragma once

@@ -3,6 +3,7 @@
 #include "base/secret.h"
 #include "base/text.h"
 #include "child/beside.h"
+#include "fence/legacy.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -99,8 +100,9 @@ static int find_program(struct known_one *k)
         if (access(k->of.program, X_OK) == 0)
                 return 0;
         int error = errno;
-        text_format(k->text, KNOWN_TEXT, "cannot run %.80s: %s (Debian: apt install fence-agents)",
-                    k->of.program, strerror(error));
+        text_format(k->text, KNOWN_TEXT, "cannot run %.80s: %s (Debian: apt install %s)", k->of.program,
+                    strerror(error),
+                    strcmp(k->of.program, LEGACY_PROGRAM) == 0 ? "cluster-glue" : "fence-agents");
         return -error;
 }
 

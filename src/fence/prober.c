@@ -2,6 +2,7 @@
 #include "fence/prober.h"
 
 #include "base/text.h"
+#include "config/fence_agents.h"
 #include "config/judge_fence_targets.h"
 #include "fence/agent.h"
 #include "problem/readiness.h"
@@ -33,9 +34,12 @@ struct probe {
         uint32_t changes;  /* of that digest */
         unsigned refusals; /* consecutive failures that may have been refused logins */
         bool has_password;
-        const char *remedy;  /* for the last failure of type agent_unusable; follows "on NODE, " */
-        span rest;           /* of the device after a query */
-        struct agent *agent; /* of the running query */
+        bool tests_device;        /* confirm = yes */
+        bool may_omit;            /* list-nodes = yes */
+        enum agent_action action; /* of the running query */
+        const char *remedy;       /* for the last failure of type agent_unusable; follows "on NODE, " */
+        span rest;                /* of the device after a query */
+        struct agent *agent;      /* of the running query */
         struct agent_call *call;
 };
 
@@ -69,6 +73,19 @@ static const struct problem_type outlet_off = {
         .severity = SEVERITY_REDUNDANCY_LOST,
         .remedy =
                 "check that the plug and address in the fence section identify the power outlet of that node and not of another machine; if they are correct, switch the outlet on",
+};
+
+static const struct problem_type not_listed = {
+        .code = "fence-node-not-listed",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .remedy =
+                "correct the host list in the device or in its options, map the node to a listed name with the 'plug' setting, or remove the node from this fence section",
+};
+
+static const struct problem_type test_plugin = {
+        .code = "fence-test-plugin",
+        .severity = SEVERITY_WARNING,
+        .remedy = "replace the fence section with one for a device that cuts the power",
 };
 
 static const struct problem_type pill_failed = {
@@ -134,9 +151,19 @@ static void record_failure(struct probe *q, enum agent_result result, const char
                 readiness_failed(&q->check, now, &outlet_off,
                                  "the device reports that the node is off, although the node is online (%s)",
                                  text);
+        else if (result == AGENT_NOT_LISTED)
+                readiness_failed(&q->check, now, &not_listed, "%s", text);
         else
                 readiness_failed(&q->check, now, q->agent->proves ? &pill_failed : &device_failed, "%s",
                                  text);
+}
+
+static void on_answer(void *user, enum agent_result result, const char *text);
+
+static int ask(struct probe *q, enum agent_action action)
+{
+        q->action = action;
+        return agent_start(q->prober->loop, q->agent, action, on_answer, q, &q->call);
 }
 
 static void on_answer(void *user, enum agent_result result, const char *text)
@@ -145,6 +172,13 @@ static void on_answer(void *user, enum agent_result result, const char *text)
         instant now = instant_now();
         span took = span_between(q->check.started, now);
 
+        if (result == AGENT_DONE && q->action == AGENT_LIST && q->tests_device) {
+                int error = ask(q, AGENT_STATUS);
+                if (!error)
+                        return;
+                result = AGENT_FAILED;
+                text = strerror(-error);
+        }
         if (result == AGENT_DONE)
                 readiness_passed(&q->check, now);
         else
@@ -160,13 +194,13 @@ static void on_answer(void *user, enum agent_result result, const char *text)
         release_agent(q);
 }
 
-/* With confirm = no, the device has no status query. Its agent is never called, because it may be a local script that
- * ignores the action and always switches the power off. */
+/* With confirm = no, the device has no status query. Its agent is called only for the list of nodes, if it has one,
+ * because it may be a local script that ignores the action and always switches the power off. */
 static void start_query(struct probe *q, const struct agent *a, instant now)
 {
         int error = -ENOMEM;
 
-        if (!a->confirm && !a->proves) {
+        if (!q->tests_device && !a->proves && !a->must_list) {
                 readiness_passed(&q->check, now);
                 return;
         }
@@ -174,7 +208,7 @@ static void start_query(struct probe *q, const struct agent *a, instant now)
         if (q->agent) {
                 *q->agent = *a;
                 q->agent->readiness_check = true;
-                error = agent_start(q->prober->loop, q->agent, AGENT_STATUS, on_answer, q, &q->call);
+                error = ask(q, a->must_list ? AGENT_LIST : AGENT_STATUS);
         }
         if (error) {
                 release_agent(q);
@@ -209,6 +243,8 @@ static void configure(struct probe *q, const struct config *c, const struct conf
 
         q->wanted = true;
         q->level = f->level;
+        q->tests_device = f->confirm;
+        q->may_omit = f->list_nodes;
         q->has_password = has_password(f);
         q->check.interval = span_max(INTERVAL, span_times(DEVICE_SPACING, askers * (int64_t)f->node_count));
         q->rest = span_times(DEVICE_SPACING, askers / 2);
@@ -330,12 +366,33 @@ static bool some_level_works(const struct prober *p, const char *node)
         return false;
 }
 
+static bool is_omitted(const struct probe *q)
+{
+        return q->may_omit && q->check.failures > 0 && q->check.type == &not_listed;
+}
+
+/* Whether some level for the node has no device that is known to omit it. */
+static bool some_level_may_list(const struct prober *p, const char *node)
+{
+        unsigned levels = 0, omitting = 0;
+
+        for (const struct probe *q = p->first; q; q = q->next) {
+                if (strcmp(q->node, node) != 0)
+                        continue;
+                levels |= 1U << q->level;
+                omitting |= is_omitted(q) ? 1U << q->level : 0;
+        }
+        return levels != omitting;
+}
+
 static void report(const struct probe *q, const struct problem_sink *own)
 {
         struct problem_sink to = *own;
         struct readiness check = q->check;
         char object[PROBLEM_OBJECT_SIZE];
 
+        if (is_omitted(q) && some_level_may_list(q->prober, q->node))
+                return;
         text_format(object, sizeof(object), "fence %s", q->device);
         text_format(check.cause, sizeof(check.cause), "%s cannot fence %s with this device: %s", own->node,
                     q->node, q->check.cause);
@@ -377,11 +434,19 @@ static void report_config(struct prober *p, const struct config *c, struct probl
                 p->error[0] = '\0';
                 fence_targets_check(c, on_config_error, p);
         }
+        to.object = object;
+        to.node = "";
+        for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++) {
+                if (!fence_agent_is_for_tests(f->agent))
+                        continue;
+                text_format(object, sizeof(object), "fence %s", f->name);
+                problem_raise(&to, &test_plugin,
+                              "%s is meant for tests, and can report success while the node is running",
+                              f->agent);
+        }
         if (!p->error[0])
                 return;
         text_format(object, sizeof(object), "fence %s", p->invalid_device);
-        to.object = object;
-        to.node = "";
         problem_raise(&to, &config_unsafe, "%s", p->error);
 }
 

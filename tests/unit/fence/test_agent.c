@@ -34,6 +34,7 @@ static const char script[] =
         "case $action in\n"
         "off) [ \"$lie\" ] || : > \"$name.off\"; exit 0;;\n"
         "metadata) cat metadata; exit;;\n"
+        "list) cat \"$name.list\"; exit;;\n"
         "on) rm -f \"$name.off\"; exit 0;;\n"
         "status) [ $power = off ] && exit 2; exit 0;;\n"
         "esac\n"
@@ -422,12 +423,50 @@ static void a_known_storage_agent_stays_off_beside_a_power_switch(void **state)
         assert_null(strstr(read_text(b, "calls"), "fence_scsi on"));
 }
 
+#define LISTING(name, more)                                                                                  \
+        "fence " name " { agent = @/" name "  node = beta  list-nodes = yes  action = off " more " }\n"
+
+static void only_a_device_that_lists_the_node_is_used(void **state)
+{
+        struct bench *b = *state;
+
+        write_file(b->dir, "one.list", "beta2,\nalpha,beta\n", 0644);
+        write_file(b->dir, "two.list", "alpha,\nbeta,6f1c\n", 0644);
+        fence_beta(b, LISTING("one", "") LISTING("two", "level = 2"));
+        assert_true(b->off);
+        assert_string_equal(read_text(b, "calls"), "one list 0\ntwo list 0\ntwo off 0\ntwo status 0\n");
+        assert_non_null(strstr(read_text(b, "two.heard"), "action=off\nplug=beta\n"));
+}
+
+static void a_level_switches_nothing_unless_every_plug_is_listed(void **state)
+{
+        struct bench *b = *state;
+
+        write_file(b->dir, "one.list", "1,web\n", 0644);
+        fence_beta(b, LISTING("one", "plug = \"beta=1,2\"") "fence two { agent = @/two  node = beta }\n");
+        assert_false(b->off);
+        assert_string_equal(b->text, "at every level, a fence device does not list the node");
+        assert_string_equal(read_text(b, "calls"), "one list 0\n");
+}
+
+static void a_failed_list_is_reported(void **state)
+{
+        struct bench *b = *state;
+
+        fence_beta(b, LISTING("one", "option = \"fail=list\""));
+        assert_false(b->off);
+        assert_non_null(strstr(b->text, "Unable to connect/login"));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
         const struct CMUnitTest tests[] = {
                 TEST(off_is_confirmed_by_a_query_and_then_it_is_switched_on),
                 TEST(with_action_off_it_stays_off),
+                TEST(only_a_device_that_lists_the_node_is_used),
+                TEST(a_level_switches_nothing_unless_every_plug_is_listed),
+                TEST(a_failed_list_is_reported),
                 TEST(all_that_it_is_to_know_comes_by_standard_input),
                 TEST(a_password_reaches_the_agent_as_it_is),
                 TEST(off_is_not_believed_while_the_status_says_on),
