@@ -15,7 +15,6 @@ STATES = {"Master": "MASTER", "Backup": "BACKUP", "Fault": "FAULT", "Stop": "STO
 FORWARDING = {"NAT": "masq", "DR": "direct", "TUN": "tunnel"}
 # For each type of fact, what a remark must mention to explain a difference in it.
 KEYWORDS = {
-    "running": r"\A\Z.",
     "timing": r"advert_int|down_timer_adverts",
     "address": r"scope|address option|listed twice|broadcast address|use_vmac|virtual_ipaddress",
     "failback": r"preempt",

@@ -405,6 +405,7 @@ void import_keepalived(struct import *im, int count, char *const *word)
         if (im->failed)
                 return;
         ka_vrrp(&k);
+        ka_report_invalid_instances(&k);
         draft_timing(&k, cluster);
         draft_nodes(&k);
         ka_groups(&k);

@@ -4,6 +4,9 @@
 
 #include "base/text.h"
 
+#include <ctype.h>
+#include <grp.h>
+#include <pwd.h>
 #include <string.h>
 
 #define LAST_WINS                                                                                            \
@@ -107,6 +110,33 @@ static void drop_other_family(struct import *im, struct directive *addresses)
         }
 }
 
+/* Directory services permit more characters in a user or group name than useradd(8) does. */
+static bool can_be_account(const char *word)
+{
+        for (const unsigned char *c = (const unsigned char *)word; *c; c++)
+                if (*c < 0x80 && !isalnum(*c) && !strchr("._-@$\\ ", *c))
+                        return false;
+        return word[0] && !strchr("-$", word[0]);
+}
+
+/* keepalived ignores a notify script whose user or group does not exist. */
+static void drop_script_without_account(struct import *im, struct directive *d)
+{
+        if (!can_be_account(d->word[2]) || (d->count > 3 && !can_be_account(d->word[3]))) {
+                remark(im, REMARK_LEFT, d->at, NULL,
+                       "%s: keepalived never runs this script, because it takes the unquoted words after the program for a "
+                       "user and a group; to import the script, put quotes around the whole command and repeat the import",
+                       d->word[0]);
+                ignore(d);
+        } else if (!getpwnam(d->word[2]) || (d->count > 3 && !getgrnam(d->word[3]))) {
+                remark(im, REMARK_OTHER, d->at, NULL,
+                       "the unquoted words after the program name an account (%.40s%s%.40s) that does not exist on this "
+                       "machine. Neither keepalived nor haven runs the script on a node without that account; if the words "
+                       "are arguments, put quotes around the whole command and repeat the import",
+                       d->word[2], d->count > 3 ? ":" : "", directive_word(d, 3));
+        }
+}
+
 /* Only the first word behind the keyword is the command line. Of a notify script, the next words are a user and a group. */
 static void drop_unquoted_arguments(struct import *im, struct directive *d)
 {
@@ -118,13 +148,21 @@ static void drop_unquoted_arguments(struct import *im, struct directive *d)
                        "configuration; if the program needs these arguments, add them to the check's 'command'",
                        keyword);
                 d->count = 2;
-        } else if (d->count > 2 && text_has_word(FIRST_WINS, keyword) && strchr("/-", d->word[2][0])) {
-                remark(im, REMARK_LEFT, d->at, NULL,
-                       "%s: keepalived never runs this script, because it takes the unquoted argument for a user name; "
-                       "to import the script, put quotes around the whole command and repeat the import",
-                       keyword);
-                ignore(d);
+        } else if (d->count > 2 && text_has_word(FIRST_WINS, keyword)) {
+                drop_script_without_account(im, d);
         }
+}
+
+static void drop_misnamed_block(struct import *im, struct directive *d)
+{
+        if (d->in->in || d->count == 2 ||
+            !text_has_word("vrrp_instance,vrrp_sync_group", directive_word(d, 0)))
+                return;
+        remark(im, REMARK_WRITE, d->at, NULL,
+               "keepalived ignores a %s whose name is not exactly one word, so the block is not imported; correct "
+               "the name in line %d of %.200s, or remove the block, and repeat the import",
+               d->word[0], d->at.line, d->at.file);
+        ignore(d);
 }
 
 static void drop_invalid_routes(struct import *im, struct directive *routes)
@@ -162,14 +200,16 @@ static void drop_invalid_number(struct import *im, struct directive *d)
 
 static void drop_empty_script(struct import *im, struct directive *d)
 {
-        if (strcmp(directive_word(d, 0), "vrrp_script") != 0)
+        const char *keyword = strcmp(directive_word(d, 0), "MISC_CHECK") == 0 ? "misc_path" : "script";
+
+        if (!text_has_word("vrrp_script,MISC_CHECK", directive_word(d, 0)))
                 return;
         for (const struct directive *line = d->first; line; line = line->next)
-                if (strcmp(directive_word(line, 0), "script") == 0 && line->count > 1)
+                if (strcmp(directive_word(line, 0), keyword) == 0 && line->count > 1)
                         return;
         remark(im, REMARK_LEFT, d->at, NULL,
-               "vrrp_script %.100s has no 'script' line for this node, so keepalived ignores it and it is not imported",
-               directive_word(d, 1));
+               "%s%s%.100s has no '%s' line for this node, so keepalived ignores it and it is not imported",
+               d->word[0], d->count > 1 ? " " : "", directive_word(d, 1), keyword);
         ignore(d);
 }
 
@@ -181,6 +221,10 @@ void ka_drop_ignored(struct import *im, struct directive *in)
                 drop_invalid_routes(im, in);
         if (!text_has_word(LISTS, directive_word(in, 0))) {
                 for (struct directive *d = in->first; d; d = d->next) {
+                        if (ka_report_missing_parameter(im, d) ||
+                            (d->count == 1 && strcmp(d->word[0], "status_code") == 0))
+                                ignore(d);
+                        drop_misnamed_block(im, d);
                         drop_unquoted_arguments(im, d);
                         drop_invalid_number(im, d);
                         drop_empty_script(im, d);

@@ -74,6 +74,10 @@ int64_t ka_interval(struct ka *k, int64_t interval, const struct directive *time
 
 /* Removes the lines that keepalived ignores, and joins repeated blocks. */
 void ka_drop_ignored(struct import *im, struct directive *in);
+/* Reports a keyword that lacks a parameter which keepalived requires. Returns whether `d` is such a keyword. */
+bool ka_report_missing_parameter(struct import *im, const struct directive *d);
+/* Reports the instances that keep keepalived from starting. Call after ka_vrrp(). */
+void ka_report_invalid_instances(struct ka *k);
 /* Whether the instance is subject to vrrp_strict or strict_mode on that node. */
 bool ka_is_strict(struct ka *k, const struct ka_instance *i, int node);
 

@@ -94,6 +94,8 @@ def test_a_script_gets_the_arguments_that_keepalived_passed(pair, line, argv):
     ("", "@a advert_int 5", "heartbeat = 1s", "", "advert_int differs"),
     (SERVER.replace(".31 80", ".31 8080") % ("lb_kind DR", "TCP_CHECK {\n }"), "", "port = 8080", "", ""),
     (SERVER.replace(".31 80", ".31") % ("hysteresis 1", "TCP_CHECK {\n }"), "", "real 192.0.2.31:80", "quorum", ""),
+    (SERVER % ("", "MISC_CHECK {\n misc_path\n }"), "", "", "check command", "no 'misc_path' line"),
+    (SERVER % ("", "HTTP_GET {\n url {\n path /\n status_code\n }\n }"), "", "200-299", "", ""),
     (MAIL % "smtp_server 192.0.2.25", "", "", "alert", "smtp_alert is not set"),
     (MAIL % "smtp_server 192.0.2.25", "smtp_alert", "ops@example.org", "", ""),
     (MAIL % "", "smtp_alert", "", "alert", "smtp_server is not set"),
@@ -124,6 +126,40 @@ def test_a_script_of_all_instances_is_not_reported_as_shared(pair):
 ])
 def test_what_would_change_its_meaning_fails(pair, head, body, reported):
     assert reported in pair(head, body, status=1)[1]
+
+
+@pytest.mark.parametrize("words", ["; /bin/other", "&& other", "-x", "root >log", "$1"])
+def test_a_notify_script_with_an_impossible_account_is_not_imported(pair, words):
+    text, report = pair(body="notify /bin/tell " + words)
+    assert "/bin/tell" not in text and "never runs this script" in report
+
+
+def test_an_unknown_account_of_a_notify_script_is_reported(pair):
+    assert "account (MASTER) that does not exist" in pair(body="notify_master /bin/tell MASTER")[1]
+    assert "does not exist" not in pair(body="notify_master /bin/tell root root")[1]
+
+
+@pytest.mark.parametrize("head, body, reported", [
+    ("vrrp_script {\n script /bin/probe\n}\n", "", "vrrp_script has no name or address; complete line 1 of one"),
+    (script("script /bin/probe", "interval"), TRACK, "interval has no value"),
+    ("", "priority # 100", "priority has no value"),
+    (SERVER % ("", "TCP_CHECK {\n connect_port\n }"), "", "connect_port has no value"),
+    (INSTANCE.replace("web", "") % "", "", "not exactly one word"),
+    ("vrrp_sync_group a b { group { web } }\n", "", "not exactly one word"),
+])
+def test_an_incomplete_line_fails(pair, head, body, reported):
+    assert reported in pair(head, body, status=1)[1]
+
+
+@pytest.mark.parametrize("head, body, reported", [
+    ("", "", "has no virtual_router_id"),
+    ("vrrp_instance db {\n virtual_router_id 8\n virtual_ipaddress { 192.0.2.101/24 }\n}\n", "", "neither an interface nor"),
+    (INSTANCE.replace("web", "db").replace(".100", ".101") % "virtual_router_id 7", "virtual_router_id 7", "same virtual_router_id"),
+    (INSTANCE.replace("web", "db").replace(".100", ".101") % "virtual_router_id 8", "virtual_router_id 7", None),
+])
+def test_an_instance_that_keeps_keepalived_from_starting_is_reported(pair, head, body, reported):
+    report = pair(head, body)[1]
+    assert reported in report if reported else "does not start" not in report, report
 
 
 def test_mon_arguments_reach_the_program(run):
