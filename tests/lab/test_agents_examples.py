@@ -171,8 +171,8 @@ def test_an_old_line_of_haresources_works_as_a_group(lab, servers, switch, array
     os.chmod(lab.directory, 0o711)
     run("install", "-d", data)
     run("install", "-d", data + "/mysql", "-o", "mysql")
-    run("mysql_install_db", "--no-defaults", "--user=mysql", "--datadir=%s/mysql" % data, "--skip-test-db",
-        "--innodb-log-file-size=4M")
+    run("env", "TMPDIR=%s/mysql" % data, "mysql_install_db", "--no-defaults", "--user=mysql", "--datadir=%s/mysql" % data,
+        "--skip-test-db", "--innodb-log-file-size=4M")
     array(c, "-d", data)
     addresses = tuple(m.address["front"] for m in c.machines())
     for server in c.server.values():

@@ -187,7 +187,7 @@ SERVERS = {
                          prepare=[POSTGRESQL + "initdb", "-D", "{d}/data", "-U", "haven", "-A", "scram-sha-256",
                                   "--pwfile={d}/secret", "--no-sync"], says="'1'"),
     "mysql": Server("/usr/sbin/mariadbd", 3306,
-                    ["--no-defaults", "--datadir={d}/data", "--socket={d}/socket", "--bind-address=127.0.0.1",
+                    ["--no-defaults", "--datadir={d}/data", "--socket={d}/socket", "--bind-address=127.0.0.1", "--tmpdir={d}",
                      "--skip-name-resolve", "--init-file={d}/users", "--innodb-flush-log-at-trx-commit=0",
                      "--innodb-buffer-pool-size=8M", "--ssl-cert={d}/cert", "--ssl-key={d}/key"],
                     {"secret": "secret\n", "users": MARIADB_USER}, "mail",
@@ -199,7 +199,7 @@ SERVERS = {
                             (SECRET + 'query = "SELECT 42 FROM DUAL WHERE 1 = 2" expect = "^42$"', "mismatch"),
                             (SECRET + 'query = "SELECT nosuch"', "mismatch")]
                     + [(SECRET + words, reason) for words, reason in [UNTRUSTED] + MISTAKEN],
-                    prepare=["/usr/bin/mariadb-install-db", "--no-defaults", "--datadir={d}/data",
+                    prepare=["env", "TMPDIR={d}", "/usr/bin/mariadb-install-db", "--no-defaults", "--datadir={d}/data",
                              "--auth-root-authentication-method=normal", "--skip-test-db"], says="'1'"),
 }
 

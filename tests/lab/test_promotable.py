@@ -58,7 +58,7 @@ MARIADB = """group db {
 """
 # both begin with the same database, and know up to which transaction it is the same: the agent chooses by that
 MY_CNF = "[mariadbd]\nserver-id=%s\nlog-bin=b\nbind-address=0.0.0.0\nskip-name-resolve=1\ninnodb_log_file_size=4M\n"
-MADE = """chmod 711 {0}; install -d -o mysql -g mysql {0}/my; cd {0}/my
+MADE = """chmod 711 {0}; install -d -o mysql -g mysql {0}/my; cd {0}/my; export TMPDIR={0}/my
 mysql_install_db --defaults-file={0}/my.cnf --user=mysql --datadir={0}/my --auth-root-authentication-method=normal >/dev/null
 mariadbd --defaults-file={0}/my.cnf --user=mysql --datadir={0}/my --skip-networking --socket={0}/my/s --pid-file={0}/my/p 2>{0}/my.log &
 ask="mariadb -S {0}/my/s -u root -e"
