@@ -47,6 +47,13 @@ the parameters against the agent's metadata.
 	Do not use this setting if the resource can outlive _NAME_. This is the case with Docker's _live-restore_ option and with virtual
 	machines of libvirt. With Docker, also disable docker.socket, which would start the daemon whenever the agent runs. Default: none.
 
+*live-migration* = *yes*|*no*
+	With *yes*, a switchover moves the running resource, such as a virtual machine, to the other node without a restart. See *LIVE
+	MIGRATION*. Default: no.
+
+*migration-timeout* = _TIME_
+	Time allowed for the agent's migrate_to action. Range: 1s to 24h. Default: 5m.
+
 *monitor-interval* = _TIME_
 	Time between health checks (the agent's monitor action). With 0s, haven uses the interval that the agent recommends, or 10s if the agent
 	recommends none. Range: 0s to 24h.
@@ -90,6 +97,54 @@ that haven recognizes as managing data are linbit:drbd and the following heartbe
 A group that contains none of these agents has the default *exclusive = address*. With *exclusive = address*, haven prevents only the
 virtual IPs from being active on two nodes. The group's services might briefly run on two nodes. If an agent that is not listed manages
 data, set *exclusive = data* explicitly.
+
+# LIVE MIGRATION
+
+With *live-migration* = yes, a switchover moves the running resource to the other node. This applies to *haven move*, *haven standby*,
+failback and the shutdown of havend. A failover always restarts the resource.
+
+The resource must be the only one in its group, and the group gets *exclusive = data*. The resource cannot be *promotable* or *warm*.
+Anything that the resource needs, such as shared storage, must be available on both nodes at once. Put such resources in a group with
+*everywhere = yes*, and name that group in *after*.
+
+```
+group vm {
+	nodes = {alpha, beta}
+	ocf guest {
+		agent = heartbeat:VirtualDomain
+		config = /etc/vms/guest.xml
+		migration_transport = ssh
+		live-migration = yes
+	}
+}
+```
+
+haven calls *validate-all* on the target, *migrate_to* on the source, *migrate_from* on the target, and *stop* on the source. The first
+three actions receive the names of the nodes in OCF_RESKEY_CRM_meta_migrate_source and OCF_RESKEY_CRM_meta_migrate_target. *start-timeout*
+applies to the two actions on the target. Health checks are suspended during the migration. Groups that leave a node together are migrated
+in parallel. A shutdown of havend waits for the migration.
+
+Live migration requires feature level 5, which the cluster enables as soon as a group uses the setting and all nodes support the level.
+Until then, haven stops and starts the resource. Afterwards, a node cannot be downgraded to a release without live migration.
+
+## Failed migrations
+
+If *validate-all* or *migrate_to* fails, and the agent's monitor action finds the resource running on the source, the resource stays there.
+The same applies if the target fails, or if haven-core restarts on the source. The group then prefers the source as after *haven move*,
+until you run *haven clear*. A source that is in standby, shutting down or otherwise not eligible stops the resource instead, and another
+node starts it.
+
+After any other failure, haven stops the resource on both nodes, and then starts it again. A node that becomes unreachable during a
+migration might be running the resource. haven therefore does not start the resource before that node has returned, has been fenced, or is
+otherwise known to be off (see *haven-fencing*(5)).
+
+## Requirements for the agent
+
+When haven has killed *migrate_to*, no new transfer may begin. The stop action on the target must end a transfer that is still in progress.
+
+haven relies on the agent's monitor action. If *migrate_to* is interrupted in its last moment, libvirt can leave a paused guest on the
+source, which VirtualDomain reports as running. Add a *check* that connects to the guest, so that haven restarts such a guest. Do not resume
+the guest manually, because the instance on the target might have written to its disks.
 
 # PROMOTABLE RESOURCES
 

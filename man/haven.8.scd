@@ -235,6 +235,8 @@ takes two to four bytes).
 	group would fail over to. The command is refused if the target node does not have enough free capacity. The group stays on the target
 	node until the next failure, or until you run *haven clear*. The move does not create a permanent placement constraint.
 
+	A resource with *live-migration* = yes moves without a restart (see *haven-agents*(5)).
+
 	The command waits until the group has started on the target, or reports why it will not start. With *--no-wait*, it returns as soon as
 	the cluster has recorded the request.
 

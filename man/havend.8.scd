@@ -271,9 +271,9 @@ network namespace, because CAP_NET_RAW and CAP_NET_ADMIN do not apply to the hos
 
 *SIGTERM*
 	Shuts down gracefully. havend hands all groups over to the other nodes, notifies them that it is leaving, and exits. Each resource
-	gets its full *stop-timeout*, and havend extends the stop timeout of its systemd unit accordingly. If no resource has been stopping for
-	90 seconds, or on a second SIGTERM, havend kills the remaining processes of its groups and exits with status 1. systemd itself forces a
-	reboot or power-off after 30 minutes (_JobTimeoutSec_ of reboot.target and poweroff.target).
+	gets its full *stop-timeout* or *migration-timeout*, and havend extends the stop timeout of its systemd unit accordingly. If no resource
+	has been stopping or migrating for 90 seconds, or on a second SIGTERM, havend kills the remaining processes of its groups and exits with
+	status 1. systemd itself forces a reboot or power-off after 30 minutes (_JobTimeoutSec_ of reboot.target and poweroff.target).
 
 *SIGHUP*
 	Reloads the configuration, as *haven reload* does.

@@ -19,6 +19,7 @@ sim_sources = files(
   'scenarios_many.c',
   'scenarios_members.c',
   'scenarios_memory.c',
+  'scenarios_migration.c',
   'scenarios_moves.c',
   'scenarios_not_yet.c',
   'scenarios_operate.c',
@@ -45,6 +46,7 @@ sim_sources = files(
   'world_lock.c',
   'world_machine.c',
   'world_members.c',
+  'world_migration.c',
   'world_network.c',
   'world_replicas.c',
   'world_supervisor.c',
@@ -79,6 +81,7 @@ schedules = {
   'random-replicas': ['--seeds', plain ? '1:300' : '1:20', '--replicas', '--nodes', '3'],
   'random-dependents': ['--seeds', plain ? '1:300' : '1:20', '--dependents', '--arbiter', 'all'],
   'random-maintenance': ['--seeds', plain ? '1:300' : '1:20', '--maintenance', '--arbiter', 'all'],
+  'random-migration': ['--seeds', plain ? '1:300' : '1:20', '--migration', '--arbiter', 'all'],
   'jitter': ['--seeds', plain ? '1:100' : '1:8', '--arbiter', 'all', '--nodes', '2:4', '--jitter'],
 }
 foreach name, arguments : schedules

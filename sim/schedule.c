@@ -80,6 +80,7 @@ static struct world_config make_config(const struct schedule_options *o, uint64_
                 .start_fails = kind % 6 == 0 ? 0.1 : 0,
                 .drift = 0.01,
                 .data = o->data,
+                .migrates = o->migration,
                 .fence = o->data && seed % 2,
                 .fence_reboots = seed % 8 < 4,
                 .fence_fails = seed % 16 < 8 ? 0.2 : 0,
@@ -522,6 +523,12 @@ static void trouble_begins(struct schedule *s)
         for (uint32_t faults = 4 + world_random(s->w, 12); faults > 0; faults--) {
                 if (s->maintenance && world_random(s->w, 2))
                         change_maintenance(s);
+                if (s->c.migrates) {
+                        schedule_order(s, (uint8_t)world_random(s->w, s->c.nodes), ORDER_MOVE, 0, NODE_NONE,
+                                       SPAN_ZERO);
+                        s->faults++;
+                        world_run(s->w, span_ms(world_random(s->w, world_random(s->w, 2) ? 100 : 1500)));
+                }
                 schedule_fault(s);
                 world_run(s->w, span_ms(world_random(s->w, world_random(s->w, 4) ? 700 : 4000)));
         }

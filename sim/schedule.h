@@ -16,6 +16,7 @@ struct schedule_options {
         bool copies;                         /* group0 has copies wherever that can be */
         bool replicas;    /* with asynchronous replicas, replicas that are never promoted, and strict mode */
         bool dependents;  /* with the settings `restart-with` or `instances` */
+        bool migration;   /* group0 is migrated live, and often */
         bool maintenance; /* of single groups and nodes */
         bool jitter;      /* nothing goes wrong, but machines wake late, as measured ones do */
         bool fixed;       /* then they keep heartbeat and dead, instead of choosing them */

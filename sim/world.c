@@ -1,5 +1,6 @@
 #include "world_arbiter.h"
 #include "world_engine.h"
+#include "world_migration.h"
 
 #include "base/text.h"
 
@@ -140,12 +141,16 @@ static void on_group(struct world *w, struct machine *m, const struct happening 
                 return;
         if (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED)
                 machine_set_exclusive(w, m, h->group, false);
+        if (guest_is(w, h->group) &&
+            (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED))
+                guest_stop(w, m);
         if (engine_has(w, h->group) &&
             (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED)) {
                 engine_leave(w, m, h->group);
                 engine_stopped(w, m, h->group);
         }
-        held->starting = held->stopping = false;
+        if (h->result != CLUSTER_EV_MIGRATED)
+                held->starting = held->stopping = false;
         if (h->group >= machine_settings(w, m)->group_count && h->group != WORLD_LOCK)
                 return;
         machine_step(w, m,
@@ -153,6 +158,7 @@ static void on_group(struct world *w, struct machine *m, const struct happening 
                                              .group = h->group,
                                              .lock = h->group == WORLD_LOCK ? world_lock_id() : 0,
                                              .epoch = h->epoch,
+                                             .yes = h->yes,
                                              .text = "in the simulator"});
         if (h->group == WORLD_LOCK && !m->asks) /* its program has gone as it was given */
                 world_give_back(w, h->node);
@@ -211,6 +217,7 @@ static void dispatch(struct world *w, struct happening *h)
                 free(h->data); /* unless it was taken */
                 break;
         case HAPPEN_FLAP: world_flap(w, h); break;
+        case HAPPEN_GUEST: guest_happens(w, h); break;
         case HAPPEN_ENGINE: engine_on_turn(w, h); break;
         case HAPPEN_CONFIRM: engine_on_confirm(w, h); break;
         case HAPPEN_REPORT: engine_on_report(w, h); break;

@@ -57,6 +57,7 @@ struct world_config {
         enum cluster_initial initial;       /* of group2 */
         uint32_t first_file;                /* as for world_configure() */
         enum cluster_on_failure on_failure; /* of group0 */
+        bool migrates;                      /* group0 is a guest that can be migrated live; with `data` */
         bool fences_after_stop_failure;     /* of group0 */
         bool unforgiving;                   /* failures are remembered until cleared */
         uint64_t founders;                  /* bit i: node i is there from the start; 0: all */
@@ -138,9 +139,11 @@ void world_disk(struct world *w, uint8_t node, span more, bool fails);
 
 /* --- faults of services --- */
 struct trouble {
-        double start_fails, stop_fails; /* on top of the world's */
-        span start_more, stop_more;     /* an action that hangs */
-        bool answers_late;              /* that it has started is said also after it was told to stop */
+        double start_fails, stop_fails;           /* on top of the world's */
+        span start_more, stop_more;               /* an action that hangs */
+        span connect_more;                        /* migrate_to takes this much longer to reach the target */
+        enum cluster_action_kind migration_fails; /* this step always does; 0: none */
+        bool answers_late; /* that it has started is said also after it was told to stop */
 };
 void world_trouble(struct world *w, uint8_t node, struct trouble trouble);
 void world_break_group(struct world *w, uint8_t node, uint8_t group);

@@ -1,5 +1,6 @@
 #include "world_arbiter.h"
 #include "world_engine.h"
+#include "world_migration.h"
 
 #include <string.h>
 
@@ -18,6 +19,7 @@ void world_power_off(struct world *w, uint8_t node)
         for (uint8_t g = 0; g < HELD_MAX; g++)
                 w->gone[g] = m->held[g].exclusive ? w->now : w->gone[g];
         memset(m->held, 0, sizeof(m->held));
+        guest_stop(w, m);
         engine_power_off(w, m);
         supervisor_watch(w, m);
         if (w->config.arbiter && w->config.arbiter->dies)

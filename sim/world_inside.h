@@ -9,6 +9,7 @@
  * world_arbiter.c    the third vote: a model per kind of arbiter (world_arbiter.h)
  * world_lock.c       programs that take a lock
  * world_engine.c     databases, each node's with a copy of its own; world_history.c: what those have in common
+ * world_migration.c  a guest that is migrated live
  * world_fence.c      fence devices and watchdogs
  * world_faults.c     what else goes wrong, and what operators ask for
  * world_truth.c      who holds what, what must never be, and the questions about it
@@ -38,6 +39,7 @@ enum happening_kind {
         HAPPEN_FENCE,
         HAPPEN_WATCHDOG,
         HAPPEN_BOOT,
+        HAPPEN_GUEST,
         HAPPEN_ENGINE,  /* its turn, */
         HAPPEN_CONFIRM, /* a follower's word to it, */
         HAPPEN_REPORT,  /* and its to the core */
@@ -64,6 +66,7 @@ struct happening {
         };
         struct epoch epoch;
         enum cluster_event_kind result;
+        bool yes;
         uint32_t next; /* which waits with it for a core: its slot + 1; 0: none */
 };
 
@@ -84,6 +87,16 @@ struct held {
         struct epoch epoch;
         uint64_t job; /* the newest action; results of older ones are dropped */
         instant gate; /* while the kernel lets its address through, whoever stands still */
+};
+
+/* The guest of world_migration.h on one machine. */
+struct guest {
+        bool runs;
+        bool complete;  /* it was started here, or migrate_from has succeeded */
+        bool connected; /* a transfer to `target` is under way */
+        uint8_t target;
+        uint64_t attempt; /* the job of the latest migrate_to */
+        uint64_t agent;   /* the same while the agent is running; otherwise 0 */
 };
 
 /* What a node's transport knows of a sender (src/heartbeat/window.c). */
@@ -113,6 +126,7 @@ struct machine {
         span disk_more;
         struct cluster_promise ledger;
         struct held held[HELD_MAX];
+        struct guest guest;
         bool asks; /* its program wants the lock */
         uint32_t
                 waiting; /* in the sockets of a core that stands still: the first one's slot + 1; 0: nothing */

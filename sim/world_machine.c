@@ -1,5 +1,6 @@
 #include "world_arbiter.h"
 #include "world_engine.h"
+#include "world_migration.h"
 
 #include "base/text.h"
 
@@ -49,6 +50,7 @@ static void make_group(const struct world_config *c, uint32_t file, uint8_t g, s
         group->failback = (g + (file & 1)) % 2 ? FAILBACK_NEVER : FAILBACK_AT_ONCE;
         group->forgive_after = c->unforgiving ? SPAN_ZERO : span_s(5);
         group->load = 1;
+        group->migrates = c->migrates && g == 0;
         if (c->words & WORDS_WITH && g < 2)
                 group->with = 3;
         group->follows = c->words & WORDS_WITH && g == 1;
@@ -328,7 +330,10 @@ static void start_group(struct world *w, struct machine *m, const struct cluster
                 return;
         }
         world_check_order(w, m, a->group);
-        w->starts[a->group]++;
+        if (guest_is(w, a->group))
+                guest_start(w, m);
+        else
+                w->starts[a->group]++;
         w->started[a->group] = w->now;
         h->starting = true;
         h->everywhere = machine_settings(w, m)->group[a->group].everywhere;
@@ -345,6 +350,8 @@ static void stop_group(struct world *w, struct machine *m, const struct cluster_
         span took = span_add(world_random_span(w, span_us(50), w->config.stop_max), m->trouble.stop_more);
 
         m->held[a->group].stopping = m->held[a->group].releasing = true;
+        if (guest_is(w, a->group))
+                guest_kill_agent(m);
         m->held[a->group].waiting = false;
         if (engine_has(w, a->group))
                 engine_leave(w, m, a->group);
@@ -377,7 +384,17 @@ static void do_action(struct world *w, struct machine *m, const struct cluster_a
                              CLUSTER_EV_WARMED);
                 break;
         case ACTION_START: start_group(w, m, a); break;
+        case ACTION_MIGRATE_PREPARE:
+        case ACTION_MIGRATE_TO:
+        case ACTION_MIGRATE_ABORT:
+        case ACTION_MIGRATE_FROM: guest_act(w, m, a); break;
+        case ACTION_STOP_LATER:
+                h->stopping = h->releasing = true;
+                supervisor_watch(w, m);
+                break;
         case ACTION_ADOPT:
+                if (guest_is(w, a->group) && h->exclusive && !guest_recover(w, m))
+                        break;
                 if (engine_has(w, a->group) && h->exclusive) {
                         engine_lead(w, m, a->group, a->epoch);
                         break;

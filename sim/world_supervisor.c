@@ -2,6 +2,7 @@
  * still held, it takes that away and ends the core (src/supervisor/release.c). It stands still by
  * itself, or with the core; then only the kernel's gate is left (held.gate). */
 #include "world_inside.h"
+#include "world_migration.h"
 
 static bool in_ledger(const struct held *h)
 {
@@ -69,6 +70,9 @@ void supervisor_release(struct world *w, struct machine *m)
         for (uint8_t g = 0; g < HELD_MAX; g++)
                 if (m->held[g].exclusive && !m->held[g].orphan)
                         machine_set_exclusive(w, m, g, false);
+        guest_kill_agent(m);
+        if (w->config.watchdog.us)
+                guest_stop(w, m); /* otherwise the hypervisor keeps it running */
         m->release_late =
                 world_random_span(w, SPAN_ZERO, span_us(cluster_timing(m->brain).margin.us * 4 / 10));
         if (m->core_up)

@@ -1,5 +1,6 @@
 #include "world_arbiter.h"
 #include "world_engine.h"
+#include "world_migration.h"
 
 #include <assert.h>
 #include <string.h>
@@ -52,6 +53,8 @@ void world_found(struct world *w, enum violation v, const char *what)
  * gate; what is exclusive in its data goes on. */
 static bool holds(const struct world *w, const struct machine *m, uint8_t g)
 {
+        if (guest_is(w, g))
+                return m->guest.runs;
         if (!m->powered || !m->held[g].exclusive)
                 return false;
         if (g == WORLD_LOCK) /* its program looks at the time */

@@ -6,7 +6,10 @@
 
 static bool started_on(const struct cluster *c, uint8_t node, uint8_t g)
 {
-        return peer_present(c, node) && hold_on(c, node, g).state == HOLD_STARTED;
+        struct hold h = hold_on(c, node, g);
+
+        return peer_present(c, node) && h.state == HOLD_STARTED && h.migration != MIGRATION_SENDING &&
+               h.migration != MIGRATION_SENT;
 }
 
 bool after_uses_local(const struct cluster *c, uint8_t g)

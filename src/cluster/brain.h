@@ -27,6 +27,7 @@
 #pragma once
 
 #include "cluster/cluster.h"
+#include "cluster/migration_state.h"
 #include "cluster/placement.h"
 
 #define FLAPS_MAX 6   /* losses of a node that count: its groups return after half a minute at the latest */
@@ -158,6 +159,7 @@ struct tenure {
         bool announces_restart;     /* the other nodes are being told of that restart */
         struct providers providers; /* at its start */
         bool unmanaged_on_disk;     /* see maintenance_track() */
+        struct migrating migration;
 };
 
 /* The copy of one group's data that this node has; and what its engine does with the others', if it leads. */
@@ -186,16 +188,17 @@ struct care {
                                it waits still; LONG_AGO: it did not */
         uint8_t refusals;
         bool blocked_told;
-        struct epoch owed_epoch;   /* ours, for which somebody has not been proven to have let go; */
-        instant owed_since;        /* since when we know */
-        struct epoch foreseen;     /* of a silent owner, whose end has been thought of; */
-        bool asked;                /* then it would come here, and the network is asked */
-        struct epoch ended;        /* newest epoch that ended with its engine, */
-        uint8_t ended_node;        /* there, */
-        instant ended_at;          /* then; */
-        uint8_t ended_times;       /* so often in a row */
-        instant maintenance_since; /* from when maintenance.left counts; LONG_AGO: not yet */
-        instant idle_since;        /* a lock that nobody has or wants; LONG_AGO: it is not */
+        struct epoch owed_epoch;       /* ours, for which somebody has not been proven to have let go; */
+        instant owed_since;            /* since when we know */
+        struct epoch foreseen;         /* of a silent owner, whose end has been thought of; */
+        bool asked;                    /* then it would come here, and the network is asked */
+        struct epoch ended;            /* newest epoch that ended with its engine, */
+        uint8_t ended_node;            /* there, */
+        instant ended_at;              /* then; */
+        uint8_t ended_times;           /* so often in a row */
+        instant maintenance_since;     /* from when maintenance.left counts; LONG_AGO: not yet */
+        struct epoch failed_migration; /* the next move from this epoch is not live */
+        instant idle_since;            /* a lock that nobody has or wants; LONG_AGO: it is not */
 };
 
 /* Of a node's disk, as told in the notes. */
@@ -640,6 +643,8 @@ void tenure_event(struct cluster *c, const struct cluster_event *event);
 void tenure_adopt(struct cluster *c);
 void tenure_start(struct cluster *c, uint8_t g, struct epoch epoch);
 void tenure_stop(struct cluster *c, uint8_t g, const char *why);
+/* Groups that start after this one stop before it, if they leave this node with it or restart with it. */
+bool tenure_dependents_go_too(const struct cluster *c, uint8_t g);
 /* Given what nobody here wants any more: it is over before it begins (rule 12). */
 void tenure_forgo(struct cluster *c, uint8_t g);
 /* Given what our file says runs everywhere: we do not start it, and say so. */

@@ -391,6 +391,8 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
         case CLUSTER_EV_FAILED:
         case CLUSTER_EV_ENDED:
         case CLUSTER_EV_RESTARTING:
+        case CLUSTER_EV_MIGRATED:
+        case CLUSTER_EV_MIGRATION_LOST:
         case CLUSTER_EV_FIT: tenure_event(c, event); break;
         case CLUSTER_EV_COPY_STATE:
         case CLUSTER_EV_COPIES: copies_event(c, event); break;

@@ -69,6 +69,7 @@ struct cluster_group {
         bool strict;             /* no write is acknowledged without a replica (K11) */
         enum cluster_initial initial;
         enum cluster_on_failure on_failure;
+        bool migrates; /* a switchover is a live migration, if possible (migration.c) */
         bool fences_after_stop_failure;
         uint8_t instances; /* with `everywhere`: it runs on at most this many nodes (instances.c); 0: on all */
         /* bit i: group i of the settings. Each the same seen from both sides, but for `after`. */
@@ -181,9 +182,11 @@ enum cluster_event_kind {
         CLUSTER_EV_FIT,    /* `yes`: this node can serve the group; else others are better for it, or it is
                                 `unable` */
         CLUSTER_EV_RESTARTING, /* `yes`: this node is restarting resources of the started group */
-        CLUSTER_EV_ARBITER,    /* answer to todo.question */
-        CLUSTER_EV_ORDER,      /* from an operator on this node */
-        CLUSTER_EV_LEAVE,      /* give everything away, then end */
+        CLUSTER_EV_MIGRATED, /* the end of an ACTION_MIGRATE_*. Not `yes`: it failed; on the source, the resource is still running */
+        CLUSTER_EV_MIGRATION_LOST, /* on the source: the resource may be gone, and must not be started again here */
+        CLUSTER_EV_ARBITER,        /* answer to todo.question */
+        CLUSTER_EV_ORDER,          /* from an operator on this node */
+        CLUSTER_EV_LEAVE,          /* give everything away, then end */
         CLUSTER_EV_FENCED,   /* the end of ACTION_FENCE: `yes`: node is off, a query of its power confirmed it
                               */
         CLUSTER_EV_PENALTY,  /* `penalty`: by so much this node is less preferred by all groups */
@@ -242,13 +245,18 @@ enum cluster_action_kind {
         ACTION_ANNOUNCE,
         ACTION_ASK,         /* whether somebody answers for its addresses: it may have to be taken soon */
         ACTION_ASK_NO_MORE, /* its owner is heard again */
-        ACTION_FENCE        /* power `node` off, and make sure; its end is CLUSTER_EV_FENCED */
+        ACTION_MIGRATE_PREPARE, /* hold the group, and check that the resource could run here; `node` is the source */
+        ACTION_MIGRATE_TO,
+        ACTION_MIGRATE_ABORT, /* end ACTION_MIGRATE_TO, also that of an earlier core */
+        ACTION_MIGRATE_FROM,
+        ACTION_STOP_LATER, /* the group's release has begun, but nothing is stopped before ACTION_STOP */
+        ACTION_FENCE       /* power `node` off, and make sure; its end is CLUSTER_EV_FENCED */
 };
 
 struct cluster_action {
         enum cluster_action_kind kind;
         uint8_t group;
-        uint8_t node;  /* FENCE */
+        uint8_t node;  /* FENCE, MIGRATE_* */
         uint32_t lock; /* the group is a lock, of this id; 0: it is none */
         struct epoch epoch;
         bool probe; /* START: nothing proves that the old owner let go: ask the network first */
@@ -400,6 +408,8 @@ enum group_state cluster_group(const struct cluster *c, uint8_t group, instant n
 enum group_state cluster_group_on(const struct cluster *c, uint8_t group, uint8_t node, instant now);
 /* Whether a group with the setting `instances` has enough of them without this idle node. */
 bool cluster_is_spare(const struct cluster *c, uint8_t group, uint8_t node);
+/* Whether a live migration may have taken the resource to another node, so that this node must not restart it. */
+bool cluster_may_run_elsewhere(const struct cluster *c, uint8_t group);
 /* What CLUSTER_EV_RESTARTING last said. */
 bool cluster_restarting(const struct cluster *c, uint8_t group);
 /* What the engine of a group with copies is to do on this node, leading or not. To be read after each step;

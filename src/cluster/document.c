@@ -57,6 +57,7 @@ enum group_field {
         GROUP_COPIES,      /* current u64, serial u32, begin u8, not all 0; from level 2 on */
         GROUP_LOCK,        /* its name, of 2 to 31 bytes; from level 3 on */
         GROUP_MAINTENANCE, /* left, resource u32; from level 4 on */
+        GROUP_MIGRATION,   /* source u8, target u8, source_epoch, epoch; from level 5 on */
         GROUP_FIELDS
 };
 
@@ -166,23 +167,6 @@ static void put_kept(struct writer *w, const struct document *d, enum kept_place
         put_bytes(w, content.at, reader_left(&content));
 }
 
-void version_put(struct writer *w, struct version v)
-{
-        put_u32(w, v.term);
-        put_u8(w, v.author);
-        put_u32(w, v.n);
-}
-
-struct version version_get(struct reader *r)
-{
-        struct version v;
-
-        v.term = get_u32(r);
-        v.author = get_u8(r);
-        v.n = get_u32(r);
-        return v;
-}
-
 static void put_epoch(struct writer *w, struct epoch e)
 {
         put_u32(w, e.term);
@@ -261,6 +245,14 @@ static void put_group_fields(struct writer *w, const struct assignment *a)
                 content = field_begin(w, GROUP_MAINTENANCE);
                 put_u64(w, (uint64_t)a->maintenance.left.us);
                 put_u32(w, a->maintenance.resource);
+                part_end(w, content);
+        }
+        if (!epoch_none(a->migration.epoch)) {
+                content = field_begin(w, GROUP_MIGRATION);
+                put_u8(w, a->migration.source);
+                put_u8(w, a->migration.target);
+                put_epoch(w, a->migration.source_epoch);
+                put_epoch(w, a->migration.epoch);
                 part_end(w, content);
         }
 }
@@ -527,6 +519,13 @@ static void get_group_field(enum group_field tag, struct reader *r, struct assig
         case GROUP_MAINTENANCE:
                 a->maintenance = (struct maintenance){.on = true, .left = get_left(r)};
                 a->maintenance.resource = get_u32(r);
+                break;
+        case GROUP_MIGRATION:
+                a->migration.source = get_node(r);
+                a->migration.target = get_node(r);
+                a->migration.source_epoch = get_epoch(r);
+                a->migration.epoch = get_epoch(r);
+                refuse_unless(r, !epoch_none(a->migration.epoch));
                 break;
         case GROUP_FIELDS: break;
         }

@@ -62,6 +62,13 @@ struct maintenance {
         span left;         /* 0: until revoked */
 };
 
+/* A live migration whose outcome is not settled yet (rule 37); from FEATURE_MIGRATION on. */
+struct migration {
+        uint8_t source, target;
+        struct epoch source_epoch;
+        struct epoch epoch; /* the target's; none: there is no migration */
+};
+
 struct assignment {
         uint32_t group;      /* text_id of its name */
         uint8_t owner;       /* NODE_NONE: nobody */
@@ -75,6 +82,7 @@ struct assignment {
         enum group_admin admin;
         enum group_spread spread;
         struct maintenance maintenance;
+        struct migration migration;
         uint8_t wanted;  /* `haven move`: preferred until the next failure or `clear`; else NODE_NONE */
         uint64_t failed; /* bit i: node i failed this group */
         /* Of a group whose nodes each have a copy of its data (docs/rules.md, K1 to K8): */
@@ -157,7 +165,8 @@ uint8_t release_feature_level(void);
 #define FEATURE_COPIES      2 /* sets of current copies; raised only where a group has copies */
 #define FEATURE_LOCKS       3 /* locks; raised only where a program asks for one */
 #define FEATURE_MAINTENANCE 4 /* maintenance of one group, resource or node; raised at its first use */
-#define FEATURE_NEWEST      FEATURE_MAINTENANCE
+#define FEATURE_MIGRATION   5 /* live migration; raised only where a group uses it */
+#define FEATURE_NEWEST      FEATURE_MIGRATION
 
 #define LOCK_MARK '@' /* the names of locks begin with it, and no group's does */
 

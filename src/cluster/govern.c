@@ -3,6 +3,7 @@
  * quorum has it, nothing else is decided (rules 11-17). */
 #include "cluster/brain.h"
 #include "cluster/maintenance.h"
+#include "cluster/migration.h"
 #include "cluster/policies.h"
 
 #include <assert.h>
@@ -131,10 +132,12 @@ static void give(struct cluster *c, uint8_t g, uint8_t node, enum placement_reas
 {
         char first[NOTE_TEXT];
         struct assignment *a = edit_group(c, g);
+        struct epoch previous = a->epoch;
 
         a->owner = node;
         a->owner_boot = node == NODE_NONE ? 0 : boot_of(c, node);
         a->epoch = node == NODE_NONE ? a->epoch : next_epoch(c);
+        migration_open(c, g, a, previous);
         note(c, NOTE_GROUP_MOVED, CODE_GROUP_ASSIGNED, c->settings->group[g].name, "%s %s: %s%s",
              node == NODE_NONE ? "not assigned to" : "assigned to",
              node == NODE_NONE ? "any node" : node_name(c, node), placement_reason_text(why),
@@ -393,7 +396,7 @@ bool govern_tend(struct cluster *c, uint8_t g, const struct assignment *a)
                 return false;
         forgive(c, g, a);
         settle_from(c, g, a);
-        if (suspended)
+        if (migration_govern(c, g, a) || suspended)
                 return false;
         if (a->owner != NODE_NONE && peer_present(c, a->owner))
                 judge_owner(c, g, a);

@@ -10,6 +10,9 @@ static uint8_t used_level(const struct cluster *c, uint8_t known)
 
         if (known > FEATURE_NEWEST)
                 return known;
+        for (uint8_t g = 0; g < c->settings->group_count; g++)
+                if (known >= FEATURE_MIGRATION && c->settings->group[g].migrates)
+                        return FEATURE_MIGRATION;
         if (known >= FEATURE_LOCKS && locks_wanted(c))
                 return FEATURE_LOCKS;
         for (uint8_t g = 0; g < c->settings->group_count; g++)

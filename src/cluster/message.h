@@ -87,6 +87,28 @@ struct copy {
         struct epoch epoch;
 };
 
+/* A node's progress in a live migration (migration.c). */
+enum migration_phase {
+        MIGRATION_NONE,
+        /* of the source */
+        MIGRATION_SENDING, /* the resource may reach the target at any time */
+        MIGRATION_SENT,
+        MIGRATION_FAILED,   /* the attempt is over, and the resource was still on the source afterwards */
+        MIGRATION_CANCELED, /* no attempt was made, and none will be */
+        /* of the target */
+        MIGRATION_PREPARING,
+        MIGRATION_REFUSED, /* it could not run the resource */
+        MIGRATION_EXPECTING,
+        MIGRATION_RECEIVING,
+        MIGRATION_RECEIVED, /* migrate_from has ended, successfully or not */
+        MIGRATION_PHASES
+};
+
+static inline bool migration_is_incoming(enum migration_phase phase)
+{
+        return phase >= MIGRATION_PREPARING;
+}
+
 struct hold {
         uint32_t group; /* text_id of its name */
         enum hold_state state;
@@ -96,6 +118,8 @@ struct hold {
         bool refused;        /* the epoch `sealed` was not started: somebody else answers for its address */
         bool start_failed; /* the epoch `sealed` ended because it did not start or broke: counts as a failure.
                               With HOLD_STARTED: the group is restarting on that node (restart_with.c) */
+        enum migration_phase migration;
+        struct epoch migration_epoch; /* as in struct migration; none with MIGRATION_NONE */
 };
 
 /* An operator's order on its way to the leader. */

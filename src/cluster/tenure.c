@@ -6,6 +6,7 @@
  * An epoch is sealed before its stop begins and is never started again (rule 12). Without a lease nothing
  * exclusive is held, whatever the document says. */
 #include "cluster/brain.h"
+#include "cluster/migration.h"
 #include "cluster/policies.h"
 
 #include "base/text.h"
@@ -31,8 +32,8 @@ static bool have_lease(const struct cluster *c)
 static const unsigned next_holds[] = {
         [HOLD_NONE] = TO(HOLD_WARM) | TO(HOLD_STARTING),
         [HOLD_WARM] = TO(HOLD_WARM) | TO(HOLD_STARTING) | TO(HOLD_STOPPING) | TO(HOLD_STUCK) | TO(HOLD_NONE),
-        [HOLD_STARTING] =
-                TO(HOLD_STARTED) | TO(HOLD_FAILED) | TO(HOLD_STOPPING) | TO(HOLD_STUCK) | TO(HOLD_NONE),
+        [HOLD_STARTING] = TO(HOLD_STARTING) | TO(HOLD_STARTED) | TO(HOLD_FAILED) | TO(HOLD_STOPPING) |
+                          TO(HOLD_STUCK) | TO(HOLD_NONE),
         [HOLD_STARTED] = TO(HOLD_FAILED) | TO(HOLD_STOPPING) | TO(HOLD_STUCK),
         [HOLD_FAILED] = TO(HOLD_STOPPING) | TO(HOLD_STUCK),
         [HOLD_STOPPING] = TO(HOLD_STUCK) | TO(HOLD_NONE),
@@ -81,7 +82,9 @@ static bool declines(const struct cluster *c, uint8_t g)
 struct hold tenure_hold(const struct cluster *c, uint8_t g)
 {
         const struct tenure *t = &c->tenure[g];
-        bool silent = (t->hold == HOLD_WARM && is_warming(c, g)) || (t->hold == HOLD_STOPPING && t->released);
+        bool silent = (t->hold == HOLD_WARM && (is_warming(c, g) || migration_delays_target(c, g))) ||
+                      (t->hold == HOLD_STOPPING && t->released);
+        enum migration_phase phase = migration_reported(c, g);
 
         return (struct hold){.group = c->settings->group[g].id,
                              .state = silent ? HOLD_NONE : t->hold,
@@ -89,7 +92,9 @@ struct hold tenure_hold(const struct cluster *c, uint8_t g)
                              .sealed = t->sealed,
                              .unfit = t->unfit,
                              .start_failed = t->hold == HOLD_STARTED ? t->announces_restart : t->start_failed,
-                             .refused = t->refused};
+                             .refused = t->refused,
+                             .migration = phase,
+                             .migration_epoch = phase ? t->migration.is.epoch : (struct epoch){0}};
 }
 
 static void seal(struct tenure *t, struct epoch epoch)
@@ -110,7 +115,9 @@ void tenure_stop(struct cluster *c, uint8_t g, const char *why)
         note(c, NOTE_TRACE, CODE_NONE, name_of(c, g), "stopping the group: %s", why);
         t->stop_why = why;
         set_hold(c, g, HOLD_STOPPING);
-        act(c, ACTION_STOP, g, t->epoch, false);
+        migration_stopping(c, g);
+        t->unasked = t->migration.expects; /* rule 37 */
+        act(c, t->unasked ? ACTION_STOP_LATER : ACTION_STOP, g, t->epoch, false);
 }
 
 void lease_expire(struct cluster *c)
@@ -262,6 +269,9 @@ static void start(struct cluster *c, uint8_t g, const struct assignment *a)
                         t->warm_ready = false;
                         set_hold(c, g, HOLD_WARM);
                         act(c, ACTION_WARM, g, t->epoch, false);
+                } else if (t->hold == HOLD_WARM && !is_warming(c, g) && migration_begin_receiving(c, g)) {
+                        t->start_failed = t->refused = t->ended = t->adopted = false;
+                        set_hold(c, g, HOLD_STARTING);
                 }
                 return;
         }
@@ -272,6 +282,7 @@ static void start(struct cluster *c, uint8_t g, const struct assignment *a)
         c->care[g].blocked_told = false;
         t->start_failed = t->refused = t->ended = t->adopted = false;
         t->providers = restart_with_providers(c, g);
+        t->migration.phase = MIGRATION_NONE;
         set_hold(c, g, HOLD_STARTING);
         copies_begin(c, g);
         /* but for a handover, whose old owner said that it let go, the network is asked first: a stranger may
@@ -303,8 +314,7 @@ static bool taker_is_ready(const struct cluster *c, const struct assignment *a, 
                epoch_equal(h->epoch, a->epoch);
 }
 
-/* Groups that start after this one stop before it, if they leave this node with it or restart with it. */
-static bool dependents_go_too(const struct cluster *c, uint8_t g)
+bool tenure_dependents_go_too(const struct cluster *c, uint8_t g)
 {
         for (uint8_t o = 0; o < c->settings->group_count; o++)
                 if (c->settings->group[o].after & 1ULL << g && tenure_hold(c, o).state >= HOLD_STARTING &&
@@ -328,12 +338,18 @@ static void settle_held(struct cluster *c, uint8_t g, const struct assignment *a
         else if (!may_hold(c, g))
                 tenure_stop(c, g, "the group is no longer assigned to this node");
         else if (claim.from && version_equal(c->committed.version, c->state.document.version) &&
-                 (t->hold == HOLD_FAILED || (taker_is_ready(c, a, g) && !dependents_go_too(c, g))))
+                 (t->hold == HOLD_FAILED || (taker_is_ready(c, a, g) && !tenure_dependents_go_too(c, g) &&
+                                             !migration_keeps_source(c, g))))
                 tenure_stop(c, g,
                             a->owner == NODE_NONE ? "the cluster leader told this node to stop the group"
                                                   : MOVING_AWAY);
-        else
+        else if (migration_awaits_start(c, g))
+                start(c, g, a);
+        else if (!migration_is_incoming(t->migration.phase))
                 restart_with_settle(c, g);
+        else
+                tell_blocked(c, g, a,
+                             "the source of the live migration has not confirmed that it stopped the group");
 }
 
 void tenure_seal_unheld(struct cluster *c, uint8_t g, const struct assignment *a)
@@ -452,6 +468,8 @@ void tenure_decline(struct cluster *c, uint8_t g)
 static void ask_for_stops(struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
+                if (c->tenure[g].migration.expects)
+                        continue;
                 if (c->tenure[g].unasked)
                         act(c, ACTION_STOP, g, c->tenure[g].epoch, false);
                 c->tenure[g].unasked = false;
@@ -460,6 +478,8 @@ static void ask_for_stops(struct cluster *c)
 
 void tenure_settle(struct cluster *c)
 {
+        for (uint8_t g = 0; g < c->settings->group_count && self_arranged(c, &c->state.document); g++)
+                migration_settle(c, g);
         ask_for_stops(c);
         if (!self_arranged(c, &c->state.document))
                 return; /* what it says is of others */
@@ -576,6 +596,8 @@ static bool expected(const struct tenure *t, const struct cluster_event *event)
                 return (t->hold == HOLD_STARTING || t->hold == HOLD_WARM) &&
                        epoch_equal(t->epoch, event->epoch);
         case CLUSTER_EV_ENDED:
+        case CLUSTER_EV_MIGRATED:
+        case CLUSTER_EV_MIGRATION_LOST:
         case CLUSTER_EV_FAILED:
                 return (t->hold == HOLD_STARTED || t->hold == HOLD_STARTING) &&
                        epoch_equal(t->epoch, event->epoch);
@@ -636,61 +658,9 @@ void tenure_event(struct cluster *c, const struct cluster_event *event)
                 t->restarting = event->yes;
                 restart_with_announce(c, g);
                 break;
+        case CLUSTER_EV_MIGRATED:
+        case CLUSTER_EV_MIGRATION_LOST: migration_event(c, g, event); break;
         case CLUSTER_EV_FIT: on_fit(c, g, event, text); break;
         default: break;
         }
-}
-
-static bool known_to_this_boot(const struct cluster *c, uint32_t group)
-{
-        for (uint8_t i = 0; i < c->promise.tenure_count; i++)
-                if (c->promise.tenure[i].group == group)
-                        return true;
-        return false;
-}
-
-/* A restarted core goes on with what the ledger says (rules 5 and 18): what was held is adopted, what was
- * being let go is let go. */
-void tenure_adopt(struct cluster *c)
-{
-        /* our word counts as release of all that earlier boots held (rule 13), so whatever they may have left
-         * is stopped before it is given: by the first core, or by the first whose file names it */
-        for (uint8_t g = 0; g < c->settings->group_count; g++)
-                if (!known_to_this_boot(c, c->settings->group[g].id))
-                        c->tenure[g] = tenure_unknown(c, &c->settings->group[g]);
-        for (uint8_t i = 0; i < c->promise.tenure_count; i++) {
-                const struct cluster_tenure *was = &c->promise.tenure[i];
-                if (was->lock[0] && !lock_resume(c, was))
-                        continue;
-                int g = group_index(c, was->group);
-                if (g < 0) {
-                        unnamed_keep(c, was);
-                        continue;
-                }
-                struct tenure *t = &c->tenure[g];
-                t->sealed = was->sealed;
-                t->epoch = was->epoch;
-                copies_resume(c, (uint8_t)g, &was->copies);
-                switch (was->hold) {
-                case HOLD_NONE: break;
-                case HOLD_STARTING:
-                case HOLD_STARTED:
-                case HOLD_FAILED:
-                        t->hold = HOLD_STARTING;
-                        t->adopted = true;
-                        t->goes_on = was->hold == HOLD_STARTED;
-                        act(c, ACTION_ADOPT, (uint8_t)g, t->epoch, false);
-                        break;
-                case HOLD_WARM:
-                        t->hold = HOLD_WARM;
-                        act(c, ACTION_WARM, (uint8_t)g, t->epoch, false);
-                        break;
-                case HOLD_STOPPING:
-                case HOLD_STUCK:
-                        t->hold = HOLD_STARTING;
-                        tenure_stop(c, (uint8_t)g, "the stop had begun before haven-core was restarted");
-                        break;
-                }
-        }
-        lease_expire(c);
 }

@@ -1,5 +1,6 @@
 /* What is known, for people. */
 #include "cluster/brain.h"
+#include "cluster/migration.h"
 #include "cluster/policies.h"
 
 #include "base/duration.h"
@@ -470,6 +471,7 @@ static enum group_state owned(const struct cluster *c, uint8_t g, const struct a
         }
         if (!tell_conflict(c, g, r) && h.state < HOLD_STARTING)
                 tell_dependency(c, g, r);
+        migration_status(c, g, a, r);
         return GROUP_STARTING;
 }
 

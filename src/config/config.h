@@ -189,6 +189,8 @@ struct config_resource {
         bool promotable;  /* runs on all nodes, and leads on the group's */
         int check_level;  /* how thorough a look is: 0, 10, 20 */
         char runs_in[96]; /* an earlier resource of the group, without which it cannot run; empty: none */
+        bool live_migration;
+        span migration_timeout;
         struct config_place *parameter_place; /* of each; NULL in a resource's copy */
 
         /* filesystem: its name is where it is mounted; `argv` prints its key, if it is encrypted and `key` has none */

@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "config/judge_failure.h"
+#include "config/judge_migration.h"
 #include "config/judge_reading.h"
 #include "config/judge_room.h"
 #include "config/settings.h"
@@ -234,6 +235,7 @@ void judge_company(struct tree *t, const struct config *c)
                         judge_everywhere(t, c, s, g);
                         judge_reading(t, c, s, g);
                         judge_failure(t, c, group);
+                        judge_migration(t, c, group);
                         judge_instances(t, c, group);
                 }
         }

@@ -225,8 +225,8 @@ bool ocf_owns_data(const struct config_resource *r)
 {
         const char *type = find(r, "fstype=");
 
-        if (r->promotable)
-                return true; /* one of its copies is written */
+        if (r->promotable || r->live_migration)
+                return true; /* only one instance may be written, or run */
         for (size_t i = 0; type && strcmp(r->agent, "heartbeat:Filesystem") == 0 && i < COUNT(shared_types);
              i++)
                 if (strcmp(type, shared_types[i]) == 0)

@@ -60,6 +60,7 @@ static void set_group(const struct config *c, const struct config_group *from, s
         to->on_failure = on_failure[from->on_failure];
         to->fences_after_stop_failure = from->on_stop_failure == STOP_FAILURE_FENCE;
         to->load = (uint16_t)from->load;
+        to->migrates = from->resource_count == 1 && from->resource[0].live_migration;
         to->priority = (int16_t)from->priority;
         set_copies(c, config_copy(from), to);
 }

@@ -145,11 +145,32 @@ static void start(struct core *core, const struct cluster_action *a)
         engine_start(core->engine, a->group, to_engine(a->epoch), ENGINE_ALL, a->probe);
 }
 
+static void migrate(struct core *core, const struct cluster_action *a, enum engine_migration_step step)
+{
+        engine_migrate(core->engine, a->group, to_engine(a->epoch), step, core->config->node[a->node].name);
+}
+
+/* The target holds the group from here on, so that its watchdog covers a resource that arrives. */
+static void prepare_migration(struct core *core, const struct cluster_action *a)
+{
+        note_data(core, a->group);
+        if (ledger_group_hold(core->inherited.ledger, entry(core, a->group), a->epoch))
+                migrate(core, a, ENGINE_MIGRATE_PREPARE);
+        else
+                core_event(
+                        core,
+                        &(struct cluster_event){
+                                .kind = CLUSTER_EV_MIGRATED,
+                                .group = a->group,
+                                .epoch = a->epoch,
+                                .text = "havend is still cleaning up after the group's previous run on this node"});
+}
+
 void core_act_begins(struct core *core, const struct cluster_action *a)
 {
         struct ledger *l = core->inherited.ledger;
 
-        if (a->kind != ACTION_STOP)
+        if (a->kind != ACTION_STOP && a->kind != ACTION_STOP_LATER)
                 return;
         ledger_group_release_begin(ledger_group(l, a->lock ? a->lock : core->config->group[a->group].id));
         if (!a->lock)
@@ -183,6 +204,11 @@ void core_act(struct core *core, const struct cluster_action *a)
                 break;
         case ACTION_ASK: engine_ask(core->engine, a->group); break;
         case ACTION_ASK_NO_MORE: engine_ask_no_more(core->engine, a->group); break;
+        case ACTION_MIGRATE_PREPARE: prepare_migration(core, a); break;
+        case ACTION_MIGRATE_TO: migrate(core, a, ENGINE_MIGRATE_TO); break;
+        case ACTION_MIGRATE_ABORT: migrate(core, a, ENGINE_MIGRATE_ABORT); break;
+        case ACTION_MIGRATE_FROM: migrate(core, a, ENGINE_MIGRATE_FROM); break;
+        case ACTION_STOP_LATER: break;
         case ACTION_FENCE: core_fence(core, a->node); break;
         }
 }
@@ -456,6 +482,12 @@ void core_report(void *user, const struct engine_report *r)
                 break;
         case ENGINE_FAILED: tell_brain(core, r, CLUSTER_EV_FAILED, false); break;
         case ENGINE_ENDED: tell_brain(core, r, CLUSTER_EV_ENDED, false); break;
+        case ENGINE_MIGRATED: tell_brain(core, r, CLUSTER_EV_MIGRATED, true); break;
+        case ENGINE_NOT_MIGRATED:
+                core_checks_repeat_failed(core, r->group); /* their failures were ignored meanwhile */
+                tell_brain(core, r, CLUSTER_EV_MIGRATED, false);
+                break;
+        case ENGINE_MIGRATION_LOST: tell_brain(core, r, CLUSTER_EV_MIGRATION_LOST, false); break;
         case ENGINE_COPY: core_copy_said(core, r->group); break;
         case ENGINE_BROKEN:
                 begin_anew(core, r->group);

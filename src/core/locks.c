@@ -574,6 +574,11 @@ void core_locks_act(struct core *core, const struct cluster_action *a)
         case ACTION_ANNOUNCE:
         case ACTION_ASK:
         case ACTION_ASK_NO_MORE:
+        case ACTION_MIGRATE_PREPARE:
+        case ACTION_MIGRATE_TO:
+        case ACTION_MIGRATE_ABORT:
+        case ACTION_MIGRATE_FROM:
+        case ACTION_STOP_LATER:
         case ACTION_FENCE: break;
         }
 }

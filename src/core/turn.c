@@ -163,6 +163,8 @@ static void do_todo(struct core *core)
         core_page_write(core);
         for (uint8_t i = 0; i < todo->note_count; i++)
                 core_note(core, &todo->note[i]);
+        for (uint8_t g = 0; g < (uint8_t)core->config->group_count; g++)
+                engine_forbid_start(core->engine, g, cluster_may_run_elsewhere(core->brain, g));
         core_maintenance_turn(core);
         core_copies_turn(core);
         core_mirrors_turn(core);

@@ -218,6 +218,25 @@ static void put_holds(struct writer *w, const struct message *m)
         part_end(w, content);
 }
 
+static void put_migrations(struct writer *w, const struct message *m)
+{
+        bool any = false;
+
+        for (size_t i = 0; i < m->hold_count; i++)
+                any |= m->hold[i].migration != MIGRATION_NONE;
+        if (!any)
+                return;
+        uint8_t *content = field_begin(w, SECTION_MIGRATIONS);
+        for (const struct hold *h = m->hold; h < m->hold + m->hold_count; h++) {
+                if (h->migration == MIGRATION_NONE)
+                        continue;
+                put_u32(w, h->group);
+                put_u8(w, (uint8_t)h->migration);
+                put_epoch(w, h->migration_epoch);
+        }
+        part_end(w, content);
+}
+
 static void put_document(struct writer *w, const struct message *m)
 {
         if (!m->has_document)
@@ -335,6 +354,7 @@ int packet_encode(const struct message *m, uint8_t *body, size_t size)
         put_penalty(&w, m->penalty);
         put_pace(&w, &m->pace);
         put_lock(&w, m->lock);
+        put_migrations(&w, m);
         return w.failed ? -EMSGSIZE : (int)(w.at - body);
 }
 
@@ -463,12 +483,12 @@ static void get_result(struct reader *r, struct message *m, bool *good)
         *good = *good && m->result.id != 0;
 }
 
-static bool message_has_hold(const struct message *m, uint32_t group)
+static struct hold *find_hold(struct message *m, uint32_t group)
 {
         for (size_t i = 0; i < m->hold_count; i++)
                 if (m->hold[i].group == group)
-                        return true;
-        return false;
+                        return &m->hold[i];
+        return NULL;
 }
 
 static void get_holds(struct reader *r, struct message *m, bool *good)
@@ -487,8 +507,22 @@ static void get_holds(struct reader *r, struct message *m, bool *good)
                 h->refused = (state & HOLD_FLAG_REFUSED) != 0;
                 h->epoch = get_epoch(r);
                 h->sealed = state & HOLD_FLAG_SEALED ? get_epoch(r) : h->epoch;
-                *good = h->state <= HOLD_FAILED && !message_has_hold(m, h->group);
+                *good = h->state <= HOLD_FAILED && !find_hold(m, h->group);
                 m->hold_count++;
+        }
+}
+
+static void get_migrations(struct reader *r, struct message *m, bool *good)
+{
+        while (*good && !r->failed && reader_left(r) > 0) {
+                struct hold *h = find_hold(m, get_u32(r));
+                uint8_t phase = get_u8(r);
+                struct epoch epoch = get_epoch(r);
+                *good = h && !h->migration && phase != MIGRATION_NONE && phase < MIGRATION_PHASES;
+                if (*good) {
+                        h->migration = phase;
+                        h->migration_epoch = epoch;
+                }
         }
 }
 
@@ -568,6 +602,7 @@ static enum packet_refusal get_section(uint8_t tag, struct reader *r, struct mes
         case SECTION_PENALTY: m->penalty = get_u16(r); break;
         case SECTION_PACE: get_pace(r, &m->pace, &good); break;
         case SECTION_LOCK: get_lock(r, m, &good); break;
+        case SECTION_MIGRATIONS: get_migrations(r, m, &good); break;
         case SECTION_POST:
         case SECTION_SIZE_TEST: return PACKET_ACCEPTED;
         case SECTION_DOCUMENT:

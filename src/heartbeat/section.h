@@ -31,6 +31,7 @@ enum section {
         SECTION_PACE, /* flags u8 (1 young, 2 repeats), source u8, node u8, then u32 each: stood, needs, without and late in
                             microseconds, ago in milliseconds; absent: nothing is said of it */
         SECTION_SIZE_TEST, /* size_test.h; not part of the message */
+        SECTION_MIGRATIONS, /* after SECTION_HOLDS; per group in a live migration: group u32, phase u8, epoch */
         SECTIONS,
 };
 

@@ -135,6 +135,17 @@ void engine_adopt(struct engine *e, int group, struct engine_epoch epoch)
         group_run_adopt(group_at(e, group), epoch);
 }
 
+void engine_migrate(struct engine *e, int group, struct engine_epoch epoch, enum engine_migration_step step,
+                    const char *peer)
+{
+        group_run_migrate(group_at(e, group), epoch, step, peer);
+}
+
+void engine_forbid_start(struct engine *e, int group, bool forbidden)
+{
+        group_run_forbid_start(group_at(e, group), forbidden);
+}
+
 void engine_lease(struct engine *e, instant lease_end)
 {
         e->world.lease_end = lease_end;
@@ -353,6 +364,13 @@ bool engine_refuses_reload(const struct engine *e, const struct config *config, 
                                 g->name);
                         return true;
                 }
+                if (group_run_migration_state(e->group[i])) {
+                        text_format(
+                                text, size,
+                                "cannot change the resources of group %s during its live migration; reload again when the migration has ended",
+                                g->name);
+                        return true;
+                }
                 if (group_run_refuses_change(e->group[i], text, size))
                         return true;
         }
@@ -406,7 +424,7 @@ struct engine_resource_view engine_resource(const struct engine *e, int group, s
                         .kind = resource_kind_name(config->kind),
                         .state = "unknown",
                         .text = "this resource was added by a reload that has not taken effect yet"};
-        const char *shown = r->kind->shown ? r->kind->shown(r) : NULL;
+        const char *shown = r->kind->shown ? r->kind->shown(r) : group_run_migration_state(g);
         return (struct engine_resource_view){
                 .name = r->config.name,
                 .kind = r->kind->name,

@@ -40,13 +40,16 @@ enum engine_report_kind {
                          what is left of the group keeps running until told to stop */
         ENGINE_BROKEN, /* broke, or did not start at once; `text` says what is done about it; for the events
                           only */
-        ENGINE_RESTARTED, /* broke and was mended in place; for the events only */
-        ENGINE_UNFIT,     /* this node cannot serve the group now (carrier lost, interface missing) */
-        ENGINE_FIT,       /* it can again */
-        ENGINE_LESSER,    /* it could, and another node that is heard has newer data: better there */
-        ENGINE_EQUAL,     /* none has any more */
-        ENGINE_COPY,      /* engine_copy() has news */
-        ENGINE_NOTE,      /* worth an event line (verified, conflict, restored...), nothing changes */
+        ENGINE_RESTARTED,      /* broke and was mended in place; for the events only */
+        ENGINE_MIGRATED,       /* the step of engine_migrate() has succeeded */
+        ENGINE_NOT_MIGRATED,   /* it has failed; on the source, the resource is still running */
+        ENGINE_MIGRATION_LOST, /* on the source: the resource may be gone, and is not started again */
+        ENGINE_UNFIT,          /* this node cannot serve the group now (carrier lost, interface missing) */
+        ENGINE_FIT,            /* it can again */
+        ENGINE_LESSER,         /* it could, and another node that is heard has newer data: better there */
+        ENGINE_EQUAL,          /* none has any more */
+        ENGINE_COPY,           /* engine_copy() has news */
+        ENGINE_NOTE,           /* worth an event line (verified, conflict, restored...), nothing changes */
 };
 
 struct engine_report {
@@ -117,6 +120,17 @@ void engine_stop(struct engine *e, int group);
 /* Takes over what a former core left running, by looking: everything there -> STARTED at once; else what is
  * missing is restarted in place. */
 void engine_adopt(struct engine *e, int group, struct engine_epoch epoch);
+enum engine_migration_step {
+        ENGINE_MIGRATE_PREPARE, /* on the target: checks that the resource could run here */
+        ENGINE_MIGRATE_TO,
+        ENGINE_MIGRATE_ABORT, /* makes ENGINE_MIGRATE_TO end now, also that of an earlier core */
+        ENGINE_MIGRATE_FROM,
+};
+/* One step of a live migration from or to the node `peer`. On the target, engine_start() or engine_stop() ends the migration. */
+void engine_migrate(struct engine *e, int group, struct engine_epoch epoch, enum engine_migration_step step,
+                    const char *peer);
+/* While this is set, a resource that would have to be started leads to ENGINE_MIGRATION_LOST instead. */
+void engine_forbid_start(struct engine *e, int group, bool forbidden);
 /* The lease of this node now ends then: passed on to the kernel (valid_lft of all held addresses). To be
  * called before the first start or adoption; until then addresses are taken without an end. */
 void engine_lease(struct engine *e, instant lease_end);
@@ -157,7 +171,7 @@ const struct copy_view *engine_copy(const struct engine *e, int group);
 /* Nothing will be started any more: what was made ready goes, before this returns. True: databases are still
  * stopping, and `on_ended` will be called once when they have. */
 bool engine_withdraw(struct engine *e, void (*on_ended)(void *user), void *user);
-/* Whether any resource is being stopped. Every stop ends within the timeouts of its resource. */
+/* Whether any resource is being stopped or migrated. Either ends within the timeouts of its resource. */
 bool engine_is_stopping(const struct engine *e);
 /* Announces the group's addresses again. */
 void engine_announce(struct engine *e, int group);

@@ -271,6 +271,12 @@ static bool step_starting(struct group_run *g)
                         group_poll(g);
                         return false;
                 }
+                if (g->start_forbidden) {
+                        group_set_state(g, GROUP_BROKEN);
+                        group_report(g, ENGINE_MIGRATION_LOST,
+                                     "the resource is no longer running on this node");
+                        return true;
+                }
                 resource_start(r, g->epoch, g->probe);
                 return true;
         }
@@ -357,6 +363,8 @@ static bool step_stopping(struct group_run *g)
         struct resource *r;
         bool more;
 
+        if (group_migration_delays_stop(g))
+                return false;
         if (group_leaving_step(g, &more))
                 return more;
         r = last_to_stop(g, 0, true, true);
@@ -645,7 +653,7 @@ void group_run_check_failed(struct group_run *g, const char *text)
         if (group_defers_recovery(g, 0))
                 return;
         g->intact = false;
-        if (g->state != GROUP_UP || !g->whole)
+        if (g->state != GROUP_UP || !g->whole || group_is_migrating(g))
                 return; /* it is being mended, moved or stopped already */
         while (i < g->count && g->resource[i]->config.kind == RESOURCE_ADDRESS)
                 i++;

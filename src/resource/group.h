@@ -51,6 +51,13 @@ void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bo
  * restarted (group_reload.c). 0, or a negative errno: then nothing has changed. */
 int group_run_reload(struct group_run *g, const struct config_group *config);
 
+/* As engine_migrate() and engine_forbid_start(). */
+void group_run_migrate(struct group_run *g, struct engine_epoch epoch, enum engine_migration_step step,
+                       const char *peer);
+void group_run_forbid_start(struct group_run *g, bool forbidden);
+/* The state that the status shows for a resource that is being migrated, or NULL. */
+const char *group_run_migration_state(const struct group_run *g);
+
 /* As engine_restart(). */
 const char *group_run_restart(struct group_run *g, size_t index);
 

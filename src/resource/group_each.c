@@ -120,7 +120,7 @@ bool group_run_is_stopping(const struct group_run *g)
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->state == RESOURCE_STOPPING)
                         return true;
-        return false;
+        return group_migration_delays_shutdown(g);
 }
 
 const char *group_run_name(const struct group_run *g)

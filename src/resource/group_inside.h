@@ -5,6 +5,7 @@
  * group_host.c   resources that run in another resource (runs-in)
  * group_life.c   creating and freeing it
  * group_maintenance.c which of its resources are in maintenance
+ * group_migrate.c live migration
  * group_orders.c starting, stopping and adopting it
  * group_probe.c  instances that were started outside of haven, and the end of maintenance
  * group_problems.c its entries in the cluster's list of problems
@@ -86,6 +87,9 @@ struct group_run {
 
         struct prerequisites *prerequisites; /* of its notify program and command checks */
 
+        struct group_migration *migration;
+        bool start_forbidden; /* see engine_forbid_start() */
+
         bool stepping, step_again;
         group_report_fn *on_report;
         void *user;
@@ -137,6 +141,18 @@ bool group_defers_recovery(const struct group_run *g, size_t from);
 
 /* group_reload.c. Whether the group, or a running group that would restart with it, has a resource in maintenance. */
 bool group_restart_meets_maintenance(const struct group_run *g);
+
+/* group_migrate.c */
+int group_migration_new(struct group_run *g);
+void group_migration_free(struct group_migration *m);
+bool group_is_migrating(const struct group_run *g);
+/* On the target: takes over the resource that has arrived, or restarts it. False: there is no migration. */
+bool group_migration_completes(struct group_run *g);
+/* The group is about to stop. */
+void group_migration_cancel(struct group_run *g);
+bool group_migration_delays_stop(const struct group_run *g);
+/* Whether a migration from or to this node is in progress and within its timeouts. */
+bool group_migration_delays_shutdown(const struct group_run *g);
 
 /* group_probe.c */
 void group_probe(struct group_run *g);

@@ -47,6 +47,8 @@ int group_run_new(struct resource_world *world, const struct config_group *confi
         g->pause = loop_timer_new(world->setup.loop, group_on_pause, g);
         g->turn = loop_timer_new(world->setup.loop, group_on_turn, g);
         error = g->pause && g->turn ? group_take_budget(g, config) : -ENOMEM;
+        if (!error)
+                error = group_migration_new(g);
         for (size_t i = 0; i < config->resource_count && !error; i++) {
                 error = resource_new(world, g->name, &config->resource[i], group_on_resource, g,
                                      &g->resource[i]);
@@ -79,6 +81,7 @@ void group_run_free(struct group_run *g)
         loop_timer_free(g->pause);
         loop_timer_free(g->turn);
         prerequisites_free(g->prerequisites);
+        group_migration_free(g->migration);
         free(g->restarts);
         free(g);
 }

@@ -12,6 +12,8 @@ void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine
         g->part = part;
         g->probe = probe;
         g->owed = part == ENGINE_ALL ? ENGINE_STARTED : ENGINE_WARMED;
+        if (part == ENGINE_ALL && group_migration_completes(g))
+                return;
         if (probe && part == ENGINE_ALL)
                 group_run_ask(g);
         switch (g->state) {
@@ -51,6 +53,7 @@ void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine
 void group_run_stop(struct group_run *g)
 {
         g->again = false;
+        group_migration_cancel(g);
         if (g->state != GROUP_STOPPING) {
                 g->released = false;
                 g->whole = false;

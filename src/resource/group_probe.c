@@ -194,7 +194,7 @@ void group_run_forget_probes(struct group_run *g)
 
 void group_run_resume(struct group_run *g)
 {
-        if (g->state == GROUP_UP)
+        if (g->state == GROUP_UP && !group_is_migrating(g))
                 probe_own(g);
         else if (g->state == GROUP_IDLE)
                 group_probe(g);

@@ -30,6 +30,7 @@ static void take_limits(struct resource *r, const struct config_resource *config
         r->config.ready_after = config->ready_after;
         r->config.check_level = config->check_level;
         memcpy(r->config.runs_in, config->runs_in, sizeof(config->runs_in));
+        r->config.migration_timeout = config->migration_timeout;
         if (r->kind->renew) {
                 int error = r->kind->renew(r, config);
                 if (error)
@@ -306,7 +307,7 @@ bool group_waits_for_prerequisite(const struct group_run *g)
 
 const char *group_run_restart(struct group_run *g, size_t index)
 {
-        if (g->state != GROUP_UP || !g->whole || g->later)
+        if (g->state != GROUP_UP || !g->whole || g->later || g->start_forbidden)
                 return "its group is starting, stopping or has failed; see 'haven status'";
         if (group_restart_meets_maintenance(g))
                 return "its group, or a group that starts after it, is in maintenance on this node; end the maintenance that 'haven status' shows, or restart the resource manually";

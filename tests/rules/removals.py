@@ -10,6 +10,7 @@ there fails the test: then the rule has moved, and the row with it.
 E = "src/cluster/election.c"
 L = "src/cluster/leader.c"
 T = "src/cluster/tenure.c"
+TA = "src/cluster/tenure_adopt.c"
 S = "src/cluster/speak.c"
 H = "src/cluster/hear.c"
 G = "src/cluster/govern.c"
@@ -25,6 +26,7 @@ K = "src/cluster/copies.c"
 KG = "src/cluster/copies_govern.c"
 KE = "sim/world_engine.c"
 LO = "src/cluster/lock.c"
+MI = "src/cluster/migration.c"
 
 RANDOM = "random --arbiter all"
 DATA = "random --arbiter all --data"
@@ -90,7 +92,7 @@ REMOVALS = [
      "        c->promise = start->promise;\n",
      "        c->promise = start->promise;\n        c->promise.lease_end = instant_add(start->now, settings->timing.lease);\n",
      "supervisor-began-release-leader-thinks-done"),
-    ("the ledger: what is held is forgotten with the core", 5, T,
+    ("the ledger: what is held is forgotten with the core", 5, TA,
      "        for (uint8_t i = 0; i < c->promise.tenure_count; i++) {",
      "        for (uint8_t i = 0; i < 0; i++) {", "supervisor-began-release-leader-thinks-done"),
     ("who lost its state votes", 6, C,
@@ -165,10 +167,10 @@ REMOVALS = [
      "        t->released = t->hold == HOLD_WARM;", "        t->released = true;", "standby-outlives-leaders"),
     ("an assignment is for any boot of its owner", 13, T,
      "        if (is_self(c, a->owner) && a->owner_boot == c->self.boot)", "        if (is_self(c, a->owner))", "document-of-a-former-boot"),
-    ("the first core of a boot does not clean up", 13, T,
+    ("the first core of a boot does not clean up", 13, TA,
      "                if (!known_to_this_boot(c, c->settings->group[g].id))",
      "                if (!known_to_this_boot(c, c->settings->group[g].id) && !c->first_core)", "havend-dies-and-is-back"),
-    ("a later core does not clean up what it is the first to name", 13, T,
+    ("a later core does not clean up what it is the first to name", 13, TA,
      "                if (!known_to_this_boot(c, c->settings->group[g].id))",
      "                if (!known_to_this_boot(c, c->settings->group[g].id) && c->first_core)",
      "next-core-is-the-first-to-name-the-group"),
@@ -195,12 +197,12 @@ REMOVALS = [
      "                if (now->from != NODE_NONE)\n                        return; /* rule 16: one move at a time */\n", "",
      "data-moved-on-while-its-owner-is-frozen"),
     ("a group is ready before its database is", 16, T,
-     "t->hold == HOLD_WARM && is_warming(c, g)", "t->hold == HOLD_WARM && !t->warm_ready", "copies-target-declines"),
+     "(is_warming(c, g) || migration_delays_target(c, g))", "!t->warm_ready", "copies-target-declines"),
     ("a declined switchover is not canceled", 16, G,
      "        if (is_declined(c, g, a)) {", "        if (false && is_declined(c, g, a)) {", "copies-target-declines"),
     ("a node told to release what it never held says nothing", 17, T,
      "        if (a->from != NODE_NONE && is_self(c, a->from))\n                seal(t, a->from_epoch);\n", "", "released-then-rebooted-same-epoch"),
-    ("a restarted core revives what was being let go", 18, T,
+    ("a restarted core revives what was being let go", 18, TA,
      "                        tenure_stop(c, (uint8_t)g, \"the stop had begun before haven-core was restarted\");",
      "                        act(c, ACTION_ADOPT, (uint8_t)g, t->epoch, false);", "core-killed-while-it-stops"),
     ("the loop's cached time", 19, "sim/world_machine.c",
@@ -303,7 +305,7 @@ REMOVALS = [
     ("weak healing: the owner from before lets go too", 25, G,
      "        if (a->debt_count && arbiter_kind(c) == CLUSTER_ARBITER_WEAK && heal(c, g, a))\n"
      "                return false;\n", "", "split-heals-owner-from-before-keeps"),
-    ("what the file no longer names is forgotten", 5, T,
+    ("what the file no longer names is forgotten", 5, TA,
      "                        unnamed_keep(c, was);\n", "", "group-stays-out-of-the-file"),
     ("each loss of a node does not lengthen its wait", "I5", "src/cluster/fitness.c",
      "        if (p->flaps > 1)\n", "        if (false)\n", "comes-and-goes-waits-longer-each-time"),
@@ -390,7 +392,7 @@ REMOVALS = [
      "                s.wait = k->leads ? k->own.wait | k->joining : 0;\n", COPIES),
     ("an engine that has ended keeps its epoch", "K5", T,
      "        tenure_stop(c, g, why);\n        c->tenure[g].ended = true;\n", "        c->tenure[g].ended = true;\n", "copies-engine-crashes"),
-    ("what a core asked for is forgotten with it", "K6", T,
+    ("what a core asked for is forgotten with it", "K6", TA,
      "                copies_resume(c, (uint8_t)g, &was->copies);\n", "", "random --copies --arbiter all"),
     ("two requests have one number", "K6", K,
      "        k->own = *promise;\n        k->own.serial++;\n", "        k->own = *promise;\n", "unit copies"),
@@ -429,6 +431,21 @@ REMOVALS = [
      "", "lock-goes-to-each-in-its-turn"),
     ("who gives a lock back gets it again first", 36, LO,
      "(uint8_t)((last + i) % count)", "(uint8_t)((last + i - 1) % count)", "lock-goes-to-each-in-its-turn"),
+    ("migration: the target stops while the resource can still arrive", 37, T,
+     "        t->unasked = t->migration.expects; /* rule 37 */", "        t->unasked = false;", "migration-late-arrival"),
+    ("migration: a restarted havend does not expect the resource", 37, MI,
+     "is_self(c, m->target) && was == HOLD_STOPPING", "false", "migration-late-arrival"),
+    ("migration: the source sends before the target holds the group", 37, MI,
+     "target == MIGRATION_EXPECTING && c->tenure[g].hold == HOLD_STARTED", "c->tenure[g].hold == HOLD_STARTED",
+     "migration-planned-moves"),
+    ("migration: the source restarts a resource that has left", 37, MI,
+     "        return phase == MIGRATION_SENDING || phase == MIGRATION_SENT ||\n",
+     "        return false &&\n", "migration-faults"),
+    ("migration: the source trusts a failed attempt before the target has released", 37, MI,
+     "(phase == MIGRATION_FAILED && is_source(c, group) && is_recorded(c, group))", "false", "migration-faults"),
+    ("migration: the nodes act before they have stored the record", 37, MI,
+     "        return version_equal(c->committed.version, c->state.document.version) &&\n"
+     "               version_equal(c->saved_version, c->state.document.version);", "        return true;", "migration-late-arrival"),
 ]
 
 # The first is removed and nothing happens, for another rule covers for it: the row with both removed.

@@ -198,6 +198,30 @@ static void maintenance_of_a_node_and_of_a_resource_has_these_bytes(void **state
         assert_int_equal(back.group[1].maintenance.resource, 0x0a0b0c0d);
 }
 
+static void a_migration_has_these_bytes(void **state)
+{
+        static const uint8_t recorded[] = {10, 0, 18, 1, 2, 0, 0, 0, 3, 0, 0, 0, 4, 0, 0, 0, 5, 0, 0, 0, 6};
+        static struct document d, back;
+        uint8_t bytes[DOCUMENT_BYTES_MAX];
+
+        sample_document(&d);
+        size_t before = (size_t)document_encode(&d, bytes, sizeof(bytes));
+        d.group[1].migration =
+                (struct migration){.source = 1, .target = 2, .source_epoch = {3, 4}, .epoch = {5, 6}};
+        size_t n = (size_t)document_encode(&d, bytes, sizeof(bytes));
+        assert_int_equal(n, before + sizeof(recorded));
+        uint8_t *field = memmem(bytes, n, recorded, sizeof(recorded));
+        assert_non_null(field);
+        assert_int_equal(document_decode(bytes, n, &back), 0);
+        assert_true(sample_documents_equal(&d, &back));
+
+        field[4] = NODE_NONE; /* the target */
+        assert_int_equal(document_decode(bytes, n, &back), -EBADMSG);
+        field[4] = 2;
+        memset(field + 13, 0, 8); /* the target's epoch */
+        assert_int_equal(document_decode(bytes, n, &back), -EBADMSG);
+}
+
 static void more_unknown_than_can_be_kept_is_refused(void **state)
 {
         static struct document back;
@@ -322,6 +346,7 @@ int main(void)
                 cmocka_unit_test(an_earlier_release_reads_a_shorter_heartbeat),
                 cmocka_unit_test(it_says_that_the_cluster_was_founded_without_times),
                 cmocka_unit_test(maintenance_of_a_node_and_of_a_resource_has_these_bytes),
+                cmocka_unit_test(a_migration_has_these_bytes),
                 cmocka_unit_test(more_unknown_than_can_be_kept_is_refused),
                 cmocka_unit_test(changed_bits_never_read_as_the_same),
                 cmocka_unit_test(random_bytes_are_read_as_they_are_or_not_at_all),

@@ -126,11 +126,18 @@ void sample_largest_document(struct document *ret_document)
                 a->from = a->wanted = 0;
                 a->admin = GROUP_DISABLED;
                 a->maintenance.on = true;
+                a->migration.epoch.n = 1;
                 a->spread = GROUP_ENDING;
                 a->failed = a->current = 1;
                 a->debt_count = DOCUMENT_DEBTS_MAX;
                 text_copy(a->lock, sizeof(a->lock), "@a-lock.with_the-longest.name-x");
         }
+}
+
+static bool migrations_equal(const struct migration *a, const struct migration *b)
+{
+        return a->source == b->source && a->target == b->target &&
+               epoch_equal(a->source_epoch, b->source_epoch) && epoch_equal(a->epoch, b->epoch);
 }
 
 static bool assignments_equal(const struct assignment *a, const struct assignment *b)
@@ -169,7 +176,8 @@ bool sample_documents_equal(const struct document *a, const struct document *b)
         if (a->kept_bytes != b->kept_bytes || memcmp(a->kept, b->kept, a->kept_bytes) != 0)
                 return false;
         for (size_t i = 0; i < a->group_count; i++)
-                if (!assignments_equal(&a->group[i], &b->group[i]))
+                if (!assignments_equal(&a->group[i], &b->group[i]) ||
+                    !migrations_equal(&a->group[i].migration, &b->group[i].migration))
                         return false;
         return true;
 }

@@ -158,6 +158,42 @@ static void a_restarting_group_is_sent_as_recorded(void **state)
         assert_true(sample_messages_equal(&message, &back));
 }
 
+/* The section follows those of an earlier release, which skips it. */
+static void a_migration_is_sent_as_recorded(void **state)
+{
+        uint8_t golden[PACKET_BODY_MAX];
+        size_t n = sample_golden(GOLDEN "/body-1-migration.hex", golden, sizeof(golden));
+
+        sample_message(&message);
+        message.hold[0].migration = MIGRATION_SENDING;
+        message.hold[0].migration_epoch = (struct epoch){3, 9};
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+        assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
+        assert_true(sample_messages_equal(&message, &back));
+
+        assert_int_equal(sample_golden(GOLDEN "/body-1.hex", golden, sizeof(golden)), n - 3 - 13);
+        assert_memory_equal(body, golden, n - 3 - 13);
+}
+
+static void migration_phases_keep_their_numbers(void **state)
+{
+        static const enum migration_phase phases[] = {
+                MIGRATION_SENDING,   MIGRATION_SENT,      MIGRATION_FAILED,
+                MIGRATION_CANCELED,  MIGRATION_PREPARING, MIGRATION_REFUSED,
+                MIGRATION_EXPECTING, MIGRATION_RECEIVING, MIGRATION_RECEIVED};
+        size_t n = sample_golden(GOLDEN "/body-1-migration.hex", body, sizeof(body));
+        uint8_t *phase = &body[n - 9];
+
+        for (*phase = 1; *phase <= sizeof(phases) / sizeof(phases[0]); ++*phase) {
+                assert_refused(packet_decode(body, n, &back), PACKET_ACCEPTED);
+                assert_int_equal(back.hold[0].migration, phases[*phase - 1]);
+        }
+        assert_refused(packet_decode(body, n, &back), PACKET_BAD_VALUE);
+        *phase = 0;
+        assert_refused(packet_decode(body, n, &back), PACKET_BAD_VALUE);
+}
+
 /* A section that came later. A release that does not know it passes it over, and the rest counts: so does
  * this one, where a later release says yet more. */
 static void a_penalty_is_said_where_there_is_one(void **state)
@@ -408,6 +444,10 @@ static void values_that_cannot_be_are_refused(void **state)
                 {"hold in no state", PACKET_BAD_VALUE, 16, {8, 0, 13, 0, 0, 0, 1, HOLD_FAILED + 1}},
                 {"hold cut short", PACKET_BAD_LENGTH, 15, {8, 0, 12}},
                 {"group held twice", PACKET_BAD_VALUE, 29, {8, 0, 26}},
+                {"migration of a group without a hold",
+                 PACKET_BAD_VALUE,
+                 16,
+                 {19, 0, 13, 0, 0, 0, 1, MIGRATION_SENDING}},
                 {"document that is none", PACKET_BAD_DOCUMENT, 5, {9, 0, 2, 1, 1}},
         };
 
@@ -446,6 +486,8 @@ int main(void)
                 cmocka_unit_test(the_bytes_are_those_of_the_golden_files),
                 cmocka_unit_test(what_a_node_lacks_is_passed_over_by_who_does_not_know_it),
                 cmocka_unit_test(a_restarting_group_is_sent_as_recorded),
+                cmocka_unit_test(a_migration_is_sent_as_recorded),
+                cmocka_unit_test(migration_phases_keep_their_numbers),
                 cmocka_unit_test(a_penalty_is_said_where_there_is_one),
                 cmocka_unit_test(how_late_things_come_is_said_now_and_then),
                 cmocka_unit_test(copies_are_passed_over_by_who_does_not_know_them),

@@ -1,0 +1,13 @@
+/* migration_state.h - what a node remembers of a live migration. */
+#pragma once
+
+#include "cluster/message.h"
+
+/* This node's part in the latest live migration of a group. */
+struct migrating {
+        struct migration is;
+        enum migration_phase phase;
+        bool expects;   /* target: the resource might still arrive, so a stop would prove nothing */
+        bool inherited; /* source: an earlier core may have begun to send */
+        bool aborting;
+};

@@ -1,0 +1,18 @@
+#include "cluster/version.h"
+
+void version_put(struct writer *w, struct version v)
+{
+        put_u32(w, v.term);
+        put_u8(w, v.author);
+        put_u32(w, v.n);
+}
+
+struct version version_get(struct reader *r)
+{
+        struct version v;
+
+        v.term = get_u32(r);
+        v.author = get_u8(r);
+        v.n = get_u32(r);
+        return v;
+}
