@@ -244,15 +244,21 @@ share no cable and no switch are recommended. A node can have at most 8 links of
 
 # QUORUM AND SPLIT BRAIN
 
-An arbiter is the quorum tiebreaker of a cluster with an even number of nodes. The strong arbiters (*disk*, *witness*, *etcd* and *fence*)
-prevent split brain, in which a group runs on both sides of a network partition. The weak arbiters (*ping* and *none*) cannot prevent split
-brain.
+An arbiter is the quorum tiebreaker of a cluster with an even number of nodes. The strong arbiters (*disk*, *witness*, *etcd*, *fence* and
+*majority*) prevent split brain, in which a group runs on both sides of a network partition. The weak arbiters (*ping* and *none*) cannot
+prevent split brain.
 
 ## arbiter none
 
 The cluster has no quorum tiebreaker. This is the default. A cluster with an odd number of nodes needs no arbiter, because the majority
 decides. In a two-node cluster, a node that receives no heartbeats on any link assumes that the other node has failed, and runs the groups
 itself. A network partition can therefore cause a group to run on both nodes.
+
+## arbiter majority
+
+Prevents split brain in a cluster of four or more nodes without a tiebreaker. Groups run only while more than half of the nodes can
+communicate, as in a cluster with an odd number of nodes. If exactly half of the nodes fail, or the network splits the cluster into equal
+halves, the groups stop on all nodes. Four nodes therefore tolerate one failure, and two with *arbiter witness*. This arbiter has no settings.
 
 ## arbiter ping
 

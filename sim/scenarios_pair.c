@@ -1,5 +1,6 @@
 /* Two nodes and no third vote: what a weak arbiter can keep, and how a split ends. */
 #include "stage.h"
+#include "world_arbiter.h"
 
 static void power_cut(struct stage *s)
 {
@@ -132,6 +133,23 @@ static void halves_heal_without_the_newer_owner(struct stage *s)
         stage_run(s, span_s(5));
         expect_settles(s, SPAN_ZERO);
         expect_holder(s, 0, 0);
+}
+
+static void halves_stop_without_a_tiebreaker(struct stage *s)
+{
+        stage_wait_some(s, span_s(1));
+        for (uint8_t a = 0; a < 4; a += 3)
+                for (uint8_t b = 1; b < 3; b++)
+                        world_cut_pair(s->w, a, b, true);
+        stage_run(s, span_s(5));
+        for (uint8_t g = 0; g < 2; g++)
+                expect_holder(s, g, NODE_NONE);
+        for (uint8_t i = 0; i < 4; i++)
+                world_isolate(s->w, i, false);
+        expect_settles(s, span_s(5));
+        world_power_off(s->w, 0);
+        stage_run(s, span_s(3));
+        expect_holder(s, 0, 1);
 }
 
 /* The address answers on the outer network: the other lives, and keeps what it has. */
@@ -301,6 +319,10 @@ const struct scenario scenarios_pair[] = {
          "who holds it still keeps it",
          {.nodes = 4},
          halves_heal_without_the_newer_owner},
+        {"halves-stop-with-arbiter-majority",
+         "and three of four nodes run the groups",
+         {.nodes = 4, .arbiter = &arbiter_majority},
+         halves_stop_without_a_tiebreaker},
         {"probe-refused-in-a-split", "the address answers: not taken", {.nodes = 2}, probe_refused},
         {"refused-then-gone",
          "asked again, and taken once it no longer answers",

@@ -96,6 +96,12 @@ static void none_asked(struct world *w, void *self, uint8_t node)
         answer(w, node, true);
 }
 
+const struct arbiter_model arbiter_majority = {
+        .name = "majority",
+        .about = "no tiebreaker: more than half of the nodes are required",
+        .kind = CLUSTER_ARBITER_ABSENT,
+};
+
 const struct arbiter_model arbiter_none = {
         .name = "none",
         .about = "weak: who hears nobody else goes on",

@@ -52,8 +52,9 @@ struct arbiter_model {
         void (*memory)(struct world *w, void *self, enum arbiter_fate fate);
 };
 
-extern const struct arbiter_model arbiter_none; /* weak: whoever is alone is right */
-extern const struct arbiter_model arbiter_ping; /* weak: whoever reaches the targets is right */
+extern const struct arbiter_model arbiter_none;     /* weak: whoever is alone is right */
+extern const struct arbiter_model arbiter_ping;     /* weak: whoever reaches the targets is right */
+extern const struct arbiter_model arbiter_majority; /* no tiebreaker; it is never asked */
 extern const struct arbiter_model arbiter_witness;
 extern const struct arbiter_model arbiter_etcd;
 

@@ -118,6 +118,10 @@ static void print_arbiter(const struct page *p, const struct view *v, bool weak)
                 fputs("; no arbiter configured", p->to);
                 return;
         }
+        if (strcmp(v->arbiter, "majority") == 0) {
+                fputs("; more than half of the nodes are required (arbiter majority)", p->to);
+                return;
+        }
         fputs(weak ? "; weak tiebreaker (arbiter " : "; tiebreaker (arbiter ", p->to);
         text_print(p->to, v->arbiter);
         fputc(')', p->to);

@@ -198,6 +198,10 @@ static void print_promise(const struct config *c)
         if (c->node_count % 2)
                 printf("quorum: a majority of the nodes, which prevents split brain; if you change to an "
                        "even number of nodes, you must add an arbiter (tiebreaker) while havend is stopped on all nodes\n");
+        else if (c->arbiter.kind == ARBITER_MAJORITY)
+                printf("arbiter majority (strong): quorum is %zu of the %zu nodes, which prevents split brain; "
+                       "if half of the nodes fail or are cut off, the groups stop\n",
+                       c->node_count / 2 + 1, c->node_count);
         else if (arbiter_kind_is_strong(c->arbiter.kind))
                 printf("arbiter %s (strong): quorum is a majority of the nodes and the arbiter, which "
                        "prevents split brain; if you change to an odd number of nodes, you must remove the "

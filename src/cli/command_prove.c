@@ -259,7 +259,8 @@ enum cli_status command_prove(const struct command *command, const struct argume
         }
         settings_groups(c, s);
         /* an odd number of nodes needs none, and has none */
-        s->arbiter = c->node_count % 2 ? CLUSTER_ARBITER_ABSENT : CLUSTER_ARBITER_WEAK;
+        s->arbiter = c->node_count % 2 || c->arbiter.kind == ARBITER_MAJORITY ? CLUSTER_ARBITER_ABSENT
+                                                                              : CLUSTER_ARBITER_WEAK;
         report(&r, c, a->given[OPTION_JSON]);
         config_free(c);
         free(s);

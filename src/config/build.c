@@ -113,7 +113,7 @@ static void build_node(struct tree *t, const struct entry *e, struct config *c)
 
 static int arbiter_kind_of(const char *word)
 {
-        for (int k = ARBITER_NONE; k <= ARBITER_ETCD; k++)
+        for (int k = ARBITER_NONE; k <= ARBITER_MAJORITY; k++)
                 if (strcmp(arbiter_kind_name((enum arbiter_kind)k), word) == 0)
                         return k;
         return -1;
@@ -132,9 +132,10 @@ static void build_arbiter(struct tree *t, const struct entry *e, struct config *
         c->arbiter.place = e->place;
         int kind = arbiter_kind_of(e->title ? e->title : "");
         if (kind < 0) {
-                tree_mistake(t, e->place,
-                             "unknown arbiter type '%s'; use none, ping, disk, fence, witness or etcd",
-                             e->title ? e->title : "");
+                tree_mistake(
+                        t, e->place,
+                        "unknown arbiter type '%s'; use none, ping, disk, fence, witness, etcd or majority",
+                        e->title ? e->title : "");
                 return;
         }
         c->arbiter.kind = (enum arbiter_kind)kind;

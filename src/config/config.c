@@ -21,7 +21,7 @@
 static const char *const resource_kinds[] = {"address",    "service",    "process", "script", "director",
                                              "realserver", "postgresql", "mariadb", "ocf",    "filesystem",
                                              "mirror",     "nfs",        "drbd",    "gluster"};
-static const char *const arbiter_kinds[] = {"none", "ping", "disk", "fence", "witness", "etcd"};
+static const char *const arbiter_kinds[] = {"none", "ping", "disk", "fence", "witness", "etcd", "majority"};
 
 static const char *const alert_kinds[] = {"exec", "mail", "webhook", "mon", "journal"};
 
@@ -100,7 +100,8 @@ bool arbiter_kind_is_strong(enum arbiter_kind kind)
         case ARBITER_DISK:
         case ARBITER_FENCE:
         case ARBITER_WITNESS:
-        case ARBITER_ETCD: return true;
+        case ARBITER_ETCD:
+        case ARBITER_MAJORITY: return true;
         }
         return false;
 }

@@ -75,7 +75,15 @@ struct config_link {
         uint32_t peers[NODES_MAX]; /* bit j of peers[i]: nodes i and j share it; never bit i */
 };
 
-enum arbiter_kind { ARBITER_NONE, ARBITER_PING, ARBITER_DISK, ARBITER_FENCE, ARBITER_WITNESS, ARBITER_ETCD };
+enum arbiter_kind {
+        ARBITER_NONE,
+        ARBITER_PING,
+        ARBITER_DISK,
+        ARBITER_FENCE,
+        ARBITER_WITNESS,
+        ARBITER_ETCD,
+        ARBITER_MAJORITY
+};
 
 struct config_arbiter {
         enum arbiter_kind kind;

@@ -397,6 +397,11 @@ static void judge_arbiter(struct tree *t, const struct config *c)
                                 t, a->place,
                                 "arbiter fence: no fence device can power off node %s; add a fence section for that node",
                                 c->node[n].name);
+        if (a->kind == ARBITER_MAJORITY && c->node_count == 2)
+                tree_mistake(
+                        t, a->place,
+                        "arbiter majority cannot be used with two nodes, because the failure of either node "
+                        "would stop all groups; use another arbiter type, such as witness or fence");
         if (a->kind == ARBITER_FENCE && c->node_count > 2)
                 tree_mistake(t, a->place,
                              "arbiter fence supports only two nodes, but the cluster has %zu; use an odd "

@@ -30,8 +30,9 @@ void core_settings_make(const struct config *config, int self, struct cluster_se
         s->members = config->members_digest;
         s->config = config->digest;
         s->arbiter_id = config->arbiter_digest;
-        s->arbiter =
-                arbiter_kind_is_strong(config->arbiter.kind) ? CLUSTER_ARBITER_STRONG : CLUSTER_ARBITER_WEAK;
+        s->arbiter = config->arbiter.kind == ARBITER_MAJORITY       ? CLUSTER_ARBITER_ABSENT
+                     : arbiter_kind_is_strong(config->arbiter.kind) ? CLUSTER_ARBITER_STRONG
+                                                                    : CLUSTER_ARBITER_WEAK;
         s->arbiter_forgets = config->arbiter.kind == ARBITER_FENCE;
         if (config->arbiter.kind == ARBITER_DISK)
                 s->arbiter_dead = config_disk_dead(config);

@@ -286,8 +286,10 @@ static void view_quorum(struct core *core, instant now, struct view *v)
         text_copy(v->strength, sizeof(v->strength), odd || strong ? "strong" : "weak");
         text_copy(v->arbiter_text, sizeof(v->arbiter_text),
                   core->arbiter_text[0] ? core->arbiter_text
-                  : odd                 ? "not needed with an odd number of nodes"
-                                        : "not needed yet");
+                  : core->config->arbiter.kind == ARBITER_MAJORITY
+                          ? "no tiebreaker; an even split stops the groups"
+                  : odd ? "not needed with an odd number of nodes"
+                        : "not needed yet");
         if (strong)
                 core->arbiter_answered = s.arbiter_answered;
         v->arbiter_age_us = core->arbiter_answered.us ? span_between(core->arbiter_answered, now).us : -1;

@@ -130,3 +130,19 @@ def test_a_lost_instance_is_replaced(cluster):
     c.power_on(lost)
     wait_healthy(c)
     assert kept in running() and lost not in running()
+
+
+def test_arbiter_majority_stops_both_halves(cluster):
+    c = cluster(nodes=4, timing=CALM, arbiter="arbiter majority { }", service=None, groups=[group("db", "nodes = {alpha, gamma}")])
+    c.start(wait=False)
+    c.wait_group("db", "alpha")
+    quorum = c["alpha"].status()["quorum"]
+    assert (quorum["arbiter"], quorum["strength"], quorum["needed"]) == ("majority", "strong", 3)
+    c.lab.partition(c.machines()[:2], c.machines()[2:])
+    c.wait_status(lambda s: not s["quorum"]["held"], "both halves have lost the quorum")
+    wait_for(lambda: not pids(c, "alpha", "db"), 30, "db has stopped")
+    assert not pids(c, "gamma", "db")
+    c.lab.heal()
+    c.wait_group("db", "alpha")
+    c.power_cut("alpha")
+    c.wait_group("db", "gamma")
