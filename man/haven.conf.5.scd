@@ -242,6 +242,11 @@ share no cable and no switch are recommended. A node can have at most 8 links of
 	Properties of the node as _NAME_=_VALUE_, for example *attributes = {"site=east", "memory=32"}*. Groups select nodes by these attributes
 	with their *require* and *prefer* settings. At most 32 attributes. Default: none.
 
+*initial-state* = *online*|*standby*
+	State of the node when it is added to the cluster. With *standby*, the node votes but runs no groups until you run *haven online*
+	_NODE_. The setting takes effect only once, because the cluster remembers the state across restarts. *haven prove* places no group on
+	a node that has the value *standby*, so remove the setting when the node is in service. Default: online.
+
 # QUORUM AND SPLIT BRAIN
 
 An arbiter is the quorum tiebreaker of a cluster with an even number of nodes. The strong arbiters (*disk*, *witness*, *etcd*, *fence* and

@@ -122,12 +122,12 @@ static void begin(struct stage *s, const struct scenario *what)
 {
         bool knows_all = !what->config.older ||
                          !what->config.copies; /* an earlier release has no group0 with copies */
-        if (what->config.initial != CLUSTER_INITIAL_STARTED)
+        if (what->config.initial != CLUSTER_INITIAL_STARTED || what->config.initial_standby)
                 world_run(s->w, span_s(5));
         else if (knows_all)
                 expect_settles(s, span_s(20));
         world_run(s->w, span_s(3)); /* long enough that failback may go everywhere */
-        for (uint8_t g = !knows_all; g < 2; g++)
+        for (uint8_t g = !knows_all || what->config.initial_standby & 1; g < 2; g++)
                 expect_holder(s, g, what->config.words & WORDS_WITH ? 0 : g % what->config.nodes);
         world_reset_figures(s->w);
         (void)world_story(s->w);

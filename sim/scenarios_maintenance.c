@@ -283,6 +283,32 @@ static void first_start_waits_for_the_disk(struct stage *s)
         expect_settles(s, span_s(10));
 }
 
+static void starts_in_standby(struct stage *s)
+{
+        expect_holder(s, 0, BETA);
+        restart_all(s);
+        expect_holder(s, 0, BETA);
+        expect(s, world_feature_level(s->w) == 1, "the feature level was raised");
+        stage_order(s, ORDER_ONLINE, 0, ALPHA, SPAN_ZERO);
+        stage_run(s, span_s(5));
+        expect_holder(s, 0, ALPHA);
+        restart_all(s);
+        expect_holder(s, 0, ALPHA);
+}
+
+static void joins_in_standby(struct stage *s)
+{
+        world_join(s->w, 2, 7);
+        world_name_nodes(s->w, 0, 7);
+        world_name_nodes(s->w, 1, 7);
+        stage_run(s, span_s(10));
+        expect(s, world_has_voters(s->w, 7), "the new node does not vote");
+        expect(s, world_moves(s->w, 2) == 0, "group2 moved to the node in standby");
+        stage_order(s, ORDER_ONLINE, 0, 2, SPAN_ZERO);
+        stage_run(s, span_s(5));
+        expect_holder(s, 2, 2);
+}
+
 const struct scenario scenarios_maintenance[] = {
         {"maintenance-group", "it stays, and other groups recover", {.nodes = 3}, group_stays},
         {"maintenance-group-node-fails",
@@ -344,4 +370,12 @@ const struct scenario scenarios_maintenance[] = {
          "the same for a group on all nodes",
          {.nodes = 3, .groups = 3, .everywhere = true, .initial = CLUSTER_INITIAL_MAINTENANCE},
          starts_in_maintenance},
+        {"initial-state-standby",
+         "until the node is put online once",
+         {.nodes = 3, .initial_standby = 1 << ALPHA},
+         starts_in_standby},
+        {"initial-state-standby-added",
+         "also for a node that joins a running cluster",
+         {.nodes = 3, .groups = 3, .founders = 3, .initial_standby = 1 << 2},
+         joins_in_standby},
         {0}};

@@ -56,6 +56,7 @@ struct world_config {
         uint8_t instances; /* of that group; 0: no limit */
         enum cluster_initial initial;       /* of group2 */
         uint32_t first_file;                /* as for world_configure() */
+        uint64_t initial_standby;           /* bit i: node i */
         enum cluster_on_failure on_failure; /* of group0 */
         bool migrates;                      /* group0 is a guest that can be migrated live; with `data` */
         bool fences_after_stop_failure;     /* of group0 */

@@ -107,6 +107,7 @@ static void make_settings(const struct world *w, const struct machine *m, struct
                 .warn = span_us(c->dead.us * 6 / 10),
                 .start_wait = span_s(2),
                 .members = m->named == world_founders(w) ? 1 : 2 + (uint32_t)(m->named ^ m->named >> 32),
+                .initial_standby = c->initial_standby,
                 .vacant = world_all_nodes(w) & ~m->named,
                 .config = 1 + m->file + (m->named << 8),
                 /* whoever does not know a group cannot keep others apart from it */

@@ -142,6 +142,10 @@ static void tell_data(struct report *r, const struct config *c, json_t *to)
 
 static void print_end(const struct report *r)
 {
+        for (uint8_t i = 0; i < r->settings->node_count; i++)
+                if (r->settings->initial_standby & 1ULL << i)
+                        printf("node %s runs no groups in this simulation, because it starts out in standby (setting 'initial-state')\n",
+                               r->settings->node_name[i]);
         if (r->lost_by_none)
                 printf("at least one group cannot run even when all nodes are online; see the row '(none)' in the table above\n");
         else if (r->lost_by_one)
@@ -173,9 +177,10 @@ static void add_instances(const struct report *r, const struct prove_case *c, ui
         json_t *nodes = json_array();
         for (uint8_t i = 0; i < group->node_count; i++) {
                 bool runs = c->runs[g] & 1ULL << group->node[i];
-                if (group->everywhere ? runs
-                                      : !runs && !prove_idle(c, g) &&
-                                                !memchr(c->failed, group->node[i], c->failed_count))
+                if (group->everywhere
+                            ? runs
+                            : !runs && !prove_idle(c, g) && !(s->initial_standby & 1ULL << group->node[i]) &&
+                                      !memchr(c->failed, group->node[i], c->failed_count))
                         json_array_append_new(nodes, json_string(s->node_name[group->node[i]]));
         }
         json_object_set_new(to, group->everywhere ? "instances" : "replicas", nodes);

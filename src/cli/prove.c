@@ -27,6 +27,8 @@ static enum place place_of(const struct play *p, uint8_t g, uint8_t node)
 
         if (p->failed & 1ULL << node)
                 return PLACE_OFFLINE;
+        if (p->settings->initial_standby & 1ULL << node)
+                return PLACE_STANDBY;
         if (group->never_promoted & 1ULL << node)
                 return PLACE_RESERVED;
         return memchr(group->node, node, group->node_count) ? PLACE_FIT : PLACE_ELSEWHERE;
@@ -73,7 +75,7 @@ static uint64_t instances_of(const struct play *p, uint8_t g, bool quorum)
 
         for (uint8_t i = 0; i < group->node_count; i++)
                 if (!group->instances || (quorum && __builtin_popcountll(nodes) < group->instances))
-                        nodes |= 1ULL << group->node[i] & ~p->failed;
+                        nodes |= 1ULL << group->node[i] & ~(p->failed | p->settings->initial_standby);
         return nodes;
 }
 

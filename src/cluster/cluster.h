@@ -89,6 +89,7 @@ struct cluster_settings {
         char node_name[CLUSTER_NODES_MAX][CLUSTER_NAME];
         uint32_t node_id[CLUSTER_NODES_MAX];  /* text_id(node_name) */
         uint32_t capacity[CLUSTER_NODES_MAX]; /* 0: without limit */
+        uint64_t initial_standby; /* bit i: node i is in standby when the leader first records it */
         uint8_t link_count;
         struct timing timing;
         span pace_round; /* heartbeat and dead are chosen by how late things come (pace.h), `timing` is where

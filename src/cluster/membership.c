@@ -200,8 +200,11 @@ void membership_found(struct cluster *c)
                 d->voters = v.set[0];
         if (d->member_count < c->settings->node_count)
                 d->member_count = c->settings->node_count;
-        for (uint8_t i = 0; i < d->member_count; i++)
+        for (uint8_t i = 0; i < d->member_count; i++) {
+                if (d->member[i].name != c->settings->node_id[i] && c->settings->initial_standby & bit(i))
+                        d->member[i].standby = true;
                 d->member[i].name = c->settings->node_id[i];
+        }
 }
 
 bool names_us(const struct cluster *c, const struct document *d)

@@ -43,12 +43,15 @@ struct config_serial {
         int peer;                  /* the node at the other end, or -1; by config_links_make() */
 };
 
+enum node_initial_state { NODE_INITIAL_ONLINE, NODE_INITIAL_STANDBY };
+
 struct config_node {
         char name[NAME_SIZE]; /* "": not in the file any more; keeps its number by config_arrange() */
         uint32_t id;          /* text_id(name), also of who is gone */
         struct config_place place;
         int capacity;      /* of load; 0: without limit */
         char **attributes; /* NAME=VALUE, NULL-terminated; NULL: none */
+        enum node_initial_state initial_state;
         size_t address_count;
         struct ip address[LINKS_MAX]; /* the i-th addresses of all nodes together are a link */
         char address_text[LINKS_MAX][IP_TEXT];

@@ -128,6 +128,7 @@ void settings_groups(const struct config *c, struct cluster_settings *s)
                 s->node_id[i] = c->node[i].id;
                 s->vacant |= c->node[i].name[0] ? 0 : 1ULL << i;
                 s->capacity[i] = (uint32_t)c->node[i].capacity;
+                s->initial_standby |= c->node[i].initial_state == NODE_INITIAL_STANDBY ? 1ULL << i : 0;
         }
         s->group_count = (uint8_t)c->group_count;
         for (size_t i = 0; i < c->group_count; i++)

@@ -38,6 +38,7 @@ static const char *const tunnel_checksums[] = {"none", "full", "remote", NULL};
 static const char *const failed_servers[] = {"remove", "quiesce", NULL};
 static const char *const transports[] = {"tcp", "udp", "sctp", NULL};
 static const char *const ip_versions[] = {"ipv4", "ipv6", NULL};
+static const char *const node_initial_states[] = {"online", "standby", NULL};
 static const char *const replication_tls[] = {"prefer", "require", "verify", NULL};
 static const char *const mirror_owners[] = {"number", "name", NULL};
 static const char *const mirror_security[] = {"report", "replicate", NULL};
@@ -130,6 +131,9 @@ static const struct word words[] = {
          .fallback = "0", .help = "maximum total load of the node's groups; 0 is unlimited"},
         {"node", "attributes", &type_attributes, .list = true, .offset = NODE(attributes), .fallback = "",
          .at_first = "", .help = "NAME=VALUE pairs by which groups can select the node"},
+        {"node", "initial-state", &type_later_choice, .choices = node_initial_states,
+         .offset = NODE(initial_state), .fallback = "", .at_first = "",
+         .help = "state of the node when it is added to the cluster; default: online"},
 
         {"arbiter ping", "target", &type_ips, .list = true, .required = true, .offset = ARBITER(target),
          .count_offset = ARBITER(target_count), .most = TARGETS_MAX, .help = "IP addresses to ping"},

@@ -132,6 +132,21 @@ def test_a_lost_instance_is_replaced(cluster):
     assert kept in running() and lost not in running()
 
 
+def test_a_node_starts_out_in_standby(cluster):
+    c = cluster(nodes=2, timing=CALM, service=None, links={"alpha": "initial-state = standby"},
+                groups=[group("db", "nodes = {alpha, beta}"), group("app", "nodes = {alpha, beta}  everywhere = yes")])
+    c.start(wait=False)
+    c.wait_group("db", "beta")
+    wait_for(lambda: pids(c, "beta", "app"), 30, "app runs on beta")
+    assert not c.machine("alpha").pids("lab-echo")
+    c.haven("online", "alpha")
+    c.wait_group("db", "alpha")
+    c.power_cut_all()
+    for name in c.nodes:
+        c.power_on(name)
+    c.wait_group("db", "alpha")
+
+
 def test_arbiter_majority_stops_both_halves(cluster):
     c = cluster(nodes=4, timing=CALM, arbiter="arbiter majority { }", service=None, groups=[group("db", "nodes = {alpha, gamma}")])
     c.start(wait=False)
