@@ -87,7 +87,7 @@ static const char *plugs_of(struct target t)
 {
         const char *plugs = value_of(t.fence->plug, t.node);
 
-        if (!plugs)
+        if (!plugs && !fence_agent_plugin(t.fence->agent)) /* a plugin's "port" is a network port */
                 plugs = value_of(t.fence->option, PLUG_KEYS);
         return plugs ? plugs : t.node;
 }
