@@ -17,6 +17,7 @@ CONTAINERS = ("group", "clone", "master", "bundle")
 ROUNDS_MAX = 6
 INSTANCES_MAX = 16
 PROMOTION_SCORE = "100"
+HEARTBEAT_PING = "198.18.0.254"  # the ping target in ha.cf
 VOLATILE = re.compile(r"fail-count-|last-failure-|master-|(shutdown|terminate|standby|maintenance|probe_complete)$|#")
 PLACEHOLDER = re.compile(r"dummy|stateful|^(delay|pingd?|remote|ipaddr2?|type[a-z]|rsc1|world\dtest)$", re.IGNORECASE)
 LOCK_MANAGER = re.compile(r"(controld|dlm|o2cb|clvmd?|lxclvmd|cmirrord|lvmlockd|cman)$")
@@ -54,6 +55,29 @@ class Cib:
     def is_ping(self, primitive: ET.Element) -> bool:
         return self.agent(primitive)[::2] in (("ocf", "ping"), ("ocf", "pingd"))
 
+    def sensor(self, primitive: ET.Element) -> Optional[tuple[str, str]]:
+        """The attribute that a ping, ethmonitor or diskd resource sets, and its value on a healthy node."""
+        name, multiplier = self.parameter(primitive, "name"), int(self.parameter(primitive, "multiplier") or 1)
+        if self.is_ping(primitive):
+            return name or "pingd", str(len(self.ping_targets(primitive)) * multiplier)
+        if self.agent(primitive)[2] == "ethmonitor" and self.parameter(primitive, "interface"):
+            return name or f"ethmonitor-{self.parameter(primitive, 'interface')}", str(multiplier)
+        return (name or "diskd", "normal") if self.agent(primitive)[2] == "diskd" and self.disk_operand(primitive) else None
+
+    def disk_operand(self, primitive: ET.Element) -> str:
+        """What a diskd resource reads or writes, as an operand of dd."""
+        device, directory = self.parameter(primitive, "device"), self.parameter(primitive, "write_dir")
+        return f"if={device}" if device else f"of={directory}/diskcheck" if directory else ""
+
+    def ping_targets(self, primitive: ET.Element) -> list[str]:
+        return (self.parameter(primitive, "host_list") or HEARTBEAT_PING * (self.agent(primitive)[2] == "pingd")).split()
+
+    def external_pingd(self) -> Optional[str]:
+        """The recorded value of the attribute pingd if no resource sets it, so that Heartbeat must have started the daemon."""
+        values = [pair.get("value", "") for pair in self.root.iterfind("status//transient_attributes//nvpair[@name='pingd']")]
+        owned = any((self.sensor(p) or ("",))[0] == "pingd" for p in self.primitives.values())
+        return str(max(map(int, filter(str.isdigit, values)), default=0)) if values and not owned else None
+
     def lineage(self, primitive: ET.Element) -> list[ET.Element]:
         """The primitive, and the groups and clones that contain it."""
         found = [primitive]
@@ -84,20 +108,23 @@ class Cib:
     def clear_initial_state(self) -> None:
         """Removes the settings that stop or unmanage a resource, or take a node out of service."""
         names = r"target[-_]role|is[-_]managed(-default)?|maintenance(-mode)?|standby|stop-all-resources"
+        neutral = r"target.role=(started|#default)|is.managed.*=true|(maint|standby|stop).*=(false|off)"  # kept for the cache's sake
         for pair, parent in self.parent.items():
-            if pair.tag == "nvpair" and re.fullmatch(names, pair.get("name", "")):
+            if pair.tag == "nvpair" and re.fullmatch(names, pair.get("name", "")) and \
+                    not re.fullmatch(neutral, f"{pair.get('name')}={pair.get('value')}".lower()):
                 parent.remove(pair)
 
 
 def healthy_attributes(cib: Cib, node: ET.Element) -> dict[str, str]:
-    """The transient attributes that agents set: every ping target answers, and all nodes are equally fit for promotion."""
+    """The transient attributes that agents set: every ping target, interface and disk works, and all promotion scores are equal."""
     found = {pair.get("name", ""): pair.get("value", "") for state in cib.root.iterfind("status/node_state")
              if state.get("uname") == node.get("uname") for pair in state.iterfind("transient_attributes//nvpair")
              if not VOLATILE.match(pair.get("name", ""))}
+    if pingd := cib.external_pingd():
+        found["pingd"] = pingd
     for name, primitive in cib.primitives.items():
-        if cib.is_ping(primitive):
-            hosts = len((cib.parameter(primitive, "host_list") or "").split())
-            found[cib.parameter(primitive, "name") or "pingd"] = str(hosts * int(cib.parameter(primitive, "multiplier") or 1))
+        if sensor := cib.sensor(primitive):
+            found[sensor[0]] = sensor[1]
         elif cib.is_promotable(primitive):
             unique = any(is_true(value(e, "globally-unique", "meta_attributes")) for e in cib.lineage(primitive))
             suffixes = [f":{number}" for number in range(INSTANCES_MAX)] if unique else [""]

@@ -472,12 +472,13 @@ the quorum disk with the new key.
 *import* *ldirectord* _FILE_... [*-o*|*--output* _NEW_]
 	Converts the virtual services of ldirectord to the syntax of *haven-director*(5).
 
-*import* *pacemaker* _FILE_ [_COROSYNC_] [_NAME.res_...] [_sbd_] [*-o*|*--output* _NEW_]
+*import* *pacemaker* _FILE_ [_COROSYNC_] [_NAME.res_...] [_sbd_] [_ha.cf_] [*-o*|*--output* _NEW_]
 	Converts Pacemaker resources, groups, clones, constraints and fence devices. _FILE_ is a _cib.xml_, the output of *crm configure show*,
 	or a script of *crm configure* commands. The generated configuration uses the same resource agents (see *haven-agents*(5)). The
 	exception is DRBD: a DRBD resource becomes a *drbd* section in the group that uses the disk. The node addresses are read from
 	_corosync.conf_, the DRBD disk settings from DRBD's _NAME.res_, and the devices of sbd from its file _sbd_. If you do not name these files
-	on the command line, haven reads the ones that are installed on this machine.
+	on the command line, haven reads the ones that are installed on this machine. If Pacemaker runs on Heartbeat, also name _ha.cf_, which
+	contains the ping targets.
 
 	For a two-node cluster that uses fencing, the generated configuration uses the fence devices as the quorum tiebreaker (*arbiter fence*).
 	Secret parameters of fence agents, such as passwords, are never written to standard output. With *-o*, haven includes these secrets and

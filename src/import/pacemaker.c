@@ -178,48 +178,36 @@ static void collect_units(struct pcm *p)
         }
 }
 
-/* A ping resource decides where other resources may run, as a check of each node does in haven. */
-static void draft_ping(struct pcm *p, struct directive *e)
+static bool is_group_resource(struct directive *e)
 {
-        const char *hosts = element_parameter(e, "host_list"), *id = element_get(e, "id");
-        char *copy = arena_format(&p->im->arena, "%s", hosts ? hosts : ""), *save = NULL;
-        int count = 0;
+        return !element_is_stonith(e) && !element_is_sensor(e) && !element_is_remote(e);
+}
 
-        for (char *host = strtok_r(copy, " ,", &save); host; host = strtok_r(NULL, " ,", &save), count++) {
-                if (count >= CHECKS_MAX)
-                        remark(p->im, REMARK_LEFT, e->at, NULL,
-                               "host %.100s of resource %s is not imported, because a node can have at most "
-                               "%d checks",
-                               host, id, CHECKS_MAX);
-                for (int n = 0; n < p->node_count && count < CHECKS_MAX; n++) {
-                        struct item *check = item_section(p->im, p->node_item[n], "check", "icmp");
-                        check->origin = e;
-                        item_set(p->im, check, "name", "%s", import_name(p->im, p->node[n], host));
-                        item_set(p->im, check, "address", "%s", host);
-                }
-        }
-        if (count)
-                remark(p->im, REMARK_OTHER, e->at, NULL,
-                       "resource %s became 'check icmp' sections in every node section, one for each host in "
-                       "host_list; all groups move away from a node that fails to reach any one of those "
-                       "hosts",
-                       id);
-        else
-                pcm_explain(p, e, "the ping resource has no host_list parameter");
+bool pcm_is_group(const struct pcm_unit *u)
+{
+        for (const struct pcm_member *m = u->member; m; m = m->next)
+                if (is_group_resource(m->e))
+                        return true;
+        return false;
 }
 
 static void draft_promoted(struct pcm *p, const struct pcm_unit *u)
 {
-        struct item *agent = u->item->last;
+        int count = 0;
 
-        if (!agent || !agent->section)
-                return;
-        item_set(p->im, agent, "promotable", "yes");
-        remark(p->im, REMARK_OTHER, u->e->at, agent,
+        for (struct item *agent = u->item->first; agent; agent = agent->next)
+                if (agent->section && ++count)
+                        item_set(p->im, agent, "promotable", "yes");
+        remark(p->im, REMARK_OTHER, u->e->at, u->item,
                "resource %s is promoted on the active node of its group, and runs unpromoted on the other "
                "nodes. For PostgreSQL and MariaDB, haven's own 'postgresql' and 'mariadb' resources give "
                "stronger guarantees",
                u->id);
+        if (count > 1)
+                remark(p->im, REMARK_OTHER, u->e->at, u->item,
+                       "haven promotes the members of %s in their order, but starts their unpromoted instances independently; "
+                       "check that no member needs an earlier one before it is promoted",
+                       u->id);
 }
 
 static bool has_only_addresses(const struct item *group)
@@ -280,7 +268,7 @@ static void draft_group(struct pcm *p, struct pcm_unit *u)
         if (u->disk)
                 pcm_draft_disk(p, u);
         for (const struct pcm_member *m = u->disk && u->promoted ? NULL : u->member; m; m = m->next)
-                if (!element_is_stonith(m->e) && !element_is_ping(m->e) && !element_is_remote(m->e))
+                if (is_group_resource(m->e))
                         pcm_resource(p, u, m->e, &data);
         if (u->promoted && !u->disk)
                 draft_promoted(p, u);
@@ -292,9 +280,9 @@ static const char *obstacle(const struct pcm_unit *u)
 {
         if (element_is(u->e, "bundle"))
                 return "bundles are not supported; run the container as a 'process' or 'service' of a group";
-        if (u->promoted && u->member &&
-            (u->member->next || strcmp(element_get(u->member->e, "class"), "ocf") != 0))
-                return "haven supports a promotable clone only if the clone consists of a single OCF resource";
+        for (const struct pcm_member *m = u->promoted ? u->member : NULL; m; m = m->next)
+                if (strcmp(element_get(m->e, "class"), "ocf") != 0)
+                        return "haven supports a promotable clone only if the clone consists of OCF resources";
         if (!u->node_count)
                 return "no node of the new configuration satisfies its constraints and its utilization "
                        "requirements; if Pacemaker runs the resource, add a group for it by hand";
@@ -311,8 +299,8 @@ static void draft_units(struct pcm *p)
                 for (const struct pcm_member *m = u->member; m; m = m->next) {
                         if (element_is_stonith(m->e) || element_is_remote(m->e))
                                 continue;
-                        if (element_is_ping(m->e))
-                                draft_ping(p, m->e);
+                        if (element_is_sensor(m->e))
+                                pcm_draft_sensor(p, m->e);
                         else if (why && m->e == u->e)
                                 continue;
                         else if (why)
@@ -327,6 +315,9 @@ static void draft_units(struct pcm *p)
         for (struct pcm_unit *u = p->unit; u; u = u->next)
                 if (u->user)
                         u->item = u->user->item;
+        for (const struct pcm_unit *u = p->unit; u; u = u->next)
+                if (u->item && !u->user)
+                        pcm_draft_state(p, u);
 }
 
 static const struct reason reasons[] = {
@@ -346,7 +337,7 @@ static const struct reason reasons[] = {
         {NULL, NULL},
 };
 
-/* Behind the first: a corosync.conf, resource files of DRBD, and sbd's file. Returns the corosync.conf, or this machine's own. */
+/* Behind the first: a corosync.conf, resource files of DRBD, sbd's file, and ha.cf. Returns the corosync.conf, or this machine's own. */
 static const char *take_words(struct pcm *p, int count, char *const *word)
 {
         const char *corosync = NULL;
@@ -358,6 +349,8 @@ static const char *take_words(struct pcm *p, int count, char *const *word)
                         drbd[p->drbd_files++] = word[i];
                 else if (strcmp(basename(word[i]), "sbd") == 0)
                         p->sbd_file = word[i];
+                else if (strcmp(basename(word[i]), "ha.cf") == 0)
+                        p->heartbeat_file = word[i];
                 else if (corosync)
                         refuse(p->im, (struct place){word[i], 0},
                                "too many files: specify one cib.xml and one corosync.conf, because these "
@@ -408,7 +401,7 @@ void import_pacemaker(struct import *im, int count, char *const *word)
         struct pcm p = {.im = im,
                         .at = {path, 0},
                         .resources.arena = &im->arena,
-                        .pings.arena = &im->arena,
+                        .sensors.arena = &im->arena,
                         .attributes.arena = &im->arena,
                         .units.arena = &im->arena,
                         .explanations.arena = &im->arena,
@@ -432,12 +425,14 @@ void import_pacemaker(struct import *im, int count, char *const *word)
         pcm_expand_definitions(&p);
         collect_nodes(&p);
         collect_units(&p);
+        pcm_read_states(&p);
         pcm_expand_locations(&p);
         p.opt_in = pcm_is_false(pcm_property(&p, "symmetric-cluster"));
         pcm_link_units(&p);
-        pcm_collect_pings(&p);
+        pcm_collect_sensors(&p);
         pcm_capacities(&p);
         pcm_locations(&p);
+        pcm_block_dependents(&p);
         pcm_schedule(&p);
         pcm_assign_disks(&p);
         pcm_fences(&p);

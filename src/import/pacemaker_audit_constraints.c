@@ -123,12 +123,15 @@ static bool together_holds(const struct term *rsc, const struct term *with)
 
 static bool apart_holds(const struct directive *e, const struct term *rsc, const struct term *with)
 {
-        const struct audit_group *g = rsc->place->group, *other = with->place->group;
+        struct audit_group *g = rsc->place->group, *other = with->place->group;
 
         if (*element_get(e, "node-attribute"))
                 return false;
         if (count_nodes(g, other, true) == 0)
                 return true;
+        if (with->place->promotable && pcm_role_is_unpromoted(with->qualifier) && !means_replicas(rsc) &&
+            unit_of(g) == unit_of(other))
+                return true; /* it runs with the promoted instance */
         return !means_replicas(rsc) && !means_replicas(with) &&
                (item_has(g->item, "apart", other->item->title) ||
                 item_has(other->item, "apart", g->item->title));
@@ -181,6 +184,7 @@ static enum loss audit_pair(struct audit *a, const struct directive *e, const st
 {
         bool order = element_is(e, "rsc_order"), same_set = x->set_number == y->set_number;
         double score = score_of(same_set && !order && *element_get(x->set, "score") ? x->set : e);
+        bool backward = same_set && strcmp(element_get(x->set, "ordering"), "listed") != 0;
         enum loss loss = isinf(score) ? LOSS_UNSAFE : LOSS_HARMLESS;
 
         if (same_set ? pcm_is_false(element_get(x->set, "sequential"))
@@ -196,14 +200,14 @@ static enum loss audit_pair(struct audit *a, const struct directive *e, const st
         if (!x->place->group || !y->place->group) {
                 *ret_why = arena_format(
                         &a->im->arena,
-                        "%.200s is a fence device or a ping resource; haven does not assign those to a "
+                        "%.200s became a fence device or a check of the nodes; haven does not assign those to a "
                         "node, so constraints cannot refer to them",
                         (x->place->group ? y : x)->id);
                 return LOSS_HARMLESS;
         }
         if (order       ? order_holds(a, x, y)
             : score < 0 ? apart_holds(e, x, y)
-                        : together_holds(same_set ? y : x, same_set ? x : y))
+                        : together_holds(backward ? y : x, backward ? x : y))
                 return LOSS_NONE;
         *ret_why = arena_format(
                 &a->im->arena, "the new configuration does not enforce this constraint for %.200s and %.200s",
@@ -278,7 +282,7 @@ static void audit_location(struct audit *a, const struct directive *e)
                         place->missing
                                 ? "the resource that the constraint names is not in the new configuration"
                         : place->group ? "the new configuration does not enforce this constraint"
-                                       : "haven uses fence devices and ping checks on every node, so their "
+                                       : "haven uses fence devices and node checks on every node, so their "
                                          "location cannot be restricted");
 }
 

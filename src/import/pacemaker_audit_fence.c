@@ -119,7 +119,7 @@ static bool has_arbiter(const struct audit *a, const char *type)
 
 static bool has_majority(const struct audit *a)
 {
-        return a->p->node_count % 2 || has_arbiter(a, "disk");
+        return a->p->node_count % 2 || has_arbiter(a, "disk") || has_arbiter(a, "majority");
 }
 
 /* A watchdog replaces a fence device only if one side of a partition is certain to lose the quorum. */
@@ -170,7 +170,7 @@ static void audit_quorum(const struct audit *a)
         const struct pcm *p = a->p;
         const char *policy = pcm_property(p, "no-quorum-policy");
 
-        if (p->node_count % 2 || (policy && strcmp(policy, "ignore") == 0))
+        if (has_majority(a) || (policy && strcmp(policy, "ignore") == 0))
                 return;
         if (p->quorum_device.file)
                 remark(a->im, REMARK_UNSAFE, p->quorum_device, NULL,

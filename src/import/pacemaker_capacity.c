@@ -132,6 +132,14 @@ void pcm_draft_load(struct pcm *p, const struct pcm_unit *u)
 {
         if (p->measure)
                 item_set(p->im, u->item, "load", "%lld", u->load);
+        const struct pcm_unit *rival = p->unit;
+        while (rival && !(rival->load && rival->deviation))
+                rival = rival->next;
+        if (u->load && rival && !u->deviation)
+                remark(p->im, REMARK_OTHER, u->e->at, NULL,
+                       "utilization of resource %.100s: the resource shares the capacity of the nodes with %.100s, which haven places "
+                       "differently; check the placement with 'haven prove', and set 'priority' in the group that matters more",
+                       u->id, rival->id);
         if (u->load && (u->promoted || (u->everywhere && u->copies < u->node_count)))
                 remark(p->im, REMARK_OTHER, u->e->at, NULL,
                        "utilization of resource %.100s: Pacemaker counts each running instance, but haven counts the load %s; "

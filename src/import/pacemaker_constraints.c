@@ -31,12 +31,13 @@ static void pairs_within(struct pcm *p, const struct directive *e, const struct 
 {
         const struct directive *scored = *element_get(set, "score") ? set : e;
         bool order = element_is(e, "rsc_order"), all = !order && score_of(scored) < 0;
+        bool forward = order || strcmp(element_get(set, "ordering"), "listed") == 0;
 
         for (const struct directive *a = set->first; a; a = a->next) {
                 int count = 0;
                 for (const struct directive *b = a->next; b && count++ < (all ? GROUPS_MAX : 1); b = b->next)
-                        on_pair(p, e, scored, side_of(p, order ? a : b, order),
-                                side_of(p, order ? b : a, order));
+                        on_pair(p, e, scored, side_of(p, forward ? a : b, order),
+                                side_of(p, forward ? b : a, order));
         }
 }
 
@@ -117,13 +118,24 @@ static void add_link(struct pcm *p, struct pcm_link **list, struct pcm_unit *to)
         *list = l;
 }
 
+static bool is_optional(const struct directive *order)
+{
+        const char *kind = element_get(order, "kind");
+
+        return *kind ? strcasecmp(kind, "Mandatory") != 0 : score_of(order) <= 0;
+}
+
 static void link_order(struct pcm *p, const struct directive *e, const struct directive *scored,
                        struct side a, struct side b)
 {
         bool stops = pcm_action_stops(a.qualifier);
+        struct pcm_unit *first = stops ? b.unit : a.unit, *then = stops ? a.unit : b.unit;
 
-        if (a.unit && b.unit && a.unit != b.unit && !order_obstacle(e, a, b))
-                add_link(p, stops ? &b.unit->later : &a.unit->later, stops ? a.unit : b.unit);
+        if (!first || !then || first == then || order_obstacle(e, a, b))
+                return;
+        add_link(p, &first->later, then);
+        if (!is_optional(e))
+                add_link(p, &then->needs, first);
 }
 
 static void link_colocation(struct pcm *p, const struct directive *e, const struct directive *scored,
@@ -177,21 +189,45 @@ static const char *restart_obstacle(const struct pcm *p, struct side first, stru
         return local ? NULL : "waits for an instance on any node";
 }
 
+static bool accepts_any(const struct directive *order)
+{
+        for (const struct directive *set = order->first; set; set = set->next)
+                if (pcm_is_false(element_get(set, "require-all")))
+                        return true;
+        return false;
+}
+
 static void take_order(struct pcm *p, const struct directive *e, const struct directive *scored,
                        struct side a, struct side b)
 {
-        const char *why = order_obstacle(e, a, b), *kind = element_get(e, "kind");
+        const char *why = order_obstacle(e, a, b);
 
         if (why)
                 pcm_explain(p, e, "%s", why);
         if (why || !are_two_groups(a, b))
                 return;
-        bool stops = pcm_action_stops(a.qualifier),
-             optional = *kind ? strcasecmp(kind, "Mandatory") != 0 : score_of(e) <= 0,
+        bool stops = pcm_action_stops(a.qualifier), optional = is_optional(e),
              one_way = pcm_is_false(element_get(e, "symmetrical"));
         struct item *first = (stops ? b : a).unit->item, *then = (stops ? a : b).unit->item;
+        const struct pcm_unit *awaited = (stops ? b : a).unit;
+        if (optional && (awaited->stopped || awaited->blocked || awaited->unmanaged)) {
+                pcm_explain(
+                        p, e,
+                        "the order is optional, but with the setting 'after', group %s would wait for group %s, which does not start",
+                        then->title, first->title);
+                return;
+        }
         why = restart_obstacle(p, stops ? b : a, stops ? a : b);
         add_name(p, then, optional || one_way || why ? "after" : "restart-with", first->title);
+        if (accepts_any(e))
+                remark(p->im, REMARK_OTHER, e->at, NULL,
+                       "order %.100s: with require-all = false, Pacemaker waits for any one resource of a set, but haven waits for "
+                       "all of them; remove the optional ones from the 'after' and 'restart-with' settings",
+                       element_get(e, "id"));
+        if (stops && (awaited->stopped || awaited->blocked))
+                remark(p->im, REMARK_OTHER, e->at, then,
+                       "order %.100s: Pacemaker can start the resources independently, but group %s waits for group %s, which is stopped",
+                       element_get(e, "id"), then->title, first->title);
         if (optional)
                 remark(p->im, REMARK_OTHER, e->at, then,
                        "order %.100s is optional, but it became the mandatory setting 'after', so group %s "

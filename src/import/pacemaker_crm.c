@@ -265,7 +265,7 @@ static void take_relation(struct crm *c, const char *name, const char *qualifier
                                          "node-attribute",
                                          option_in(c, first, c->count, "node-attribute")};
         struct directive *e = element(c, c->root, name, 8, attribute), *set = NULL;
-        bool bracket = false, sequential = true;
+        bool bracket = false, sequential = true, any = false;
         const char *action = "";
 
         for (size_t w = first; w < c->count; w++)
@@ -275,6 +275,7 @@ static void take_relation(struct crm *c, const char *name, const char *qualifier
                 if (word != c->word[w]) {
                         bracket = true;
                         sequential = is_sequential(c, w);
+                        any = c->word[w][0] == '[';
                         set = NULL;
                 }
                 size_t n = strcspn(word, ":)]");
@@ -284,15 +285,16 @@ static void take_relation(struct crm *c, const char *name, const char *qualifier
                         if (resources == 2 && !*value && strcmp(qualifier, "action") == 0)
                                 value = action; /* then-action defaults to first-action */
                         if (!set || (resources == 2 && !bracket) || strcmp(value, action) != 0)
-                                set = element(c, e, "resource_set", 4,
+                                set = element(c, e, "resource_set", 6,
                                               (const char *const[]){qualifier, value, "sequential",
-                                                                    sequential ? "true" : "false"});
+                                                                    sequential ? "true" : "false",
+                                                                    "require-all", any ? "false" : "true"});
                         action = value;
                         element(c, set, "resource_ref", 2,
                                 (const char *const[]){"id", arena_text(a, word, n)});
                 }
                 if (strpbrk(word, ")]")) {
-                        bracket = false;
+                        bracket = any = false;
                         sequential = true;
                         set = NULL;
                 }

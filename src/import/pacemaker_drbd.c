@@ -193,15 +193,14 @@ static bool precedes(struct pcm *p, struct pcm_unit *from, const struct pcm_unit
 }
 
 /* The disk becomes the first resource of the group, so nothing may have to start between the two, or before the disk. The
- * group also needs all nodes of the disk. */
+ * group also needs all nodes of the disk, and the same initial state. */
 static bool can_receive(struct pcm *p, struct pcm_unit *u, struct pcm_unit *clone)
 {
-        bool is_group = false;
-
-        for (const struct pcm_member *m = u->member; m; m = m->next)
-                is_group |= !element_is_stonith(m->e) && !element_is_ping(m->e);
-        if (!is_group || !u->node_count || u->node_count != clone->node_count || u->disk || u->everywhere ||
-            u->promoted || element_is(u->e, "bundle"))
+        if (!pcm_is_group(u) || !u->node_count || u->node_count != clone->node_count || u->disk ||
+            u->everywhere || u->promoted || element_is(u->e, "bundle"))
+                return false;
+        if (u->unmanaged != clone->unmanaged ||
+            ((u->stopped || u->blocked) && !clone->stopped && !clone->blocked))
                 return false;
         p->visit++;
         if (precedes(p, u, clone, 0))

@@ -76,11 +76,6 @@ bool element_is_stonith(const struct directive *e)
         return element_is(e, "primitive") && has(e, "class", "stonith");
 }
 
-bool element_is_ping(const struct directive *e)
-{
-        return has(e, "class", "ocf") && (has(e, "type", "ping") || has(e, "type", "pingd"));
-}
-
 bool element_is_remote(const struct directive *e)
 {
         return has(e, "provider", "pacemaker") && has(e, "type", "remote");

@@ -2,6 +2,7 @@
 #include "import/pacemaker_inside.h"
 
 #include "base/text.h"
+#include "config/fence_agents.h"
 #include "config/secret.h"
 
 #include <math.h>
@@ -13,7 +14,9 @@
 struct device {
         struct directive *e;
         const char *id, *agent;
-        bool plugin; /* external/ipmi of cluster-glue, which fence_ipmilan replaces */
+        bool replaced; /* external/ipmi of cluster-glue, which fence_ipmilan replaces */
+        bool plugin;   /* any other plugin of cluster-glue */
+        bool lists;    /* the device knows which nodes it controls */
         const char
                 *plug[NODES_MAX];   /* the name of each node on the device; NULL: it cannot fence that node */
         unsigned levels[NODES_MAX]; /* bit N: it is used at level N for that node */
@@ -33,10 +36,10 @@ static bool never_switches_on(const char *agent)
                 "fence_scsi,fence_mpath,fence_brocade,fence_cisco_mds,fence_sanbox2,fence_ifmib,fence_mcdata,fence_vixel,fence_compute,fence_kdump");
 }
 
-/* The agent of fence-agents that does what the device does; NULL: there is none, and the reason has been recorded. */
+/* haven's agent for the device; NULL: there is none, and the reason has been recorded. */
 static const char *find_agent(struct pcm *p, const struct directive *e)
 {
-        const char *type = element_get(e, "type");
+        const char *type = element_get(e, "type"), *plugin = arena_format(&p->im->arena, "stonith:%s", type);
 
         if (element_is_sbd(e))
                 return "disk";
@@ -53,10 +56,19 @@ static const char *find_agent(struct pcm *p, const struct directive *e)
                 return type;
         else if (strcmp(type, "external/ipmi") == 0)
                 return "fence_ipmilan";
+        else if (fence_agent_is_for_tests(plugin))
+                pcm_explain(
+                        p, e,
+                        "the plugin %s is meant for tests, and can report success while the node is running; write a "
+                        "'fence' section for a device that cuts the power",
+                        type);
+        else if (is_listed(type, "fence_legacy,suicide") || !fence_plugin_is_name(type))
+                pcm_explain(
+                        p, e,
+                        "haven cannot fence another node with a device of this type; write a 'fence' section with an "
+                        "agent of the package fence-agents");
         else
-                pcm_explain(p, e,
-                            "the device uses a cluster-glue STONITH plug-in, which haven cannot run; write a "
-                            "'fence' section with an agent of the package fence-agents");
+                return plugin;
         return NULL;
 }
 
@@ -133,7 +145,7 @@ static bool selects_by_name(const struct device *d)
                !element_parameter(d->e, "missing_as_off");
 }
 
-/* Without a list, Pacemaker asks the device, which the import cannot do. Returns whether the nodes are known. */
+/* Without a list, Pacemaker asks the device. haven does so too if the agent is known to have a list. Returns whether the nodes are known. */
 static bool find_targets(struct pcm *p, struct device *d, const struct pcm_unit *u)
 {
         const char *list = element_parameter(d->e, "pcmk_host_list"),
@@ -143,13 +155,8 @@ static bool find_targets(struct pcm *p, struct device *d, const struct pcm_unit 
 
         list = list ? list : element_parameter(d->e, "hostlist");
         list = list ? list : element_parameter(d->e, "hostname");
-        if (!list && !map && !all && selects_by_name(d)) {
-                all = true;
-                remark(p->im, REMARK_OTHER, d->e->at, NULL,
-                       "fence device %s has no host list, so Pacemaker asks the device which machines it controls; the importer "
-                       "assumes that it controls every node under the node's name. Check its 'node' and 'plug' settings",
-                       d->id);
-        }
+        d->lists = !list && !map && !all && (d->plugin || selects_by_name(d));
+        all |= d->lists;
         all |= !list && !map && element_is_sbd(d->e);
         for (int n = 0; n < p->node_count; n++)
                 if (all || (!list && !map && topology_levels(p, d, n, &defined))) {
@@ -201,7 +208,10 @@ static void draft_plug(struct pcm *p, struct item *f, const struct device *d, in
         const char *fixed = element_parameter(d->e, usual ? "port" : argument);
 
         fixed = fixed || !usual ? fixed : element_parameter(d->e, "plug");
-        if (d->plugin || (fixed && strcasecmp(fixed, "dynamic") != 0) ||
+        if (d->plugin && strcmp(d->plug[node], p->node[node]) != 0)
+                item_add(p->im, f, "plug",
+                         arena_format(&p->im->arena, "%s=%s", p->node[node], d->plug[node]));
+        if (d->plugin || d->replaced || (fixed && strcasecmp(fixed, "dynamic") != 0) ||
             is_listed(d->agent, "fence_kdump,fence_heuristics_ping"))
                 return;
         if (usual)
@@ -258,14 +268,14 @@ static void draft_option(struct pcm *p, struct item *f, const struct device *d, 
                 is_secret(name, value) ||
                 !is_listed(
                         name,
-                        "ip,ipaddr,ipport,username,login,lanplus,privlvl,port,plug,delay,method,ssl,ssl_insecure,"
+                        "hostname,hostlist,ip,ipaddr,ipport,username,login,lanplus,privlvl,port,plug,delay,method,ssl,ssl_insecure,"
                         "secure,ssh,power_wait,power_timeout,login_timeout,shell_timeout,identity_file,key_file,devices,region,verbose");
         item_add(im, f, "option", arena_format(&im->arena, "%s=%s", name, value));
 }
 
 /* A parameter of the plug-in external/ipmi in the words of fence_ipmilan. */
-static void draft_plugin_option(struct pcm *p, struct item *f, const struct device *d, struct place at,
-                                const char *name, const char *value)
+static void draft_ipmi_option(struct pcm *p, struct item *f, const struct device *d, struct place at,
+                              const char *name, const char *value)
 {
         static const char *const names[][2] = {
                 {"ipaddr", "ip"}, {"userid", "username"}, {"priv", "privlvl"}, {"ipmitool", "ipmitool_path"}};
@@ -287,9 +297,10 @@ static void draft_parameter(struct pcm *p, struct item *f, const struct device *
 
         if (!*name || pcm_is_legacy_meta(name) || strcasecmp(value, "dynamic") == 0 ||
             (action && is_listed(value, "off,reboot")) ||
+            (!d->plugin && is_listed(name, "hostlist,hostname")) ||
             is_listed(
                     name,
-                    "hostlist,hostname,pcmk_host_list,pcmk_host_map,pcmk_host_check,pcmk_host_argument,pcmk_off_timeout,pcmk_reboot_timeout"))
+                    "pcmk_host_list,pcmk_host_map,pcmk_host_check,pcmk_host_argument,pcmk_off_timeout,pcmk_reboot_timeout"))
                 return;
         if (strncmp(name, "pcmk_", 5) == 0 || action)
                 remark(p->im, REMARK_LEFT, pair->at, NULL, "parameter %.60s of fence device %s: %s", name,
@@ -301,8 +312,8 @@ static void draft_parameter(struct pcm *p, struct item *f, const struct device *
                                ? "the fencing action cannot be overridden; haven always calls the agent with "
                                  "the actions 'off' and 'status', followed by 'on' for a reboot"
                                : "haven has no equivalent");
-        else if (d->plugin)
-                draft_plugin_option(p, f, d, pair->at, name, value);
+        else if (d->replaced)
+                draft_ipmi_option(p, f, d, pair->at, name, value);
         else
                 draft_option(p, f, d, pair->at, name, value);
 }
@@ -357,6 +368,8 @@ static void draft_section(struct pcm *p, const struct device *d, const struct pc
                        "fence device %s has no host list; in its 'fence' section, list the nodes that the "
                        "device fences in 'node', and the outlet of each node in 'plug'",
                        d->id);
+        if (d->lists)
+                item_set(im, f, "list-nodes", "yes");
         if (level > 1)
                 item_set(im, f, "level", "%d", level);
         p->fences = true;
@@ -410,13 +423,29 @@ static void draft_device(struct pcm *p, const struct pcm_unit *u, const struct p
         } else if (!usable) {
                 pcm_explain(p, d.e, "location constraints prevent every node from using the device");
         } else if ((d.agent = find_agent(p, d.e))) {
-                d.plugin = strcmp(d.agent, element_get(d.e, "type")) != 0;
+                d.plugin = fence_agent_plugin(d.agent) != NULL;
+                d.replaced = strcmp(element_get(d.e, "type"), "external/ipmi") == 0;
+                if (d.plugin)
+                        remark(p->im, REMARK_OTHER, d.e->at, NULL,
+                               "fence device %s is a STONITH plugin; keep the package cluster-glue installed on all nodes",
+                               d.id);
                 pcm_explain(p, d.e, "the device is not used for any node of the cluster");
                 if (!find_targets(p, &d, u))
                         draft_section(p, &d, m, 1, 0);
                 assign_levels(p, &d, last_level);
                 draft_sections(p, &d, m);
         }
+}
+
+/* Pacemaker stops both halves of an even split. haven's default is to run groups in both, and to fence for those with data. */
+static void draft_majority(struct pcm *p)
+{
+        const char *policy = pcm_property(p, "no-quorum-policy");
+
+        if (p->node_count % 2 || p->node_count < 4 || p->arbiter || p->quorum_device.file ||
+            (policy && strcmp(policy, "ignore") == 0))
+                return;
+        p->arbiter = item_section(p->im, NULL, "arbiter", "majority");
 }
 
 void pcm_fences(struct pcm *p)
@@ -433,6 +462,7 @@ void pcm_fences(struct pcm *p)
             (pcm_is_true(pcm_property(p, "have-watchdog")) ||
              (timeout && (timeout[0] == '-' || pcm_time(p->im, timeout)))))
                 pcm_draft_watchdog(p);
+        draft_majority(p);
         if (p->fences && p->node_count == 2 && !p->arbiter) {
                 p->arbiter = item_section(p->im, NULL, "arbiter", "fence");
                 remark(p->im, REMARK_OTHER, p->at, p->arbiter,

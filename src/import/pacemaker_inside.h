@@ -22,7 +22,7 @@ bool element_is(const struct directive *e, const char *name);
 /* A group, a clone or a bundle. */
 bool element_is_set(const struct directive *e);
 bool element_is_stonith(const struct directive *e);
-bool element_is_ping(const struct directive *e);
+bool element_is_sensor(struct directive *e); /* see pacemaker_sensor.c */
 bool element_is_sbd(const struct directive *e);
 bool element_is_remote(const struct directive *e);
 bool element_is_drbd(const struct directive *e);
@@ -87,7 +87,9 @@ struct pcm_unit {
         bool everywhere, promoted;               /* promoted: a copy on each node, of which one is */
         int position;                            /* among the units, in the order of the file */
         int size;                                /* primitives that are not stopped */
-        int copies;                              /* of a clone: the maximum number of instances */
+        bool stopped, unmanaged;                 /* stopped: all of it; unmanaged: any part */
+        bool blocked, stranded; /* it needs a unit that does not start; stranded: through a colocation */
+        int copies;             /* of a clone: the maximum number of instances */
         double stickiness, priority;
         long long load;
         double score[NODES_MAX];
@@ -100,6 +102,7 @@ struct pcm_unit {
         bool stays;                      /* stickiness keeps it from returning to its first node */
         const char *deviation;           /* what Pacemaker does that the list cannot express; NULL: nothing */
         int precedence;                  /* haven's priority */
+        bool located;                    /* a location constraint may refer to it */
         bool placed[NODES_MAX];          /* a location names the node, perhaps with a score of 0 */
         struct item *item;               /* the group; NULL: it is none, but a check or a fence */
         struct pcm_disk *disk;           /* the DRBD resource that is written into its group; NULL: none */
@@ -107,8 +110,9 @@ struct pcm_unit {
         struct pcm_link {
                 struct pcm_unit *to;
                 struct pcm_link *next;
-        } * later, *with, *followers; /* ordered after it; its mandatory colocations; those that name it */
-        unsigned visit;               /* the last search that reached it */
+        } * later, *needs;                 /* ordered after it; before it by a mandatory order */
+        struct pcm_link *with, *followers; /* its mandatory colocations; those that name it */
+        unsigned visit;                    /* the last search that reached it */
         struct pcm_unit *next;
 };
 
@@ -122,8 +126,12 @@ struct pcm {
         const char *uname[NODES_MAX], *node[NODES_MAX]; /* Pacemaker's name, and haven's */
         struct item *node_item[NODES_MAX];
         struct directive *node_element[NODES_MAX]; /* NULL: the node is only in corosync.conf */
-        struct names pings;                        /* the healthy value of each ping attribute */
-        struct names attributes;                   /* the node attributes that are in the draft */
+        unsigned standby;                          /* bit N: node N is in standby */
+        struct names sensors;       /* the healthy value of each attribute that a sensor sets */
+        int check_count;            /* of each node */
+        const char *heartbeat_file; /* ha.cf; NULL: not known */
+        const char *ping_hosts;     /* of ha.cf */
+        struct names attributes;    /* the node attributes that are in the draft */
         enum { PCM_DEFAULT, PCM_UTILIZATION, PCM_BALANCED, PCM_MINIMAL } strategy;
         const char *measure; /* the utilization attribute that became 'load'; NULL: none */
         long long capacity[NODES_MAX];
@@ -151,6 +159,8 @@ struct pcm {
 
 /* pacemaker.c */
 int pcm_find_node(const struct pcm *p, const char *uname);
+/* Whether the unit has a resource for a group, and not only fence devices, sensors and remote nodes. */
+bool pcm_is_group(const struct pcm_unit *u);
 /* Records why an element was not translated. The audit decides whether that is a loss, and reports it. */
 void pcm_explain(struct pcm *p, const struct directive *e, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
@@ -175,9 +185,8 @@ void pcm_expand_definitions(struct pcm *p); /* id-ref, templates and containers 
 void pcm_expand_locations(struct pcm *p);   /* patterns and sets; requires the units */
 
 /* pacemaker_rule.c. The tests return 1 or 0, or -1 if the result cannot be known from the configuration. */
-void pcm_collect_pings(struct pcm *p);
 int pcm_rule_matches(const struct pcm *p, const struct directive *rule, int node, double *ret_score);
-bool pcm_rule_tests_ping(const struct pcm *p, struct directive *rule);
+bool pcm_rule_tests_sensor(const struct pcm *p, struct directive *rule);
 int pcm_pattern_matches(const char *pattern, const char *text);
 int pcm_level_matches(const struct pcm *p, const struct directive *level, int node);
 /* A node uses only its fencing levels of the highest rank: those for its name, then for a pattern, then for an attribute. */
@@ -186,6 +195,15 @@ int pcm_level_rank(const struct directive *level);
 const char *pcm_rule_condition(const struct pcm *p, const struct directive *rule, bool negated);
 /* Adds the condition to the group's setting `word`, and its attribute to the nodes. */
 void pcm_draft_condition(struct pcm *p, struct item *group, const char *word, const char *condition);
+
+/* pacemaker_sensor.c */
+void pcm_collect_sensors(struct pcm *p); /* before rules are evaluated */
+void pcm_draft_sensor(struct pcm *p, struct directive *e);
+
+/* pacemaker_state.c */
+void pcm_read_states(struct pcm *p);
+void pcm_block_dependents(struct pcm *p);                      /* requires pcm_locations() */
+void pcm_draft_state(struct pcm *p, const struct pcm_unit *u); /* when all units are drafted */
 
 /* pacemaker_schedule.c: the node lists of all units; requires pcm_locations(). */
 void pcm_schedule(struct pcm *p);
@@ -221,7 +239,7 @@ void pcm_constraints(struct pcm *p); /* afterwards */
 /* pacemaker_resource.c */
 void pcm_resource(struct pcm *p, const struct pcm_unit *u, struct directive *e, bool *ret_data);
 
-/* pacemaker_fence.c: all fence devices, and the arbiter of a pair. */
+/* pacemaker_fence.c: all fence devices, and the arbiter. */
 void pcm_fences(struct pcm *p);
 
 /* pacemaker_drbd.c */

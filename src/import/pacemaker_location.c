@@ -64,10 +64,10 @@ static void take_rule(struct pcm *p, const struct directive *e, struct pcm_unit 
                 u->barred |= matches > 0 && score < 0 && !text ? 1U << n : 0;
                 c->met |= (matches > 0) != ban ? 1U << n : 0;
         }
-        if (pcm_rule_tests_ping(p, rule))
+        if (pcm_rule_tests_sensor(p, rule))
                 remark(p->im, REMARK_OTHER, e->at, NULL,
-                       "the ping rule of location %.100s is replaced by the 'check icmp' sections of the nodes; if "
-                       "the ping fails on every node, haven keeps the groups running, whereas a ban in Pacemaker stops them",
+                       "the rule of location %.100s is replaced by the 'check' sections of the nodes; if a check fails "
+                       "on every node, haven keeps the groups running, whereas a ban in Pacemaker stops them",
                        element_get(e, "id"));
 }
 
@@ -84,6 +84,7 @@ static void take_location(struct pcm *p, const struct directive *e)
                         "keep the restriction, edit the 'nodes' setting of the affected groups by hand");
                 return;
         }
+        u->located = true;
         if (strncmp(element_get(e, "id"), "cli-", 4) == 0)
                 remark(p->im, REMARK_OTHER, e->at, NULL,
                        "the constraint %.100s was left behind by a manual move or ban in Pacemaker, and is now part of the group's "
@@ -116,17 +117,32 @@ static bool inherit_bans(const struct pcm *p, struct pcm_unit *u)
 }
 
 /* In an opt-in cluster, a resource without location constraints of its own runs nowhere, even if it is colocated. */
+static void opt_in(struct pcm *p, struct pcm_unit *u)
+{
+        if (!u->located && pcm_is_group(u)) {
+                u->stopped = true;
+                return;
+        }
+        for (int n = 0; n < p->node_count; n++)
+                if (!u->placed[n]) {
+                        u->score[n] = -INFINITY;
+                        u->barred |= 1U << n;
+                }
+}
+
 void pcm_locations(struct pcm *p)
 {
+        bool understood = true;
+
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                if (element_is(e, "rsc_location"))
+                if (element_is(e, "rsc_location")) {
                         take_location(p, e);
-        for (struct pcm_unit *u = p->unit; u && p->opt_in; u = u->next)
-                for (int n = 0; n < p->node_count; n++)
-                        if (!u->placed[n]) {
-                                u->score[n] = -INFINITY;
-                                u->barred |= 1U << n;
-                        }
+                        understood &= names_find(&p->units, element_get(e, "rsc")) != NULL;
+                }
+        for (struct pcm_unit *u = p->unit; u && p->opt_in; u = u->next) {
+                u->located |= !understood;
+                opt_in(p, u);
+        }
         bool added = true;
         for (int depth = 0; added && depth < GROUPS_MAX; depth++) {
                 added = false;

@@ -51,8 +51,6 @@ const char *pcm_meta(const struct pcm *p, const struct pcm_member *m, const char
 {
         for (; m; m = m->parent) {
                 const char *value = element_value(m->e, "meta_attributes", name);
-                if (!value && pcm_is_legacy_meta(name))
-                        value = element_parameter(m->e, name);
                 if (value)
                         return value;
         }
@@ -71,20 +69,16 @@ static double score_option(const struct pcm *p, const struct pcm_member *m, cons
         return pcm_score(value ? value : "0");
 }
 
-/* The stickiness of a group is the sum over its members. A stopped member also stops those after it. */
+/* The stickiness of a group is the sum over its members. */
 void pcm_read_options(const struct pcm *p, struct pcm_unit *u)
 {
         const struct pcm_member top = {.e = u->e};
         const char *fallback = pcm_property(p, "default-resource-stickiness"),
                    *copies = pcm_meta(p, &top, "clone-max");
-        bool stopped = false;
 
         for (const struct pcm_member *m = u->member; m; m = m->next) {
-                const char *value = pcm_meta(p, m, "resource-stickiness"),
-                           *role = pcm_meta(p, m, "target-role");
+                const char *value = pcm_meta(p, m, "resource-stickiness");
                 u->stickiness += fmax(-PCM_INFINITY, pcm_score(value ? value : fallback ? fallback : "0"));
-                stopped |= role && strcasecmp(role, "stopped") == 0;
-                u->size += !stopped;
         }
         u->priority = score_option(p, &top, "priority");
         u->copies =
@@ -137,26 +131,17 @@ static const char *property_advice(const struct pcm *p, const char *name, const 
                     "stonith-watchdog-timeout fencing-watchdog-timeout symmetric-cluster placement-strategy have-watchdog default-resource-stickiness "
                     "dc-version cluster-infrastructure cluster-name last-lrm-refresh expected-quorum-votes start-failure-is-fatal "
                     "cluster-recheck-interval pe-error-series-max pe-input-series-max pe-warn-series-max "
-                    "cluster-delay batch-limit dc-deadtime"))
+                    "cluster-delay batch-limit dc-deadtime stop-all-resources maintenance-mode is-managed-default"))
                 return NULL;
         if (strcmp(name, "no-quorum-policy") == 0)
                 return strcmp(value, "stop") == 0 || (strcmp(value, "ignore") == 0 && p->node_count <= 2)
                                ? NULL
                                : "haven always stops the groups on nodes that have lost quorum";
-        if (strcmp(name, "stop-all-resources") == 0)
-                return pcm_is_true(value)
-                               ? "haven starts every group in its configuration; to keep a group stopped, run 'haven stop'"
-                               : NULL;
         if (strcmp(name, "node-health-strategy") == 0)
                 return strcmp(value, "none") == 0
                                ? NULL
                                : "haven ignores Pacemaker's health attributes; to move groups away from an unhealthy "
                                  "node, add a 'check' section to its node section";
-        if (strcmp(name, "maintenance-mode") == 0)
-                return pcm_is_true(value)
-                               ? "maintenance mode is not a setting in haven; run 'haven maintenance "
-                                 "on' instead"
-                               : NULL;
         if (strcmp(name, "default-action-timeout") == 0)
                 return "set 'start-timeout' and 'stop-timeout' in each resource instead";
         if (is_listed(name, "migration-threshold failure-timeout"))
@@ -186,7 +171,8 @@ static const char *clone_advice(const struct pcm *p, const struct pcm_unit *u, c
                                           : NULL;
         for (const struct item_value *v = nodes ? nodes->value : NULL; v; v = v->next)
                 count++;
-        if (atoi(value) >= (nodes ? count : p->node_count) || (nodes && item_find(u->item, "instances")) ||
+        if (atoi(value) == 0 || atoi(value) >= (nodes ? count : p->node_count) ||
+            (nodes && item_find(u->item, "instances")) ||
             (u && !u->everywhere && !u->promoted && atoi(value) == 1))
                 return NULL;
         return "haven cannot limit the instances of a promotable clone, or of a clone with which other resources are colocated, "
@@ -198,13 +184,12 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
                                const char *value)
 {
         const struct pcm_unit *u = names_find(&p->units, element_get(resource, "id"));
-        const char *group = u && u->item ? u->item->title : "GROUP";
         bool device = element_is_stonith(resource) ||
                       (u && !u->item && u->member && element_is_stonith(u->member->e));
 
         if (is_listed(
                     name,
-                    "resource-stickiness migration-threshold failure-timeout promotable interleave ordered notify priority"))
+                    "resource-stickiness migration-threshold failure-timeout promotable interleave ordered notify priority is-managed maintenance"))
                 return NULL;
         if (device && is_listed(name, "target-role provides clone-max"))
                 return NULL;
@@ -212,21 +197,9 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
                     name,
                     "clone-max clone-node-max master-max promoted-max master-node-max promoted-node-max clone-min globally-unique"))
                 return clone_advice(p, u, name, value);
-        if (is_listed(name, "target-role target_role")) {
-                if (strcasecmp(value, "stopped") == 0)
-                        return arena_format(
-                                &p->im->arena,
-                                "haven starts every group in its configuration; to keep this group stopped, "
-                                "run 'haven stop %s' after haven has started",
-                                group);
+        if (strcmp(name, "target-role") == 0)
                 return pcm_role_is_unpromoted(value)
                                ? "haven always promotes one instance of a promotable resource"
-                               : NULL;
-        }
-        if (is_listed(name, "is-managed is_managed maintenance"))
-                return (name[0] == 'm' ? pcm_is_true(value) : pcm_is_false(value))
-                               ? "haven cannot leave a single resource unmanaged; 'haven maintenance on' "
-                                 "suspends resource management for the whole cluster"
                                : NULL;
         if (is_listed(name, "allow-migrate allow_migrate"))
                 return pcm_is_true(value)
@@ -248,16 +221,12 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
 /* Pacemaker and its agents keep their own state among the node attributes. */
 static const char *node_advice(const struct pcm *p, const char *name, const char *value)
 {
-        if (strcmp(name, "standby") == 0)
-                return pcm_is_true(value)
-                               ? "standby is not a setting in haven; run 'haven standby NODE' instead"
-                               : NULL;
         if (strcmp(name, "maintenance") == 0)
                 return pcm_is_true(value)
-                               ? "haven manages the resources of all nodes; 'haven maintenance on' suspends resource "
-                                 "management for the whole cluster"
+                               ? "maintenance of a node is not a setting in haven; run 'haven maintenance node NODE on' instead"
                                : NULL;
-        if (names_find(&p->attributes, name) || strncmp(name, "master-", 7) == 0)
+        if (strcmp(name, "standby") == 0 || names_find(&p->attributes, name) ||
+            strncmp(name, "master-", 7) == 0)
                 return NULL;
         return "this node attribute was not copied, which matters only if a resource agent reads it; "
                "location rules that test the attribute were converted into the groups' 'nodes' settings";
@@ -297,8 +266,13 @@ static void report_pair(struct pcm *p, const struct directive *pair)
                 of = arena_format(&p->im->arena, " of resource %.100s", element_get(owner, "id"));
                 if (element_is(set, "utilization"))
                         pcm_report_utilization(p, pair, element_get(owner, "id"));
-                else if (element_is(set, "meta_attributes") || pcm_is_legacy_meta(name))
+                else if (element_is(set, "meta_attributes"))
                         advice = meta_advice(p, owner, name, value);
+                else if (pcm_is_legacy_meta(name))
+                        remark(p->im, REMARK_LEFT, pair->at, NULL,
+                               "parameter %.60s%s: Pacemaker 2.0 and later ignore this option too, because it is not among the meta "
+                               "attributes; if an older release applies it, move it there and repeat the import",
+                               name, of);
                 else if (element_is_set(owner)) /* the value may be a secret */
                         remark(p->im, REMARK_LEFT, pair->at, NULL,
                                "parameter %.60s%s: in haven, the resources of a group or clone do not "

@@ -135,7 +135,14 @@ static void draft_resource(struct pcm *p, const struct pcm_unit *u, struct direc
                         element_get(e, "template"));
                 return;
         }
-        for (size_t i = 0; i < COUNT(addresses); i++)
+        if (u->everywhere && strcmp(type, "IPaddr2") == 0) {
+                pcm_explain(
+                        p, e,
+                        "a cloned IPaddr2 resource shares its address among the nodes, which haven does not support; use a "
+                        "'director' section for load balancing");
+                return;
+        }
+        for (size_t i = 0; i < COUNT(addresses) && !u->everywhere && !u->promoted; i++)
                 if (strcmp(kind, "ocf") == 0 && strcmp(type, addresses[i]) == 0) {
                         draft_address(p, group, e);
                         return;

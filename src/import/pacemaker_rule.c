@@ -1,4 +1,4 @@
-/* Node attributes, and the rules that test them. A rule is evaluated for a healthy cluster, in which every ping target answers. */
+/* Node attributes, and the rules that test them. A rule is evaluated for a healthy cluster, in which no sensor reports a fault. */
 #include "import/pacemaker_inside.h"
 
 #include "base/text.h"
@@ -16,23 +16,6 @@
 static bool has(const struct directive *e, const char *attribute, const char *value)
 {
         return strcmp(element_get(e, attribute), value) == 0;
-}
-
-void pcm_collect_pings(struct pcm *p)
-{
-        for (struct directive *e = p->root; e; e = element_next(p->root, e)) {
-                if (!element_is(e, "primitive") || !element_is_ping(e))
-                        continue;
-                const char *name = element_parameter(e, "name"), *hosts = element_parameter(e, "host_list"),
-                           *multiplier = element_parameter(e, "multiplier");
-                long long count = 0;
-                for (; hosts && *(hosts += strspn(hosts, " ,")); hosts += strcspn(hosts, " ,"))
-                        count++;
-                if (count)
-                        names_put(&p->pings, name ? name : "pingd",
-                                  arena_format(&p->im->arena, "%lld",
-                                               count * (multiplier ? atoi(multiplier) : 1)));
-        }
 }
 
 static const char *stored_attribute(const struct pcm *p, int node, const char *name)
@@ -56,7 +39,7 @@ static bool find_attribute(const struct pcm *p, int node, const char *name, cons
         *ret_value = strcmp(name, "#uname") == 0  ? p->uname[node]
                      : strcmp(name, "#id") == 0   ? element_get(p->node_element[node], "id")
                      : strcmp(name, "#kind") == 0 ? "cluster"
-                                                  : names_find(&p->pings, name);
+                                                  : names_find(&p->sensors, name);
         if (*ret_value)
                 return true;
         for (int n = 0; n < p->node_count; n++)
@@ -67,6 +50,17 @@ static bool find_attribute(const struct pcm *p, int node, const char *name, cons
                 if (stored_attribute(p, n, name))
                         return true;
         return false;
+}
+
+/* Pacemaker truncates for the type integer, and compares values that are not numbers as strings. */
+static double compare_numbers(const struct directive *x, const char *a, const char *b)
+{
+        bool integer = has(x, "type", "integer");
+        char *end_a, *end_b;
+        double first = integer ? (double)strtoll(a, &end_a, 10) : strtod(a, &end_a),
+               second = integer ? (double)strtoll(b, &end_b, 10) : strtod(b, &end_b);
+
+        return end_a == a || end_b == b ? (double)strcasecmp(a, b) : first - second;
 }
 
 static int expression_matches(const struct pcm *p, const struct directive *x, int node)
@@ -89,7 +83,7 @@ static int expression_matches(const struct pcm *p, const struct directive *x, in
                 return has(x, "operation", "ne");
         bool text = has(x, "type", "") ? has(x, "operation", "eq") || has(x, "operation", "ne")
                                        : has(x, "type", "string");
-        double difference = text ? (double)strcasecmp(value, wanted) : atof(value) - atof(wanted);
+        double difference = text ? (double)strcasecmp(value, wanted) : compare_numbers(x, value, wanted);
         return (accepts & (difference < 0 ? 1 : difference > 0 ? 4 : 2)) != 0;
 }
 
@@ -120,10 +114,10 @@ int pcm_rule_matches(const struct pcm *p, const struct directive *rule, int node
         return rule_matches(p, rule, node, 0);
 }
 
-bool pcm_rule_tests_ping(const struct pcm *p, struct directive *rule)
+bool pcm_rule_tests_sensor(const struct pcm *p, struct directive *rule)
 {
         for (struct directive *x = rule; x; x = element_next(rule, x))
-                if (names_find(&p->pings, element_get(x, x == rule ? "score-attribute" : "attribute")))
+                if (names_find(&p->sensors, element_get(x, x == rule ? "score-attribute" : "attribute")))
                         return true;
         return false;
 }
@@ -173,7 +167,7 @@ const char *pcm_rule_condition(const struct pcm *p, const struct directive *rule
         const char *name = element_get(x, "attribute"), *wanted = element_get(x, "value");
         bool stored = false;
 
-        if (!x || x->next || !is_plain(name) || secret_is_named(name) || names_find(&p->pings, name) ||
+        if (!x || x->next || !is_plain(name) || secret_is_named(name) || names_find(&p->sensors, name) ||
             *element_get(rule, "score-attribute") || !(has(x, "type", "") || has(x, "type", "string")))
                 return NULL;
         for (int n = 0; n < p->node_count; n++) {

@@ -24,7 +24,7 @@ struct seat {
 
 struct round {
         struct pcm *p;
-        int offline;               /* -1: all nodes are online */
+        unsigned absent;           /* bit N: node N is offline or in standby */
         const struct seat *before; /* by position; NULL: nothing runs yet */
         struct seat *seat;
         int count[NODES_MAX];
@@ -45,7 +45,8 @@ static int current(const struct round *r, const struct pcm_unit *u)
 
 static double own_score(const struct round *r, const struct pcm_unit *u, int node)
 {
-        return node == r->offline ? NEVER : add(u->score[node], node == current(r, u) ? u->stickiness : 0);
+        return r->absent & 1U << node ? NEVER
+                                      : add(u->score[node], node == current(r, u) ? u->stickiness : 0);
 }
 
 static bool any_usable(const struct round *r, const double *weight)
@@ -63,7 +64,7 @@ static void merge_dependents(struct round *r, struct pcm_unit *root, struct pcm_
         u->visit = r->p->visit;
         for (const struct pcm_colocation *c = u->dependents; c; c = c->next_dependent) {
                 double factor = sign * add(c->score, 0) / PCM_INFINITY, work[NODES_MAX];
-                if (c->dependent->visit == r->p->visit || c->on_replica)
+                if (c->dependent->visit == r->p->visit || c->on_replica || c->dependent->stopped)
                         continue;
                 for (int n = 0; n < r->p->node_count; n++) {
                         double score = own_score(r, c->dependent, n), part = factor * score;
@@ -154,14 +155,14 @@ static void assign(struct round *r, struct pcm_unit *u)
 
         if (s->begun)
                 return;
-        *s = (struct seat){.begun = true, .active = -1, .idle = u->size == 0};
+        *s = (struct seat){.begun = true, .active = -1, .idle = u->stopped || u->unmanaged};
         for (int n = 0; n < r->p->node_count; n++)
-                s->weight[n] = u->promoted && n != r->offline ? add(u->score[n], PROMOTION_SCORE)
-                                                              : own_score(r, u, n);
+                s->weight[n] = u->promoted && !(r->absent & 1U << n) ? add(u->score[n], PROMOTION_SCORE)
+                                                                     : own_score(r, u, n);
         for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary) {
                 assign(r, c->primary);
                 s->idle |= c->score == INFINITY && r->seat[c->primary->position].idle;
-                if (!c->of_promoted)
+                if (!c->of_promoted && (c->score == INFINITY || !r->seat[c->primary->position].idle))
                         apply_colocation(r, c, s->weight);
         }
         r->p->visit++;
@@ -179,14 +180,15 @@ static void assign(struct round *r, struct pcm_unit *u)
 }
 
 static const struct seat *play(struct pcm *p, struct pcm_unit *const *unit, int count,
-                               const struct seat *before, int offline)
+                               const struct seat *before, unsigned absent)
 {
-        struct round r = {p,   offline, before, arena_new(&p->im->arena, (size_t)count * sizeof(*r.seat)),
+        struct round r = {p,   absent, before, arena_new(&p->im->arena, (size_t)count * sizeof(*r.seat)),
                           {0}, {0}};
 
         memcpy(r.room, p->capacity, sizeof(r.room));
         for (int i = 0; i < count && p->measure; i++) /* running resources keep their share of the capacity */
-                if (unit[i]->stickiness > 0 && current(&r, unit[i]) >= 0 && current(&r, unit[i]) != offline)
+                if (unit[i]->stickiness > 0 && current(&r, unit[i]) >= 0 &&
+                    !(absent & 1U << current(&r, unit[i])))
                         assign(&r, unit[i]);
         for (int i = 0; i < count; i++)
                 assign(&r, unit[i]);
@@ -238,11 +240,14 @@ static void list_nodes(const struct pcm *p, struct pcm_unit *u, const struct sea
 
 /* Records the first outcome that a list of nodes cannot express. */
 static void find_deviation(const struct pcm *p, struct pcm_unit *u, const struct seat *healthy,
-                           const struct seat *const *without)
+                           const struct seat *const *without, unsigned standby)
 {
         const struct seat *s = &healthy[u->position];
+        int usable = 0;
 
-        if (!u->node_count)
+        for (int i = 0; i < u->node_count; i++)
+                usable += !(standby & 1U << u->node[i]);
+        if (!usable)
                 return;
         if (u->everywhere ? !s->runs : s->active < 0) {
                 u->deviation = "Pacemaker would find no node for the resource even with all nodes online";
@@ -261,7 +266,7 @@ static void find_deviation(const struct pcm *p, struct pcm_unit *u, const struct
                                 &p->im->arena,
                                 "if node %s fails, Pacemaker would move the resource from %s to %s",
                                 p->node[n], p->node[s->active], p->node[to]);
-                else if (to < 0 && u->node_count > 1 && !yields)
+                else if (to < 0 && usable > 1 && !yields)
                         u->deviation = arena_format(&p->im->arena,
                                                     "if node %s fails, Pacemaker would stop the resource",
                                                     p->node[n]);
@@ -284,10 +289,59 @@ static int by_priority(const void *a, const void *b)
         return x->priority != y->priority ? (x->priority < y->priority ? 1 : -1) : x->position - y->position;
 }
 
+/* Lists the nodes of all units as if those in `standby` could run nothing. */
+static void predict(struct pcm *p, struct pcm_unit *const *unit, int count, unsigned standby)
+{
+        const struct seat *cold = play(p, unit, count, NULL, standby),
+                          *healthy = play(p, unit, count, cold, standby);
+        const struct seat *without[NODES_MAX], *back[NODES_MAX];
+
+        for (int n = 0; n < p->node_count; n++) {
+                without[n] = play(p, unit, count, healthy, standby | 1U << n);
+                back[n] = play(p, unit, count, without[n], standby);
+        }
+        for (struct pcm_unit *u = p->unit; u; u = u->next) {
+                int home = healthy[u->position].active;
+                list_nodes(p, u, healthy, without);
+                if (!u->deviation && !healthy[u->position].idle)
+                        find_deviation(p, u, healthy, without, standby);
+                u->tied |= has_tie(u, &cold[u->position]) ||
+                           (home >= 0 && has_tie(u, &without[home][u->position]));
+                u->stays |= (u->sticky || u->stickiness > 0) && home >= 0 &&
+                            back[home][u->position].active != home;
+        }
+}
+
+/* A node in standby keeps the position that it has with all nodes online. The others take the order that they have without it. */
+static void predict_standby(struct pcm *p, struct pcm_unit *const *unit, int count)
+{
+        int(*online)[NODES_MAX] = arena_new(&p->im->arena, (size_t)count * sizeof(*online)),
+        length[UNITS_MAX];
+
+        for (int i = 0; i < count; i++) {
+                memcpy(online[i], unit[i]->node, sizeof(online[i]));
+                length[i] = unit[i]->node_count;
+                unit[i]->node_count = 0;
+        }
+        predict(p, unit, count, p->standby);
+        for (int i = 0; i < count; i++) {
+                struct pcm_unit *u = unit[i];
+                int now[NODES_MAX], left = 0, used = 0;
+                for (int k = 0; k < u->node_count; k++)
+                        if (!(p->standby & 1U << u->node[k]))
+                                now[left++] = u->node[k];
+                u->node_count = 0;
+                for (int k = 0; k < length[i]; k++)
+                        append(u,
+                               p->standby & 1U << online[i][k] || used == left ? online[i][k] : now[used++]);
+                while (used < left)
+                        append(u, now[used++]);
+        }
+}
+
 void pcm_schedule(struct pcm *p)
 {
         struct pcm_unit *unit[UNITS_MAX] = {0};
-        const struct seat *without[NODES_MAX], *back[NODES_MAX];
         int count = 0;
 
         for (struct pcm_unit *u = p->unit; u; u = u->next)
@@ -299,18 +353,7 @@ void pcm_schedule(struct pcm *p)
                 return;
         }
         qsort(unit, (size_t)count, sizeof(struct pcm_unit *), by_priority);
-        const struct seat *cold = play(p, unit, count, NULL, -1), *healthy = play(p, unit, count, cold, -1);
-        for (int n = 0; n < p->node_count; n++) {
-                without[n] = play(p, unit, count, healthy, n);
-                back[n] = play(p, unit, count, without[n], -1);
-        }
-        for (struct pcm_unit *u = p->unit; u; u = u->next) {
-                int home = healthy[u->position].active;
-                list_nodes(p, u, healthy, without);
-                find_deviation(p, u, healthy, without);
-                u->tied = has_tie(u, &cold[u->position]) ||
-                          (home >= 0 && has_tie(u, &without[home][u->position]));
-                u->stays = (u->sticky || u->stickiness > 0) && home >= 0 &&
-                           back[home][u->position].active != home;
-        }
+        predict(p, unit, count, 0);
+        if (p->standby)
+                predict_standby(p, unit, count);
 }

@@ -89,6 +89,18 @@ def shown(node, name, group):
     return resource(node, name, group)["state"]
 
 
+def test_two_promotable_resources_in_one_group(start):
+    c = start(STATEFUL.replace("    address", "    ocf second { agent = heartbeat:Stateful  promotable = yes }\n    address"))
+
+    def roles(node):
+        return c[node].sh("cat /run/resource-agents/Stateful-*.state || true").stdout.split()
+
+    c.wait_group("state", "alpha", timeout=60)
+    wait_for(lambda: (roles("alpha"), roles("beta")) == (["master"] * 2, ["slave"] * 2), 60, "both are promoted on alpha")
+    c.move_when_fit("state", "beta")
+    wait_for(lambda: (roles("alpha"), roles("beta")) == (["slave"] * 2, ["master"] * 2), 60, "both are promoted on beta")
+
+
 def test_the_copy_of_the_groups_node_is_promoted(start):
     c = start(STATEFUL)
     c.wait_group("state", "alpha", timeout=60)

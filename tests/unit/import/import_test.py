@@ -137,7 +137,7 @@ def test_pacemaker_as_crm_shows_it(tmp_path):
     assert "address 10.9.0.131/24 { device = eth0 }" in text and 'configfile = "/etc/nginx/my site.conf"' in text
     assert "nodes = {beta-x, alpha-x}" in text and "failback = manual" in text and "check icmp" in text
     assert "    # the web server\n    address" in text
-    assert "standby = on of node beta-x" in report and "location l2" in report
+    assert "node beta-x is in standby" in report and "location l2" in report
 
 
 def test_pacemaker_as_a_script_typed_it_with_the_nodes_of_corosync(tmp_path):
@@ -169,7 +169,7 @@ property symmetric-cluster=false no-quorum-policy=freeze stonith-enabled=false
     assert "nodes = {beta-x, gamma-x}\n" in text, "a resource runs where a location says so alone, with a score of 0 as well"
     assert text.count("label = web") == 1 and "label = shop" in text, "IPv6 has none"
     assert "check-level = 10" in text and "on-failure = stop" in text, "without fencing, Pacemaker stops the resource"
-    for told in ("is-managed = false of resource site", "no-quorum-policy = freeze"):
+    for told in ("resource web is not managed by Pacemaker", "no-quorum-policy = freeze"):
         assert told in report, report
 
 

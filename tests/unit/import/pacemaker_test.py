@@ -36,14 +36,14 @@ class Imported:
         return {group["name"]: group.get("instances", group["node"]) for group in case["groups"]}
 
 
-Importer = Callable[[str], Imported]
+Importer = Callable[..., Imported]
 
 
 @pytest.fixture(name="crm")
 def fixture_crm(tmp_path: Path) -> Importer:
-    def crm(text: str) -> Imported:
+    def crm(text: str, ha_cf: str = "") -> Imported:
         files = {"old": text, "corosync.conf": COROSYNC, "sbd": '# SBD_DEVICE=/dev/no\nSBD_DEVICE="/dev/sdx;/dev/sdy"\n',
-                 "r.res": "resource r { device /dev/drbd0; disk /dev/vg/r; }\n"}
+                 "r.res": "resource r { device /dev/drbd0; disk /dev/vg/r; }\n", "ha.cf": ha_cf}
         for name, content in files.items():
             (tmp_path / name).write_text(content, encoding="utf-8")
         done = subprocess.run([HAVEN, "import", "pacemaker", *files], cwd=tmp_path, capture_output=True, text=True, check=False)
@@ -165,7 +165,7 @@ def test_fencing_levels_by_attribute(crm: Importer) -> None:
 
 
 def test_only_an_agent_that_selects_by_name_may_lack_a_host_list(crm: Importer) -> None:
-    assert "plug = {a=a, b=b}" in crm(PAIR + X + "primitive f stonith:fence_xvm\n").section("fence f")
+    assert "plug = {a=a, b=b} list-nodes = yes" in crm(PAIR + X + "primitive f stonith:fence_xvm\n").section("fence f")
     for device in ("fence_ipmilan", "fence_xvm params port=a"):
         done = crm(PAIR + X + "primitive f stonith:%s\n" % device)
         assert done.status == 1 and "list the nodes that the device fences" in done.report
@@ -236,3 +236,116 @@ def test_sets_of_attributes_have_scores_and_rules(crm: Importer) -> None:
 def test_the_name_of_a_fenced_node_may_begin_with_a_digit(crm: Importer) -> None:
     done = crm("node 1: 7a\nnode b\n" + X + "primitive f stonith:fence_xvm\n")
     assert "plug = {7a=7a, b=b}" in done.section("fence f") and "NAME=VALUE" not in done.report
+
+
+STOPPED = "primitive x systemd:x meta target-role=Stopped\n"
+DRBD = "primitive d ocf:linbit:drbd params drbd_resource=r\nms ds d\ncolocation cd inf: x ds:Master\n"
+
+
+@pytest.mark.parametrize("constraint, runs, own_setting", [
+    ("order o inf: x y", False, False), ("order o 0: x y", True, False), ("colocation c inf: y x", False, True),
+    ("colocation c inf: y x\norder o inf: x y", False, False), ("colocation c inf: x y", True, False)])
+def test_what_a_stopped_resource_keeps_from_starting(crm: Importer, constraint: str, runs: bool, own_setting: bool) -> None:
+    done = crm(PAIR + STOPPED + Y + constraint + "\n")
+    assert done.status == 0 and "initial-state = stopped" in done.section("group x") and "'haven start x'" in done.report
+    assert done.groups() == {"x": "", "y": "a" if runs else ""} and ("initial-state" in done.section("group y")) == own_setting
+
+
+def test_drbd_runs_without_its_stopped_user(crm: Importer) -> None:
+    assert crm(PAIR + STOPPED + DRBD).groups() == {"ds": "a", "x": ""}
+    assert crm(PAIR + X + DRBD.replace("ds d", "ds d meta target-role=Stopped")).groups() == {"x": ""}
+
+
+@pytest.mark.parametrize("text", ["primitive y Dummy meta is-managed=false\n", "primitive y Dummy meta maintenance=true\n",
+                                  Y + "property maintenance-mode=true\n", Y + "rsc_defaults is-managed=no\n"])
+def test_unmanaged_resources_start_out_in_maintenance(crm: Importer, text: str) -> None:
+    done = crm(PAIR + X + text + "group g x y\n")
+    assert "initial-state = maintenance" in done.section("group g") and ("whole group in maintenance" in done.report) == ("meta" in text)
+
+
+def test_an_option_among_the_parameters_has_no_effect(crm: Importer) -> None:
+    done = crm(PAIR + "primitive x Dummy params target-role=Stopped\n")
+    assert done.groups() == {"x": "a"} and "ignore this option too" in done.report
+
+
+def test_a_node_in_standby_keeps_its_place_in_the_lists(crm: Importer) -> None:
+    done = crm("node a attributes standby=on\nnode b\nnode c\n" + X + Y + Z + "clone zs z\nlocation l x 9: a\n")
+    assert "initial-state = standby" in done.section("node a") and done.section("group x").startswith("nodes = {a, b, c}")
+    assert done.groups() == {"x": "b", "y": "c", "zs": ["b", "c"]}
+
+
+def test_a_resource_that_an_opt_in_cluster_does_not_place_is_stopped(crm: Importer) -> None:
+    done = crm(PAIR + X + Y + "location l x 0: b\nproperty symmetric-cluster=false\n")
+    assert done.status == 0 and done.groups() == {"x": "b", "y": ""} and "y has no location constraint" in done.report
+
+
+@pytest.mark.parametrize("policy, majority", [("stop", True), ("freeze", True), ("ignore", False)])
+def test_four_nodes_need_a_majority(crm: Importer, policy: str, majority: bool) -> None:
+    done = crm(THREE + "node d\n" + X + "property stonith-enabled=false no-quorum-policy=%s\n" % policy)
+    assert done.status == 0 and ("\narbiter majority { }" in done.text) == majority and bool(done.groups("ab")["x"]) != majority
+
+
+@pytest.mark.parametrize("sensor, rule, check", [
+    ("ocf:heartbeat:ethmonitor params interface=ib0", "ethmonitor-ib0 ne 1", "check interface { name = s device = ib0 }"),
+    ("ocf:pacemaker:diskd params name=disk device='/dev/a b'", "not_defined disk or disk eq ERROR", "/bin/dd 'if=/dev/a b' of=/dev/null"),
+    ("ocf:pacemaker:diskd params write_dir=/srv", "diskd eq ERROR", "/bin/dd of=/srv/diskcheck if=/dev/zero oflag=nofollow"),
+    ("ocf:pacemaker:pingd params multiplier=5", "not_defined pingd or pingd lt 10", "address = 192.0.2.253")])
+def test_sensors_become_checks_of_the_nodes(crm: Importer, sensor: str, rule: str, check: str) -> None:
+    done = crm(PAIR + X + "primitive s %s\nclone ss s\nlocation l x rule -inf: %s\n" % (sensor, rule), "ping 192.0.2.254 192.0.2.253 # x\n")
+    assert done.status == 0 and check in done.section("node b") and done.groups() == {"x": "a"} and "location l is replaced" in done.report
+
+
+def test_a_stopped_sensor_is_reported(crm: Importer) -> None:
+    done = crm(PAIR + X + "primitive s ocf:pacemaker:ping params host_list=192.0.2.254\nclone ss s meta target-role=Stopped\n")
+    assert "resource s is stopped in Pacemaker, but haven always runs the checks" in done.report
+
+
+def test_pingd_of_heartbeat(crm: Importer) -> None:
+    text = PAIR + X + "location l x rule -inf: not_defined net or net lt 100\n"
+    done = crm(text, "ping 192.0.2.254\nrespawn root /usr/lib/heartbeat/pingd -m 100 -a net\n")
+    assert done.status == 0 and "address = 192.0.2.254" in done.section("node a") and done.groups() == {"x": "a"}
+    assert crm(text, "ping 192.0.2.254\n").status == 1
+
+
+def test_a_promotion_that_needs_a_stopped_resource_is_reported(crm: Importer) -> None:
+    done = crm(PAIR + STOPPED + "primitive y Stateful\nms m y\norder o inf: x:start m:promote\n")
+    assert "placement of resource m: the resource needs a stopped resource" in done.report
+
+
+def test_a_promotable_group(crm: Importer) -> None:
+    done = crm(PAIR + "primitive x Stateful\nprimitive y Stateful\ngroup g x y\nms m g\n")
+    assert done.status == 0 and done.section("group m").count("promotable = yes") == 2 and "independently" in done.report
+
+
+def test_a_cloned_loopback_address_keeps_its_agent(crm: Importer) -> None:
+    done = crm(PAIR + "primitive x IPaddr params ip=192.0.2.9 nic=lo\nclone xs x\n")
+    assert done.status == 0 and "agent = heartbeat:IPaddr " in done.section("group xs")
+
+
+def test_a_user_of_the_promoted_instance_is_apart_from_the_replica(crm: Importer) -> None:
+    assert crm(PAIR + X + DRBD + "colocation c -inf: x ds:Slave\n").status == 0
+
+
+def test_the_port_of_a_plugin_is_not_a_plug(crm: Importer) -> None:
+    assert crm(PAIR + X + "primitive f stonith:apcmastersnmp params ipaddr=p port=161\n").status == 0
+
+
+def test_stonith_plugins(crm: Importer) -> None:
+    done = crm(PAIR + X + "primitive f stonith:external/rackpdu params hostlist='a b' pduip=p\n"
+               "primitive g stonith:baytech params ipaddr=q\n")
+    assert done.status == 0 and "\narbiter fence" in done.text and "keep the package cluster-glue" in done.report
+    assert done.section("fence f") == "agent = stonith:external/rackpdu node = {a, b} option = {hostlist=a b, pduip=p}"
+    assert done.section("fence g") == "agent = stonith:baytech node = {a, b} list-nodes = yes level = 2 option = {ipaddr=q}"
+
+
+@pytest.mark.parametrize("text, reported", [
+    (STOPPED + Y + Z + "order o inf: [ x y ] z\n", "order o: with require-all = false"),
+    (STOPPED + Y + "order o inf: y:stop x:stop\n", "group y waits for group x, which is stopped"),
+    (STOPPED + Y + Z + "order o inf: x y\ncolocation c inf: z y\n", "z: the resource must run with y, which waits")])
+def test_a_stricter_dependency_is_reported(crm: Importer, text: str, reported: str) -> None:
+    assert reported in crm(PAIR + text).report
+
+
+@pytest.mark.parametrize("value, test", [("3.4", "integer:eq 3.6"), ("as2", "number:gt as10")])
+def test_numbers_in_rules(crm: Importer, value: str, test: str) -> None:
+    assert crm("node a attributes v=%s\nnode b\n%slocation l x rule -inf: v %s\n" % (value, X, test)).groups() == {"x": "b"}

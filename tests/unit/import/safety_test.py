@@ -109,7 +109,9 @@ def test_a_fenced_pair_gets_arbiter_fence_and_plugs(crm):
 def test_larger_clusters_fence_before_a_service_fails_over(crm):
     groups = sections(crm(THREE + VIP + X + FENCE.replace("a,b", "a,b,c") % ""), "group")
     assert "exclusive = data" in groups["x"] and "exclusive" not in groups["vip"]
-    assert "exclusive = data" in sections(crm(FOUR + VIP + FENCE.replace("a,b", "a,b,c,d") % ""), "group")["vip"]
+    four = FOUR + VIP + FENCE.replace("a,b", "a,b,c,d") % ""
+    assert "exclusive = data" in sections(crm(four + "property no-quorum-policy=ignore\n"), "group")["vip"]
+    assert "majority" in sections(crm(four), "arbiter") and "exclusive" not in sections(crm(four), "group")["vip"]
 
 
 @pytest.mark.parametrize("more, present, absent", [
@@ -216,7 +218,8 @@ LOSSES = {
     "half a level": (PAIR + X + FENCE % "" + "fencing_topology power,pdu\n", "does not include fence device pdu"),
     "level by attribute": (PAIR + X + FENCE % "" + "fencing_topology attr:rack=1 power\n", "fencing level 1"),
     "on-fail": (PAIR + FENCE % "" + "primitive x Dummy op start on-fail=fence\n", "on-fail = fence"),
-    "even split": (FOUR + X + "property stonith-enabled=false\n", "equal halves"),
+    "cloned address": (THREE + VIP + X + "clone vips vip\n", "resource vip is not imported"),
+    "ping without hosts": (THREE + X + "primitive p ocf:pacemaker:pingd\n", "with ha.cf as an additional argument"),
 }
 
 
@@ -251,7 +254,7 @@ def test_placement_and_options_are_translated(crm, text, group, expected):
     (X + Y + "colocation c 100: x y\n", "colocation c: "),
     (X + "location l x rule 100: site eq one\n", "location l: "),
     (X + Y + "clone xs x meta clone-max=2\ncolocation c inf: y xs\n", "clone-max = 2 of resource xs"),
-    ("primitive x Dummy meta maintenance=true\ngroup g x\n", "maintenance = true of resource x"),
+    (X + "primitive y Dummy meta target-role=Stopped\ngroup g x y\n", "target-role = Stopped of resource y"),
     (X + "property no-quorum-policy=ignore\n", "no-quorum-policy = ignore"),
 ])
 def test_a_harmless_loss_is_reported_and_succeeds(crm, text, reported):
