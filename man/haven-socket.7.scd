@@ -113,6 +113,8 @@ These requests correspond to the commands of the same name in *haven*(8). havend
 :  group, [text, for, who]
 |  database
 :  group, operation, [node, for, accept\_loss]
+|  admin
+:  operation, [for]; used internally by *haven-apply*(8)
 
 The member *for* is a duration such as "2h". If a *reload* request has the member *for*, havend returns to the previous configuration after
 that time, unless it has received a *confirm* command. The Boolean member *on* turns maintenance mode on or off. The Boolean member

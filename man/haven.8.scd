@@ -316,6 +316,15 @@ takes two to four bytes).
 
 # RELOAD AND RESTART
 
+*apply* [*--dry-run*] [*--confirm* _DURATION_] [*--force*] [_FILE_ | *--restore* _VERSION_ | *--list*]
+	Changes the configuration of all nodes. See *haven-apply*(8).
+
+*rotate-key*
+	Replaces the cluster key on all nodes. See *haven-apply*(8).
+
+*report* [_FILE_]
+	Collects the configuration, status and logs of all nodes into an archive. See *haven-apply*(8).
+
 *reload* [*--confirm* _DURATION_]
 	Reloads the configuration and the key file. If the file contains errors, nothing is changed. Resources whose configuration has not
 	changed keep running. Changes to the *heartbeat* and *dead* settings take effect once all nodes have reloaded. haven refuses a reload
@@ -338,7 +347,7 @@ takes two to four bytes).
 	does not include the ldirectord configuration files that directors use.
 
 *confirm*
-	Confirms the configuration that *haven reload --confirm* has applied, and cancels the automatic rollback.
+	Confirms the configuration that *haven reload --confirm* or *haven apply --confirm* has loaded, and cancels the automatic rollback.
 
 *restart*
 	Replaces the havend that is running on this node with the havend program that is currently installed. You can use the command both to
@@ -367,8 +376,8 @@ takes two to four bytes).
 ## Adding and removing nodes
 
 To add a node, add it to the configuration, copy the configuration and the key to the new node, and start *havend* there. Do not run
-*haven init* on the new node. Then run *haven reload* with the new configuration on the other nodes, in any order. To remove a node, stop
-*havend* on that node, delete the node from the configuration, and run *haven reload* on the other nodes. At least two nodes must remain.
+*haven init* on the new node. Then run *haven apply*, or *haven reload* on each of the other nodes. To remove a node, stop
+*havend* on that node, delete the node from the configuration, and apply or reload it likewise. At least two nodes must remain.
 haven keeps using the old list of nodes to compute the quorum until all nodes in the new list are online and have the same configuration. An
 event reports the change.
 
@@ -389,9 +398,8 @@ configuration, reload on all nodes, and remove the addresses from the machines.
 
 ## Key rotation
 
-Replacing the key of a running cluster takes three rounds. In each round, run *haven keygen --rotate* on one node, copy the key file to all
-other nodes, and run *haven reload* on every node. To rotate the key manually, edit the key file as follows, and copy the file to all nodes
-and reload after each step:
+*haven rotate-key* replaces the key of a running cluster in three steps. To take the steps yourself, run *haven keygen --rotate* on one node
+or edit the key file as follows. After each step, copy the file to all nodes and run *haven reload* on each:
 
 . Add the new key as a second line. Both keys are now accepted.
 . Swap the two lines. The nodes now use the new key for the messages that they send.
@@ -489,8 +497,8 @@ the quorum disk with the new key.
 
 *firewall* [*-n*|*--node* _NODE_] [*--remove*] [_FILE_]
 	Prints *nft*(8) firewall rules that protect the addresses of this node's heartbeat links. With these rules, only cluster nodes can send
-	heartbeats to these addresses, ping them, or request mirrored files from them. The rules also protect the multicast and broadcast
-	addresses to which heartbeats are sent. No other traffic is affected.
+	heartbeats to these addresses, ping them, or connect to them for mirrored files or *haven apply*. The rules also protect the multicast and
+	broadcast addresses to which heartbeats are sent. No other traffic is affected.
 
 	The rules are in a separate table, *inet haven*. Loading the rules replaces that whole table, so you can safely load them more than
 	once. If another table drops traffic to the heartbeat port, you must open the port in that table, because one nftables table cannot
@@ -534,8 +542,8 @@ the quorum disk with the new key.
 	heartbeat link. haven also appends the node to the *nodes* setting of each group that lists all existing nodes. The configuration is
 	changed only after the node has joined.
 
-	After the node has joined, *havend* on the inviting server, if it is running, reloads the changed configuration. The other nodes also
-	need the new configuration file, and *invite* prints the command to run for each of them.
+	After the node has joined, *invite* runs *haven apply* if havend is running. If that fails, *invite* reloads only the local
+	configuration, and prints the command to run for each of the other nodes.
 
 	If a two-node cluster has a quorum tiebreaker (an *arbiter* section), stop *havend* on both nodes before you add a third node. Three
 	nodes use no tiebreaker, and you cannot remove the tiebreaker from a running cluster. If you must stop havend, *haven invite* tells you

@@ -149,7 +149,7 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 	that it has not yet heard from. Range: 0s to 1h. Default: 10s.
 
 *port* = _NUMBER_
-	UDP port for heartbeats. Range: 1 to 65535. Default: 694.
+	UDP port for heartbeats. *haven apply* uses the TCP port with the next number (65534 if this is 65535). Range: 1 to 65535. Default: 694.
 
 *multicast-group* = _LIST_
 	Multicast address to which heartbeats are sent on multicast links. Give one IPv4 address, one IPv6 address, or one of each. Several
@@ -159,6 +159,10 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 *multicast-ttl* = _NUMBER_
 	Time to live (TTL) of multicast heartbeats, which limits the number of networks that they can cross. With the value 1, heartbeats stay
 	on the local network. Add 1 for each router on the path. Range: 1 to 255. Default: 1.
+
+*apply* = *yes*|*no*
+	Whether root on any node may change the configuration and the key of this node, and collect its logs. See *haven-apply*(8).
+	Default: yes.
 
 *operators* = _LIST_
 	Users who, in addition to root and members of group ID 0, may give commands that change the cluster. The list can have up to 16 entries.

@@ -64,6 +64,7 @@ static const struct {
         [REQUEST_UNLOCK] = {"unlock", PART_GROUP, 0},
         [REQUEST_FORESEE] = {"foresee", 0, PART_GROUP | PART_NODE},
         [REQUEST_DATABASE] = {"database", PART_GROUP | PART_OPERATION, PART_NODE | PART_FOR | PART_LOSS},
+        [REQUEST_ADMIN] = {"admin", PART_OPERATION, PART_FOR},
 };
 
 static int find_kind(const char *name)

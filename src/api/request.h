@@ -46,6 +46,7 @@ enum request_kind {
         REQUEST_UNLOCK,   /* `group` is a lock's name */
         REQUEST_FORESEE,  /* changes nothing, but came later */
         REQUEST_DATABASE, /* changes nothing if `operation` is "status" */
+        REQUEST_ADMIN,    /* of haven-admin */
 };
 
 struct request {
@@ -57,7 +58,7 @@ struct request {
         char text[64];
         char about[160]; /* "web", "web:http", "web:http@10.1.0.1", "@10.1.0.1" */
         char who[32];
-        char operation[NAME_SIZE]; /* database */
+        char operation[NAME_SIZE]; /* database, admin */
         char server[64];           /* an address, with or without a port */
         bool on;                   /* maintenance */
         bool follow;               /* events */

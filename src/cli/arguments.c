@@ -28,6 +28,9 @@ static const struct {
         [OPTION_STATE_DIR] = {"state-dir", 0, "DIR",
                               "state directory of havend (default: " CLI_STATE_DIR ")"},
         [OPTION_FORCE] = {"force", 0, NULL, "overwrite existing data"},
+        [OPTION_DRY_RUN] = {"dry-run", 0, NULL, "show what would change, and change nothing"},
+        [OPTION_LIST] = {"list", 0, NULL, "list the versions of the configuration"},
+        [OPTION_RESTORE] = {"restore", 0, "VERSION", "apply that earlier version again"},
         [OPTION_CONFIG] = {"config", 'c', "FILE", "configuration file (default: " CLI_CONFIG ")"},
         [OPTION_YES] = {"yes", 'y', NULL, "do not ask for confirmation"},
         [OPTION_NODES] = {"nodes", 0, "NUMBER",
@@ -66,7 +69,7 @@ const char *arguments_option_name(enum cli_option option)
 
 static bool allowed(const struct command *c, int option)
 {
-        return option == OPTION_HELP || (c->options & 1U << option);
+        return option == OPTION_HELP || (c->options & 1ULL << option);
 }
 
 /* The option named at the start of `text` (the `n` characters before '=' or the end), or -1. */

@@ -5,6 +5,7 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdio.h>
 
 #define CLI_SOCKET    "/run/haven/haven.sock"
@@ -38,6 +39,9 @@ enum cli_option {
         OPTION_CONFIRM,
         OPTION_STATE_DIR,
         OPTION_FORCE,
+        OPTION_DRY_RUN,
+        OPTION_LIST,
+        OPTION_RESTORE,
         OPTION_CONFIG,
         OPTION_YES,
         OPTION_NO_WAIT,
@@ -72,7 +76,7 @@ struct command {
         const char *arguments; /* as in the usage: capitals are to be replaced, [] may be left out */
         int words_min;
         int words_max;
-        unsigned options; /* 1 << enum cli_option; help is everybody's */
+        uint64_t options; /* 1 << enum cli_option; help is everybody's */
         const char *summary;
         const char *help; /* what it does, and examples */
         enum cli_status (*run)(const struct command *command, const struct arguments *a);
@@ -147,6 +151,14 @@ enum cli_status command_fence(const struct command *command, const struct argume
 enum cli_status command_confirm_off(const struct command *command, const struct arguments *a);
 enum cli_status command_reload(const struct command *command, const struct arguments *a);
 enum cli_status command_confirm(const struct command *command, const struct arguments *a);
+enum cli_status command_apply(const struct command *command, const struct arguments *a);
+/* Runs `haven apply PATH` in a child process. Returns whether it has succeeded. */
+bool apply_file(const char *socket, const char *path);
+/* Whether `haven confirm` refers to a `haven apply --confirm`, and its work in that case. */
+bool apply_is_unconfirmed(const struct arguments *a);
+enum cli_status apply_confirm(const struct arguments *a);
+enum cli_status command_rotate_key(const struct command *command, const struct arguments *a);
+enum cli_status command_report(const struct command *command, const struct arguments *a);
 enum cli_status command_check(const struct command *command, const struct arguments *a);
 enum cli_status command_prove(const struct command *command, const struct arguments *a);
 enum cli_status command_import(const struct command *command, const struct arguments *a);

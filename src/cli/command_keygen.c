@@ -16,26 +16,6 @@ static enum cli_status say_unwritten(const char *path, int error)
         return cli_fail("cannot write %s: %s", path, strerror(-error));
 }
 
-/* The next of three steps. In each of them every node has a key in common with every other, whoever has taken
- * the step already. The higher number is the new key. */
-static const char *take_step(struct keyring *keys)
-{
-        struct key first = keys->key[0];
-
-        if (keys->count == 1) {
-                key_generate(first.number + 1, &keys->key[1]);
-                keys->count = 2;
-                return "step 1 of 3: added a new key, which is accepted but not yet used for sending";
-        }
-        if (keys->key[1].number > first.number) {
-                keys->key[0] = keys->key[1];
-                keys->key[1] = first;
-                return "step 2 of 3: the new key is used for sending, and the old key is still accepted";
-        }
-        keys->count = 1;
-        return "step 3 of 3: removed the old key";
-}
-
 static enum cli_status rotate(const char *path)
 {
         char why[KEY_REASON];
@@ -43,7 +23,7 @@ static enum cli_status rotate(const char *path)
 
         if (key_load(path, &keys, why) < 0)
                 return cli_fail("%s", why);
-        const char *step = take_step(&keys);
+        const char *step = key_rotate(&keys);
         bool last = keys.count == 1;
         int error = key_save(path, &keys);
         key_wipe(&keys);

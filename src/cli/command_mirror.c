@@ -8,12 +8,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define BIT(option) (1U << (option))
+#define BIT(option) (1ULL << (option))
 
 static const struct operation {
         const char *name;
         void (*run)(struct mirror_run *run);
-        unsigned options; /* besides --json */
+        uint64_t options; /* besides --json */
         bool needs_path;
 } operations[] = {
         {"list", mirror_list, 0, false},

@@ -142,6 +142,8 @@ enum cli_status command_reload(const struct command *command, const struct argum
 
 enum cli_status command_confirm(const struct command *command, const struct arguments *a)
 {
+        if (apply_is_unconfirmed(a))
+                return apply_confirm(a);
         return order(a, request(command->name, "for", NULL));
 }
 

@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#define BIT(option) (1U << (option))
+#define BIT(option) (1ULL << (option))
 
 const struct command commands[] = {
         {"status", "", 0, 0, BIT(OPTION_JSON) | BIT(OPTION_LINKS), "show the state of the cluster",
@@ -259,6 +259,18 @@ const struct command commands[] = {
          "  haven maintenance node beta on\n"
          "  haven maintenance resource web nginx on\n",
          command_maintenance},
+        {"apply", "[FILE]", 0, 1,
+         BIT(OPTION_DRY_RUN) | BIT(OPTION_CONFIRM) | BIT(OPTION_FORCE) | BIT(OPTION_LIST) |
+                 BIT(OPTION_RESTORE) | BIT(OPTION_JSON),
+         "change the configuration on all nodes",
+         "Validates FILE (default: this node's configuration file) and its includes on every node, shows the\n"
+         "changes and their effects, and installs it on all nodes or on none. A node that is offline receives\n"
+         "the change when it returns. If a node's file was edited locally, the command fails unless you\n"
+         "give --force. Requires root.\n\n"
+         "  haven apply --dry-run\n"
+         "  haven apply --confirm 60s new.conf\n"
+         "  haven apply --restore 7\n",
+         command_apply},
         {"reload", "", 0, 0, BIT(OPTION_CONFIRM), "reload the configuration on this node",
          "Validates the configuration file as 'haven check' does, and applies the file only if it is valid.\n"
          "Unchanged resources keep running. With --confirm, havend reverts to the previous configuration\n"
@@ -266,7 +278,7 @@ const struct command commands[] = {
          "  haven check && haven reload\n"
          "  haven reload --confirm 60s\n",
          command_reload},
-        {"confirm", "", 0, 0, 0, "keep the configuration after 'reload --confirm'",
+        {"confirm", "", 0, 0, 0, "keep a configuration that was loaded with --confirm",
          "Confirms the new configuration, so that havend does not revert to the previous one.\n\n"
          "  haven reload --confirm 60s\n"
          "  haven confirm\n",
@@ -332,6 +344,16 @@ const struct command commands[] = {
          "  haven keygen --rotate\n"
          "  scp -p /etc/haven/key beta:/etc/haven/key\n",
          command_keygen},
+        {"rotate-key", "", 0, 0, BIT(OPTION_JSON), "replace the cluster key on all nodes",
+         "Generates a new key and switches all nodes to it, without interrupting the cluster. All nodes must\n"
+         "be online. With a witness, each call performs one of three steps. Requires root.\n\n"
+         "  haven rotate-key\n",
+         command_rotate_key},
+        {"report", "[FILE]", 0, 1, BIT(OPTION_JSON), "collect the state of all nodes into an archive",
+         "Writes the configuration, status, problems, events, log and version of every node to the new tar\n"
+         "archive FILE (default: haven-report-DATE-TIME.tar). Secrets are masked. Requires root.\n\n"
+         "  haven report\n",
+         command_report},
         {"password", "NAME", 1, 1, 0, "create a login for the dashboard",
          "Prompts for a password, or reads it from standard input, and prints an entry for the dashboard's\n"
          "user file (setting 'users' in the web section). If a name occurs twice in that file, the last entry\n"

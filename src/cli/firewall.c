@@ -128,6 +128,9 @@ static void print_rules(const struct config *c, int self, const struct family *f
         snprintf(want, sizeof(want), "udp dport %u", c->port);
         print_want(f, want, to);
         print_want(f, f->echo, to);
+        snprintf(want, sizeof(want), "tcp dport %u", config_admin_port(c));
+        if (c->apply != APPLY_NO)
+                print_want(f, want, to);
         for (size_t i = 0; i < count; i++) {
                 snprintf(want, sizeof(want), "tcp dport %d", port[i].number);
                 if (!port[i].open)

@@ -68,14 +68,19 @@ static bool write_text(const struct invitation *v)
         return chown(path, st.st_uid, st.st_gid) == 0;
 }
 
-/* False: no havend runs here. */
-static bool reload(const char *socket)
+/* False: no havend runs here. Sets *ret_everywhere if the other nodes have the new configuration too. */
+static bool reload(const struct invitation *v, bool *ret_everywhere)
 {
+        const char *socket = v->socket;
         json_t *said = ask_quietly(socket, "status"), *reloaded = NULL;
 
         if (!said)
                 return false;
         json_decref(said);
+        *ret_everywhere =
+                v->config->node_count > 2 && v->config->apply == APPLY_YES && apply_file(socket, v->path);
+        if (*ret_everywhere)
+                return true;
         if (ask(socket, json_pack("{s:s}", "command", "reload"), PATIENCE_ORDER_S, &reloaded) == CLI_DONE)
                 printf("%s\n", json_string_value(json_object_get(reloaded, "text")));
         json_decref(reloaded);
@@ -83,12 +88,12 @@ static bool reload(const char *socket)
 }
 
 /* Others that are in the cluster already do not know of the new one. */
-static void tell_the_others(const struct invitation *v, int node, bool runs)
+static void tell_the_others(const struct invitation *v, int node, bool runs, bool everywhere)
 {
         const struct config *c = v->config;
 
         for (int i = 0; i < (int)c->node_count; i++)
-                if (i != v->self && i != node)
+                if (i != v->self && i != node && !everywhere)
                         printf("%s also needs the new configuration: scp -p %s %s:%s && ssh %s %s\n",
                                c->node[i].name, v->path, c->node[i].name, v->path, c->node[i].name,
                                runs ? "haven reload" : "'haven reload || systemctl start havend'");
@@ -99,7 +104,7 @@ static void tell_the_others(const struct invitation *v, int node, bool runs)
 static enum cli_status welcome(const struct invitation *v, int node)
 {
         const char *name = v->config->node[node].name;
-        bool led = invite_cluster_runs(v), runs = true;
+        bool led = invite_cluster_runs(v), runs = true, everywhere = false;
 
         printf("%s has received the configuration and the key%s\n", name,
                v->text || v->config->node_count < 3 ? ""
@@ -110,8 +115,8 @@ static enum cli_status welcome(const struct invitation *v, int node)
                         v->path, name, name);
         if (v->text) {
                 printf("added node %s to %s\n", name, v->path);
-                runs = reload(v->socket);
-                tell_the_others(v, node, runs);
+                runs = reload(v, &everywhere);
+                tell_the_others(v, node, runs, everywhere);
         }
         if (!runs || !led)
                 join_print_next(!join_has_state());

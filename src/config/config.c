@@ -92,6 +92,11 @@ const char *arbiter_kind_name(enum arbiter_kind kind)
         return arbiter_kinds[kind];
 }
 
+uint16_t config_admin_port(const struct config *c)
+{
+        return (uint16_t)(c->port < UINT16_MAX ? c->port + 1 : c->port - 1);
+}
+
 bool arbiter_kind_is_strong(enum arbiter_kind kind)
 {
         switch (kind) {

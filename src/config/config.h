@@ -448,6 +448,8 @@ struct config_web {
         char users[256]; /* who may log in, and order; "": nobody */
 };
 
+enum apply_setting { APPLY_YES, APPLY_NO };
+
 struct config {
         char path[256];
         char **file; /* what was read, NULL-terminated: config_place.file is an index here */
@@ -462,6 +464,7 @@ struct config {
         span warn;       /* silence of a link that is warned of before it counts as death */
         span start_wait; /* with a weak arbiter: how long a starting node waits for the other */
         uint16_t port;
+        enum apply_setting apply;
         size_t multicast_group_count;
         struct ip multicast_group[2]; /* one of each family that is wanted */
         int multicast_ttl;
@@ -591,6 +594,8 @@ const char *arbiter_kind_name(enum arbiter_kind kind);
 bool arbiter_kind_is_strong(enum arbiter_kind kind);
 /* Whether both sides of a network split may go on: an even number of nodes without such a vote. */
 bool config_may_split(const struct config *c);
+/* The TCP port for `haven apply`. The heartbeat port's own number is that of `haven invite`. */
+uint16_t config_admin_port(const struct config *c);
 /* With `pace`: `dead` becomes no shorter than this. */
 span config_dead_least(const struct config *c);
 /* How long a lease that the arbiter's disk has renewed binds whoever reads it; where the cluster's `dead` in

@@ -38,6 +38,7 @@ static const char *const tunnel_checksums[] = {"none", "full", "remote", NULL};
 static const char *const failed_servers[] = {"remove", "quiesce", NULL};
 static const char *const transports[] = {"tcp", "udp", "sctp", NULL};
 static const char *const ip_versions[] = {"ipv4", "ipv6", NULL};
+static const char *const apply_settings[] = {"yes", "no", NULL};
 static const char *const node_initial_states[] = {"online", "standby", NULL};
 static const char *const replication_tls[] = {"prefer", "require", "verify", NULL};
 static const char *const mirror_owners[] = {"number", "name", NULL};
@@ -87,6 +88,9 @@ static const struct word words[] = {
         {"cluster", "multicast-ttl", &type_hops, .offset = CONFIG(multicast_ttl), .least = 1, .most = 255,
          .fallback = "1", .help = "TTL of multicast heartbeats"},
 
+        {"cluster", "apply", &type_later_choice, .choices = apply_settings, .offset = CONFIG(apply),
+         .fallback = "", .at_first = "",
+         .help = "whether root on any node may change the files of all nodes; default: yes"},
         {"cluster", "operators", &type_people, .list = true, .offset = CONFIG(operators),
          .count_offset = CONFIG(operator_count), .fallback = "", .at_first = "",
          .help = "users and @groups besides root that may control the cluster"},

@@ -82,6 +82,8 @@ void core_access_tell(struct core *core, const struct request *r, const struct p
         char what[REQUEST_TEXT], name[32], login[32], text[REQUEST_TEXT + 80];
         bool behind = by->login != (uid_t)-1 && by->login != by->uid;
 
+        if (r->kind == REQUEST_ADMIN) /* it changes nothing by itself, and is repeated often */
+                return;
         request_describe(r, what, sizeof(what));
         if (core_web_is(core, by->pid)) /* who is logged in there says it in the request */
                 snprintf(name, sizeof(name), "%.24s (web)", r->who);

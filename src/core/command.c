@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "cluster/maintenance.h"
 #include "config/words.h"
+#include "core/admin.h"
 #include "core/database.h"
 #include "core/maintenance.h"
 #include "core/problems.h"
@@ -216,6 +217,7 @@ void core_command(void *user, const struct request *c, struct api_reply *reply)
         case REQUEST_DISABLE:
         case REQUEST_ENABLE: core_watch_order(core, c, reply); break;
         case REQUEST_DATABASE: core_database_command(core, c, reply); break;
+        case REQUEST_ADMIN: core_admin_command(core, c, reply); break;
         case REQUEST_DRILL: core_drill(core, c, reply); break;
         case REQUEST_DRAIN:
         case REQUEST_UNDRAIN: core_drain(core, c, reply); break;

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/privilege.h"
 #include "base/text.h"
+#include "core/admin.h"
 #include "core/held.h"
 #include "core/problems.h"
 
@@ -366,6 +367,7 @@ static int serve(struct core *core)
         core_confirm_go_on(core);
         core_health_open(core, NULL);
         core_access_open(core);
+        core_admin_open(core);
         if (core_door_open(core) < 0)
                 return HAVEND_EXIT_FAILURE;
         inheritance_say(&core->inherited, SAY_READY);
@@ -386,6 +388,7 @@ static void close_rooms(struct core *core, int status)
         core_page_close(core, nothing_held);
         core_runs_close(core);
         core_locks_close(core);
+        core_admin_close();
         core_reload_close(core);
         core_door_close(core);
         core_problems_close(core);

@@ -4,6 +4,7 @@
 #include "core/core.h"
 
 #include "base/log.h"
+#include "core/admin.h"
 
 #include <errno.h>
 #include <string.h>
@@ -79,6 +80,7 @@ static void on_look(uv_timer_t *timer)
         core_page_look(core);
         core_runs_look(core);
         core_locks_look(core);
+        core_admin_look(core);
 }
 
 int core_door_open(struct core *core)

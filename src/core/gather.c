@@ -12,6 +12,7 @@
 #include "api/view_json.h"
 #include "base/bytes.h"
 #include "base/text.h"
+#include "core/admin.h"
 #include "core/database.h"
 #include "core/problems.h"
 
@@ -33,6 +34,7 @@ enum {
         POST_PROBLEMS,
         POST_DATABASE_CALL,
         POST_DATABASE_ANSWER,
+        POST_ADMIN, /* has no content; asks the receiver to open its port for haven-admin */
         POST_TYPES
 };
 
@@ -345,6 +347,8 @@ static bool write_post(struct core *core, int type, int node, struct writer *w)
         if (type == POST_ANSWER)
                 return answer(core->gather, node, w);
         put_u8(w, (uint8_t)type);
+        if (type == POST_ADMIN)
+                return core_admin_asks(node);
         if (type == POST_PROBLEMS)
                 return core_problems_write(core, node, w);
         return type == POST_DATABASE_CALL ? core_database_write_call(node, w)
@@ -391,6 +395,7 @@ void core_post_heard(void *user, int node, const uint8_t *bytes, size_t n)
         case POST_PROBLEMS: core_problems_read(core, node, &r); break;
         case POST_DATABASE_CALL: core_database_read_call(node, &r); break;
         case POST_DATABASE_ANSWER: core_database_read_answer(node, &r); break;
+        case POST_ADMIN: core_admin_asked(core); break;
         default: break; /* of a later release */
         }
 }

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "config/difference.h"
+#include "core/admin.h"
 #include "core/fresh.h"
 #include "core/held.h"
 #include "core/problems.h"
@@ -18,6 +19,7 @@
 struct report {
         FILE *to;
         int mistakes;
+        bool check; /* only find out whether the reload would succeed */
 };
 
 /* One `haven reload`, or one SIGHUP. */
@@ -25,6 +27,7 @@ struct waiting {
         struct waiting *next;
         struct api_reply *reply; /* NULL: the log is told */
         span confirm;
+        bool check; /* of PATH_CANDIDATE, for `haven apply` */
         bool again; /* the file is read for it a second time */
 };
 
@@ -240,10 +243,15 @@ static bool nodes_may_change(struct core *core, const struct config *fresh, span
 }
 
 /* As replace() answers. */
-static const char *change_nodes(struct core *core, const struct config *fresh, span confirm, FILE *to)
+static const char *change_nodes(struct core *core, const struct config *fresh, span confirm,
+                                const struct report *r)
 {
-        if (!nodes_may_change(core, fresh, confirm, to))
+        if (!nodes_may_change(core, fresh, confirm, r->to))
                 return NULL;
+        if (r->check) {
+                fputs("(changes to other settings are not listed together with a change of nodes)\n", r->to);
+                return "";
+        }
         core_tell(core, "config", CODE_CONFIG_RELOADED, "", 0, "reloaded: nodes were added or removed");
         core_again(core, "the list of nodes has changed");
         return "reloaded; the new list of nodes takes effect when all voting nodes have reloaded this file";
@@ -267,8 +275,10 @@ static bool is_heard_meanwhile(const struct core *core, const struct config *fre
 }
 
 /* As replace() answers. The next core opens the new links. */
-static const char *change_links(struct core *core, const struct config *fresh, span confirm, FILE *to)
+static const char *change_links(struct core *core, const struct config *fresh, span confirm,
+                                const struct report *r)
 {
+        FILE *to = r->to;
         bool may = true;
 
         if (confirm.us || core->before) {
@@ -286,6 +296,11 @@ static const char *change_links(struct core *core, const struct config *fresh, s
         }
         if (!may)
                 return NULL;
+        if (r->check) {
+                fputs("the heartbeat links change\n", to);
+                config_difference(core->config, fresh, to);
+                return "";
+        }
         core_tell(core, "config", CODE_CONFIG_RELOADED, "", 0,
                   "reloaded: the heartbeat addresses have changed");
         core_again(core, "the heartbeat links have changed");
@@ -363,7 +378,7 @@ static const char *replace(struct core *core, struct fresh *fresh, span confirm,
         bool same_links = config_links_equal(core->config, fresh->config);
         if (config_nodes_difference(core->config, fresh->config, r->to)) {
                 if (same_links)
-                        return change_nodes(core, fresh->config, confirm, r->to);
+                        return change_nodes(core, fresh->config, confirm, r);
                 fprintf(r->to,
                         "the list of nodes and the heartbeat links cannot change in the same reload; make one change at a time\n");
                 return NULL;
@@ -371,9 +386,11 @@ static const char *replace(struct core *core, struct fresh *fresh, span confirm,
         if (core_number_alike(core, fresh->config) < 0)
                 return NULL;
         if (!same_links)
-                return change_links(core, fresh->config, confirm, r->to);
+                return change_links(core, fresh->config, confirm, r);
         bool wrong, differs = config_difference(core->config, fresh->config, r->to) != 0;
         differs |= core_files_difference(core, fresh, r->to, &wrong);
+        if (r->check)
+                return wrong && !differs ? NULL : "";
         struct config *old = differs ? core_put_in_place(core, fresh->config, &confirm, r->to) : NULL;
         if (differs && !old)
                 return NULL;
@@ -419,12 +436,20 @@ static void answer(struct waiting *w, int error, char *text)
         free(w);
 }
 
+static void read_first(const struct reload *reload)
+{
+        char candidate[PATH_SIZE] = "";
+
+        (void)path_join(reload->core->options.run_dir, PATH_CANDIDATE, candidate);
+        fresh_read(reload->reader, reload->first->check ? candidate : reload->core->config->path);
+}
+
 static void on_later(uv_timer_t *timer)
 {
         const struct reload *reload = timer->data;
 
         if (!reload->core->ends)
-                fresh_read(reload->reader, reload->core->config->path);
+                read_first(reload);
 }
 
 /* Who has just changed its keys may have sealed nothing with the new one yet: its next heartbeats tell. */
@@ -439,13 +464,33 @@ static bool put_off(struct reload *reload, const struct fresh *fresh)
         return true;
 }
 
-static void on_read(void *user, struct fresh *fresh)
+static void answer_check(struct core *core, struct waiting *w, struct fresh *fresh)
 {
-        struct reload *reload = user;
+        char *text = NULL;
+        size_t size;
+        struct report r = {.to = open_memstream(&text, &size), .check = true};
 
-        if (put_off(reload, fresh))
-                return;
-        struct waiting *w = reload->first;
+        if (!r.to)
+                abort();
+        fputs(fresh->said, r.to);
+        if (core->before)
+                fputs("'haven reload --confirm' is waiting for confirmation; run 'haven confirm' on this node first\n",
+                      r.to);
+        bool possible = fresh->config && !core->before && replace(core, fresh, w->confirm, &r);
+        fclose(r.to);
+        cut(text);
+        if (possible)
+                api_reply_object(w->reply, "check",
+                                 json_pack("{s:s, s:o}", "difference", text, "resources",
+                                           core_admin_changed_resources(core->config, fresh->config)));
+        else
+                api_reply_send(w->reply, -EINVAL, text);
+        free(text);
+        free(w);
+}
+
+static void answer_reload(struct reload *reload, struct waiting *w, struct fresh *fresh)
+{
         const char *end = NULL;
         char *text = NULL, *whole;
         size_t size;
@@ -464,12 +509,27 @@ static void on_read(void *user, struct fresh *fresh)
         if (asprintf(&whole, "%s%s", text,
                      end ? end : "the reload was rejected as a whole, so nothing was changed") == -1)
                 abort();
-        reload->first = w->next;
         answer(w, end ? 0 : -EINVAL, whole);
         free(whole);
         free(text);
-        if (reload->first && !reload->core->ends)
-                fresh_read(reload->reader, reload->core->config->path);
+}
+
+static void on_read(void *user, struct fresh *fresh)
+{
+        struct reload *reload = user;
+
+        if (put_off(reload, fresh))
+                return;
+        struct waiting *w = reload->first;
+        reload->first = w->next;
+        /* An answer can cause the next request at once, which then starts its own reading. */
+        bool more = reload->first != NULL;
+        if (w->check)
+                answer_check(reload->core, w, fresh);
+        else
+                answer_reload(reload, w, fresh);
+        if (more && !reload->core->ends)
+                read_first(reload);
 }
 
 static int begin(struct core *core)
@@ -488,7 +548,7 @@ static int begin(struct core *core)
         return 0;
 }
 
-void core_reload(struct core *core, span confirm, struct api_reply *reply)
+static void enqueue(struct core *core, span confirm, bool check, struct api_reply *reply)
 {
         struct waiting *w = calloc(1, sizeof(*w)), **last;
         int error = core->reload ? 0 : begin(core);
@@ -496,7 +556,7 @@ void core_reload(struct core *core, span confirm, struct api_reply *reply)
 
         if (!w)
                 abort();
-        *w = (struct waiting){.reply = reply, .confirm = confirm};
+        *w = (struct waiting){.reply = reply, .confirm = confirm, .check = check};
         if (error) {
                 answer(w, error, text);
                 return;
@@ -505,7 +565,17 @@ void core_reload(struct core *core, span confirm, struct api_reply *reply)
                 ;
         *last = w;
         if (core->reload->first == w)
-                fresh_read(core->reload->reader, core->config->path);
+                read_first(core->reload);
+}
+
+void core_reload(struct core *core, span confirm, struct api_reply *reply)
+{
+        enqueue(core, confirm, false, reply);
+}
+
+void core_reload_check(struct core *core, span confirm, struct api_reply *reply)
+{
+        enqueue(core, confirm, true, reply);
 }
 
 void core_reload_close(struct core *core)

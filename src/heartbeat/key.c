@@ -180,6 +180,24 @@ int key_save(const char *path, const struct keyring *keys)
         return error;
 }
 
+const char *key_rotate(struct keyring *keys)
+{
+        struct key first = keys->key[0];
+
+        if (keys->count == 1) {
+                key_generate(first.number + 1, &keys->key[1]);
+                keys->count = 2;
+                return "step 1 of 3: added a new key, which is accepted but not yet used for sending";
+        }
+        if (keys->key[1].number > first.number) {
+                keys->key[0] = keys->key[1];
+                keys->key[1] = first;
+                return "step 2 of 3: the new key is used for sending, and the old key is still accepted";
+        }
+        keys->count = 1;
+        return "step 3 of 3: removed the old key";
+}
+
 void key_for_data(const struct keyring *keys, char ret_text[static KEY_FOR_DATA])
 {
         static const char about[] = "haven: databases among each other";

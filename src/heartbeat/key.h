@@ -29,6 +29,10 @@ struct keyring {
 /* A new random key. */
 void key_generate(uint32_t number, struct key *ret_key);
 
+/* Takes the next of the three steps of a key rotation, and returns its description. Nodes that are one step apart have a key in
+ * common. The higher number is the new key. */
+const char *key_rotate(struct keyring *keys);
+
 /* Reads the file. 0, or a negative errno: -EACCES for unsafe permissions, -EBADMSG for what cannot be read as
  * keys; then `reason` says what is wrong and what repairs it. The caller wipes the keyring with key_wipe().
  */

@@ -102,7 +102,7 @@ foreach name, parts : probe_objects
                                 install: true, install_dir: libexecdir)
 endforeach
 
-haven_core = executable('haven-core', revision_h, '../core/access.c', '../core/arbiter.c', '../core/arbiter_disk.c', '../core/arbiter_etcd.c',
+haven_core = executable('haven-core', revision_h, '../core/access.c', '../core/admin.c', '../core/arbiter.c', '../core/arbiter_disk.c', '../core/arbiter_etcd.c',
                         '../core/arbiter_fence.c', '../core/arbiter_ping.c', '../core/arbiter_witness.c', '../core/before.c',
                         '../core/command.c', '../core/copies.c', '../core/core.c', '../core/database.c', '../core/door.c', '../core/fence.c',
                         '../core/foresee.c', '../core/files_difference.c', '../core/fresh.c', '../core/gate.c', '../core/gather.c',

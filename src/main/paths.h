@@ -19,10 +19,18 @@
 #define PATH_STARTED     "started"
 #define PATH_LOGINS      "web.logins"
 #define PATH_WITNESS     "witness.sock"
+/* in the run directory, for `haven apply` */
+#define PATH_CANDIDATE      "candidate.conf"
+#define PATH_APPLY_LOCK     "apply.lock"
+#define PATH_APPLY_DEADLINE "apply.deadline"
+#define PATH_APPLY_FAILURE  "apply.failure"
 /* in the state directory */
 #define PATH_BOOT    "boot"
 #define PATH_CLUSTER "cluster"
 #define PATH_EVENTS  "events.log"
+/* the directory of configuration versions in the state directory, and the current one in it */
+#define PATH_VERSIONS        "config"
+#define PATH_VERSION_CURRENT "current.json"
 /* in the directory of a database's copy, see path_data() */
 #define PATH_MEMORY "memory"
 

@@ -139,9 +139,8 @@ def test_a_pair_that_runs_gets_a_third_node(servers):
     invitation = Invitation(c["alpha"], "gamma", "10.77.0.3", "10.77.1.3")
     type_next(late, late.sh(invitation.line).stdout)
     assert invitation.end() == 0, invitation.said()
-    assert "beta also needs the new configuration: scp -p %s beta:%s && ssh beta haven reload" % (CONFIG, CONFIG) in invitation.said()
-    shutil.copy2(c["alpha"].server.root + CONFIG, c["beta"].server.root + CONFIG)
-    c["beta"].haven("reload")
+    assert "also needs" not in invitation.said() and "node gamma" in read(c["beta"], CONFIG)
+    assert read(c["beta"], CONFIG) == read(c["alpha"], CONFIG)
     c.nodes["gamma"] = late
     wait_for(lambda: any(e["subject"] == "gamma" and e.get("code") == "voter-added"
                          for n in c.running() for e in n.events()), 20, "gamma's vote")

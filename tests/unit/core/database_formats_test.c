@@ -1,8 +1,9 @@
-/* Recorded samples of the calls and answers of `haven database` in heartbeats. Every later release must read them. */
+/* Recorded samples of the calls of `haven database` and `haven apply` in heartbeats. Every later release must read them. */
 #include "core/database.h"
 
 #include "../cluster/sample.h"
 #include "base/text.h"
+#include "core/admin.h"
 #include "core/problems.h"
 #include "resource/copy.h"
 #include "resource/copy_process.h"
@@ -35,6 +36,7 @@ static struct copy_view view = {
 static struct data_report report;
 static struct data_call received;
 static char replied[512];
+static bool asks_for_port, port_was_asked_for;
 
 /* Replacements for the rest of haven-core. */
 int core_find_group(const struct core *of, const char *name, char *text, size_t size)
@@ -87,6 +89,14 @@ bool core_problems_write(struct core *of, int node, struct writer *w)
 void core_problems_read(struct core *of, int node, struct reader *r)
 {
         fail();
+}
+bool core_admin_asks(int node)
+{
+        return asks_for_port;
+}
+void core_admin_asked(struct core *of)
+{
+        port_was_asked_for = true;
 }
 void api_reply_send(struct api_reply *reply, int error, const char *text)
 {
@@ -186,6 +196,19 @@ static void test_the_call_is_read_and_the_answers_are_written(void **state)
         receive_and_answer(GOLDEN "/database-answer-1-refusal.hex");
 }
 
+static void test_the_request_for_the_administration_port(void **state)
+{
+        uint8_t sample[SAMPLE_MAX], written[SAMPLE_MAX];
+        size_t n = read_sample(GOLDEN "/admin-request-1.hex", sample);
+
+        core_post_heard(&core, BETA, sample, n);
+        assert_true(port_was_asked_for);
+        asks_for_port = true;
+        assert_int_equal(core_post(&core, BETA, written, sizeof(written)), n);
+        asks_for_port = false;
+        assert_memory_equal(written, sample, n);
+}
+
 static void test_the_names_of_the_operations(void **state)
 {
         assert_int_equal(data_operation_find("status"), DATA_OP_STATUS);
@@ -199,6 +222,7 @@ static void test_the_names_of_the_operations(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
+                cmocka_unit_test(test_the_request_for_the_administration_port),
                 cmocka_unit_test(test_the_call_is_written_and_the_answers_are_read),
                 cmocka_unit_test(test_the_call_is_read_and_the_answers_are_written),
                 cmocka_unit_test(test_the_names_of_the_operations)};

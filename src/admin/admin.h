@@ -1,0 +1,56 @@
+/* admin.h - what all parts of haven-admin share. haven-admin carries out the commands that involve files on all nodes:
+ * `haven apply`, `haven rotate-key` and `haven report`. It has three modes:
+ *
+ *     command   started by haven(8); the coordinator, which opens a session with each online node, including its own
+ *     serve     started by haven-core for each accepted connection; answers the requests of one session
+ *     sync      started by haven-core; installs the newest configuration version, and passes it on to other nodes
+ *
+ * Every call may block. A function with a `why` parameter returns false or NULL on failure, and writes the reason there.
+ * Functions that return JSON return a new reference unless they say otherwise. docs/apply.md describes the protocol. */
+#pragma once
+
+#include "config/config.h"
+#include "main/options.h"
+
+#include <jansson.h>
+
+#define WHY_SIZE 4096
+
+/* Formats the reason for a failure, and returns false. */
+bool admin_fail(char why[static WHY_SIZE], const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* A member of an object; "", 0 or false if it is missing or has another type. */
+const char *member_text(const json_t *object, const char *name);
+json_int_t member_number(const json_t *object, const char *name);
+bool member_flag(const json_t *object, const char *name);
+
+/* Text in any encoding as a JSON string, and back. The caller frees the decoded text, which is "" if `value` is invalid. */
+json_t *encoded_text(const char *text);
+char *decoded_text(const json_t *value);
+/* A JSON string for display, in which everything but line feeds is cleaned as by text_clean(). */
+json_t *display_text(const char *text);
+
+/* Sends a request to the local havend, and consumes it. Returns the response, unless it is a refusal. */
+json_t *havend_ask(const char *run_dir, json_t *request, char why[static WHY_SIZE]);
+/* Sends the request "admin" with this operation. */
+bool havend_admin(const char *run_dir, const char *operation, char why[static WHY_SIZE]);
+/* The configuration that is in effect on this node. */
+struct config *havend_config(const char *run_dir, char why[static WHY_SIZE]);
+
+/* Runs a program for at most a minute. Returns its output and errors, which the caller frees. */
+char *program_output(char *const *argv, bool *ret_success);
+/* The same for haven(8), connected to the local havend. `words` is NULL-terminated. */
+char *haven_output(const char *run_dir, const char *const *words, bool *ret_success);
+
+/* The modes. Each returns the exit status. */
+int serve_main(const struct options *o);
+int sync_main(const struct options *o);
+/* The commands. `a` has the arguments that cli/command_admin.c passes. */
+bool apply_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
+bool confirm_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
+bool history_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
+bool rotate_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
+bool report_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
+
+/* Prints the result of a command for --json. */
+void print_json(const json_t *result);

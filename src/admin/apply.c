@@ -1,0 +1,355 @@
+/* `haven apply` and `haven confirm`: the coordinator of a configuration change.
+ *
+ * It locks all online nodes, has each of them check and stage the new version, and then has all of them commit. The change is
+ * decided as soon as one node has committed, because that node passes it on (sync.c). If a node fails to reload, the coordinator
+ * reverts the version. */
+#include "admin/effects.h"
+#include "admin/snapshot.h"
+#include "admin/version.h"
+#include "base/text.h"
+
+#include <sodium.h>
+#include <time.h>
+
+#define ANCESTORS_MAX 64
+
+struct change {
+        struct session *s;
+        const json_t *a;
+        json_t *state[NODES_MAX]; /* the responses to "lock"; NULL for an offline node */
+        json_t *current;          /* borrowed from `state`: the greatest version of any node, or NULL */
+        json_t *version;          /* the new one */
+        json_t *result;           /* for --json */
+        bool quiet;               /* --json */
+};
+
+static bool begin(struct change *c, const char *run_dir, char why[static WHY_SIZE])
+{
+        struct session *s = c->s = session_new(run_dir, why);
+
+        c->quiet = member_flag(c->a, "json");
+        if (!s)
+                return false;
+        if (!member_text(s->status, "leader")[0])
+                return admin_fail(why, "the cluster has no leader; see 'haven status'");
+        if (!session_connect(s, true, why) || !session_lock(s, why))
+                return false;
+        for (int i = 0; i < s->count; i++) {
+                c->state[i] = json_incref(s->node[i].response);
+                if (version_order(json_object_get(c->state[i], "version"), c->current) > 0)
+                        c->current = json_object_get(c->state[i], "version");
+        }
+        json_t *digest = snapshot_digest(s->config);
+        bool same = json_equal(digest, json_object_get(c->state[s->self], "running"));
+        json_decref(digest);
+        return same ||
+               admin_fail(
+                       why,
+                       "another command has just changed the configuration; review that change, and try again");
+}
+
+static void end(struct change *c)
+{
+        for (int i = 0; i < NODES_MAX; i++)
+                json_decref(c->state[i]);
+        json_decref(c->version);
+        json_decref(c->result);
+        session_free(c->s);
+}
+
+/* --- the new version --- */
+
+static json_t *read_input(struct change *c, char why[static WHY_SIZE])
+{
+        const char *file = member_text(c->a, "file");
+
+        if (!member_number(c->a, "restore"))
+                return snapshot_of_input(file[0] ? file : member_text(c->state[c->s->self], "path"), why);
+        json_t *request = json_pack("{s:s, s:I}", "op", "snapshot", "number", member_number(c->a, "restore"));
+        json_t *snapshot = NULL;
+        /* A node that was offline for some time lacks the versions of that time. */
+        for (int i = 0; i < c->s->count && !snapshot; i++)
+                if (c->state[i])
+                        snapshot =
+                                json_object_get(session_ask(c->s, i, json_incref(request), why), "snapshot");
+        json_decref(request);
+        return json_incref(snapshot);
+}
+
+/* The configuration in effect, with its original text if any node still has that. */
+static json_t *find_previous(const struct change *c)
+{
+        if (snapshot_matches(version_target(c->current), c->s->config))
+                return json_incref(version_target(c->current));
+        for (int i = 0; i < c->s->count; i++)
+                if (snapshot_matches(json_object_get(c->state[i], "disk"), c->s->config))
+                        return json_incref(json_object_get(c->state[i], "disk"));
+        return snapshot_of_config(c->s->config);
+}
+
+static json_t *make_ancestors(const struct change *c)
+{
+        json_t *ancestors = json_array();
+
+        json_array_extend(ancestors, json_object_get(c->current, "ancestors"));
+        json_array_append(ancestors, json_object_get(json_object_get(c->current, "next"), "digest"));
+        json_array_append_new(ancestors, snapshot_digest(c->s->config));
+        while (json_array_size(ancestors) > ANCESTORS_MAX)
+                json_array_remove(ancestors, 0);
+        return ancestors;
+}
+
+/* Consumes `next`. */
+static json_t *make_version(const struct change *c, json_t *next)
+{
+        json_int_t term = member_number(c->s->status, "term"), number = 0;
+        json_t *previous = find_previous(c);
+        bool found = previous != version_target(c->current);
+        uint8_t random[8];
+        char id[2 * sizeof(random) + 1];
+
+        /* Terms begin again if all nodes lose their cluster state. */
+        if (term < member_number(c->current, "term"))
+                term = member_number(c->current, "term");
+        for (int i = 0; i < c->s->count; i++)
+                if (number < member_number(json_object_get(c->state[i], "version"), "number"))
+                        number = member_number(json_object_get(c->state[i], "version"), "number");
+        randombytes_buf(random, sizeof(random));
+        json_t *version = json_pack("{s:i, s:I, s:I, s:s, s:I, s:s, s:s, s:o, s:o, s:b, s:o}", "format",
+                                    VERSION_FORMAT, "term", term, "number", number + 1 + found, "id",
+                                    sodium_bin2hex(id, sizeof(id), random, sizeof(random)), "time",
+                                    (json_int_t)time(NULL), "user", member_text(c->a, "user"), "node",
+                                    c->s->node[c->s->self].name, "next", next, "previous", previous, "found",
+                                    found, "ancestors", make_ancestors(c));
+        version_set_state(version, member_number(c->a, "confirm_ms") ? VERSION_UNCONFIRMED : VERSION_APPLIED);
+        return version;
+}
+
+/* An offline node can only receive what a version records. */
+static bool is_in_effect(const struct change *c, const json_t *next)
+{
+        for (int i = 0; i < c->s->count; i++)
+                if (c->state[i] ? !snapshot_same(json_object_get(c->state[i], "disk"), next) ||
+                                          !json_equal(json_object_get(c->state[i], "running"),
+                                                      json_object_get(next, "digest"))
+                                : !snapshot_same(version_target(c->current), next))
+                        return false;
+        return true;
+}
+
+/* --- output --- */
+
+static void print_lines(const char *prefix, const char *text)
+{
+        for (size_t n; *text; text += n + (text[n] == '\n')) {
+                n = strcspn(text, "\n");
+                printf("%s%.*s\n", prefix, (int)n, text);
+        }
+}
+
+static void add_notes(struct change *c)
+{
+        for (int i = 0; i < c->s->count; i++) {
+                const json_t *notes = json_object_get(c->s->node[i].response, "notes");
+                for (size_t k = 0; k < json_array_size(notes); k++) {
+                        json_t *note = json_sprintf("node %s: %s", c->s->node[i].name,
+                                                    json_string_value(json_array_get(notes, k)));
+                        if (!c->quiet)
+                                puts(json_string_value(note));
+                        json_array_append_new(json_object_get(c->result, "notes"), note);
+                }
+        }
+}
+
+/* Nodes can differ if one of them was reloaded by hand or has missed a change. */
+static void show_differences(struct change *c)
+{
+        const char *own =
+                member_text(json_object_get(c->s->node[c->s->self].response, "check"), "difference");
+        json_t *differences = json_object();
+
+        if (!c->quiet) {
+                puts("Changes:");
+                print_lines("  ", own[0] ? own : "no setting changes");
+        }
+        for (int i = 0; i < c->s->count; i++) {
+                const char *text =
+                        member_text(json_object_get(c->s->node[i].response, "check"), "difference");
+                if (!c->state[i])
+                        continue;
+                json_object_set_new(differences, c->s->node[i].name, json_string(text));
+                if (c->quiet || strcmp(text, own) == 0)
+                        continue;
+                printf("Changes on %s, which has another configuration now:\n", c->s->node[i].name);
+                print_lines("  ", text[0] ? text : "no setting changes");
+        }
+        json_object_set_new(c->result, "differences", differences);
+}
+
+static void show_effects(struct change *c)
+{
+        const json_t *check = json_object_get(c->s->node[c->s->self].response, "check");
+        struct config *fresh = snapshot_config(version_target(c->version));
+        json_t *effects =
+                fresh ? effects_predict(c->s, fresh, json_object_get(check, "resources")) : json_array();
+
+        for (size_t i = 0; i < json_array_size(effects) && !c->quiet; i++)
+                printf("%s  group %s %s\n", i ? "" : "Effects:\n",
+                       member_text(json_array_get(effects, i), "group"),
+                       member_text(json_array_get(effects, i), "text"));
+        json_object_set_new(c->result, "effects", effects);
+        config_free(fresh);
+}
+
+/* The nodes that receive the version later: those that are offline and stay in the cluster, and those whose connection broke. */
+static void show_waiting(struct change *c)
+{
+        struct config *fresh = snapshot_config(version_target(c->version));
+
+        for (int i = 0; fresh && i < c->s->count; i++) {
+                const struct session_node *n = &c->s->node[i];
+                if (n->wire || config_find_node(fresh, n->name) < 0)
+                        continue;
+                json_array_append_new(json_object_get(c->result, "waiting"), json_string(n->name));
+                if (!c->quiet)
+                        printf("node %s: %s; it receives the change when it is back\n", n->name, n->why);
+        }
+        config_free(fresh);
+}
+
+/* --- the two phases --- */
+
+/* Announces a new state of a version. Fails unless some node has recorded it; `why` also names nodes that could not install it. */
+static bool offer(struct change *c, json_t *version, enum version_state state, char why[static WHY_SIZE])
+{
+        bool recorded = false;
+
+        version_set_state(version, state);
+        (void)session_ask_all(c->s, json_pack("{s:s, s:O}", "op", "offer", "version", version), why);
+        for (int i = 0; i < c->s->count; i++) {
+                const struct session_node *n = &c->s->node[i];
+                recorded |= n->wire && n->response;
+                if (n->wire && member_text(n->response, "failure")[0])
+                        admin_fail(why, "%s%snode %s: %s", why, why[0] ? "\n" : "", n->name,
+                                   member_text(n->response, "failure"));
+        }
+        return recorded;
+}
+
+static bool commit(struct change *c, char why[static WHY_SIZE])
+{
+        char undo[WHY_SIZE];
+        bool refused = false, committed = false;
+
+        (void)session_ask_all(
+                c->s,
+                json_pack("{s:s, s:I}", "op", "commit", "remaining_ms", member_number(c->a, "confirm_ms")),
+                why);
+        for (int i = 0; i < c->s->count; i++) {
+                refused |= c->s->node[i].wire && !c->s->node[i].response;
+                committed |= c->s->node[i].wire && c->s->node[i].response;
+        }
+        if (committed && !refused)
+                return true;
+        if (!refused || !offer(c, c->version, VERSION_REVERTED, undo))
+                return admin_fail(
+                        why,
+                        "%s\nthe outcome is unknown, but will be the same on all nodes; see 'haven apply --list'",
+                        why);
+        if (undo[0])
+                return admin_fail(why, "%s\nthe change is being reverted, but that is not complete yet:\n%s",
+                                  why, undo);
+        return admin_fail(why, "%s\nthe change was reverted on all nodes", why);
+}
+
+static bool prepare(struct change *c, char why[static WHY_SIZE])
+{
+        bool force = member_flag(c->a, "force");
+
+        if (version_state(c->current) == VERSION_UNCONFIRMED)
+                return admin_fail(
+                        why,
+                        "version %lld is waiting for confirmation; run 'haven confirm', or wait until it is reverted",
+                        (long long)member_number(c->current, "number"));
+        if (!force && version_order(json_object_get(c->state[c->s->self], "version"), c->current) < 0)
+                return admin_fail(why,
+                                  "this node has not received version %lld yet; try again in a few seconds",
+                                  (long long)member_number(c->current, "number"));
+        json_t *next = read_input(c, why);
+        if (!next)
+                return false;
+        if (is_in_effect(c, next)) {
+                json_decref(next);
+                return true;
+        }
+        c->version = make_version(c, next);
+        return session_ask_all(c->s,
+                               json_pack("{s:s, s:O, s:b, s:b}", "op", "prepare", "version", c->version,
+                                         "force", force, "dry_run", member_flag(c->a, "dry_run")),
+                               why);
+}
+
+static bool carry_out(struct change *c, char why[static WHY_SIZE])
+{
+        bool dry_run = member_flag(c->a, "dry_run");
+        char text[SPAN_TEXT];
+
+        show_differences(c);
+        show_effects(c);
+        add_notes(c);
+        fflush(stdout);
+        if (!dry_run && !commit(c, why))
+                return false;
+        if (!dry_run) {
+                add_notes(c);
+                json_object_set(c->result, "version", json_object_get(c->version, "number"));
+        }
+        show_waiting(c);
+        if (c->quiet)
+                return true;
+        if (dry_run)
+                puts("all online nodes would accept the change; nothing was changed (--dry-run)");
+        else
+                printf("applied version %lld\n", (long long)member_number(c->version, "number"));
+        if (!dry_run && member_number(c->a, "confirm_ms"))
+                printf("run 'haven confirm' within %s, or the change is reverted\n",
+                       span_format(span_ms(member_number(c->a, "confirm_ms")), text));
+        return true;
+}
+
+bool apply_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
+{
+        struct change c = {.a = a};
+        bool good = (begin(&c, run_dir, why) && prepare(&c, why)) ||
+                    admin_fail(why, "%s\nnothing was changed", why);
+
+        c.result =
+                json_pack("{s:b, s:b, s:n, s:{}, s:[], s:[], s:[]}", "changed", c.version != NULL, "dry_run",
+                          member_flag(a, "dry_run"), "version", "differences", "effects", "notes", "waiting");
+        good = good && (!c.version || carry_out(&c, why));
+        if (good && c.quiet)
+                print_json(c.result);
+        else if (good && !c.version)
+                puts("no change: this configuration is already in effect");
+        end(&c);
+        return good;
+}
+
+bool confirm_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
+{
+        struct change c = {.a = a};
+        bool good = begin(&c, run_dir, why);
+        long long number = member_number(c.current, "number");
+        bool changed = version_state(c.current) == VERSION_UNCONFIRMED;
+
+        if (good && !changed && version_state(c.current) != VERSION_CONFIRMED)
+                good = admin_fail(why, "no version is waiting for confirmation; see 'haven apply --list'");
+        good = good && (!changed || offer(&c, c.current, VERSION_CONFIRMED, why));
+        c.result = json_pack("{s:b, s:I}", "changed", changed, "version", (json_int_t)number);
+        if (good && c.quiet)
+                print_json(c.result);
+        else if (good)
+                printf("confirmed version %lld\n", number);
+        end(&c);
+        return good;
+}
