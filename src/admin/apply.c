@@ -262,6 +262,22 @@ static bool commit(struct change *c, char why[static WHY_SIZE])
         return admin_fail(why, "%s\nthe change was reverted on all nodes", why);
 }
 
+/* The cluster remembers that a group was stopped before its removal, as in a rollback. */
+static void start_added_groups(const struct change *c)
+{
+        struct config *fresh = snapshot_config(version_target(c->version));
+        char ignored[WHY_SIZE];
+
+        for (size_t i = 0; fresh && i < fresh->group_count; i++) {
+                const struct config_group *g = &fresh->group[i];
+                if (g->initial_state == INITIAL_STARTED && config_find_group(c->s->config, g->name) < 0)
+                        json_decref(havend_ask(c->s->run_dir,
+                                               json_pack("{s:s, s:s}", "command", "start", "group", g->name),
+                                               ignored));
+        }
+        config_free(fresh);
+}
+
 static bool prepare(struct change *c, char why[static WHY_SIZE])
 {
         bool force = member_flag(c->a, "force");
@@ -301,6 +317,7 @@ static bool carry_out(struct change *c, char why[static WHY_SIZE])
         if (!dry_run && !commit(c, why))
                 return false;
         if (!dry_run) {
+                start_added_groups(c);
                 add_notes(c);
                 json_object_set(c->result, "version", json_object_get(c->version, "number"));
         }

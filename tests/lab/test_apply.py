@@ -204,7 +204,8 @@ def test_an_offline_node_receives_the_change_from_any_node(site):
 def test_an_unconfirmed_change_is_reverted(site):
     c = site()
     before = c.app()
-    c.apply("alpha", c.marked(1) + "group more { nodes = {beta} %s }\n" % c.process(7003, "more"), "--confirm", "8s")
+    more = c.marked(1) + "group more { nodes = {beta} %s }\n" % c.process(7003, "more")
+    c.apply("alpha", more, "--confirm", "8s")
     wait_for(c.is_unchanged, 90, "the rollback")
     assert ":7003" not in c.machine("beta").run("ss", "-Hltn").stdout
     assert c.run("alpha", "confirm", check=False).returncode == 1
@@ -219,6 +220,29 @@ def test_an_unconfirmed_change_is_reverted(site):
     c.power_cut("beta")
     c.power_on("beta")
     wait_for(lambda: c["beta"].status() and c.all_have(2), 90, "the rollback after a reboot")
+
+    c.wait_well()
+    c.apply("alpha", more)
+    c.wait_group("more", "beta")
+
+
+def test_a_single_node_applies_its_own_file(site):
+    c = site(nodes=1)
+    c.apply("alpha", c.marked(1))
+    assert c.all_have(1)
+
+
+def test_a_stopped_node_is_removed(site):
+    c = site(nodes=3)
+    c["gamma"].stop()
+    c.wait_node("gamma", "offline")
+    c.wait_well()
+    before = c.app()
+    text = "".join(line for line in c.text.replace(", gamma", "").splitlines(True) if "gamma" not in line)
+    assert "without --confirm" in c.apply("alpha", text, "--confirm", "1m", check=False).stderr
+    assert json.loads(c.apply("alpha", text, "--json").stdout)["waiting"] == []
+    c.wait_status(lambda s: [n["name"] for n in s["nodes"]] == ["alpha", "beta"], "a cluster of two nodes")
+    assert c.read("beta") == text and c.app() == before
 
 
 def test_included_files_are_added_replaced_and_removed(site):
