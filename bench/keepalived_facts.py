@@ -16,7 +16,7 @@ FORWARDING = {"NAT": "masq", "DR": "direct", "TUN": "tunnel"}
 # For each type of fact, what a remark must mention to explain a difference in it.
 KEYWORDS = {
     "timing": r"advert_int|down_timer_adverts",
-    "address": r"scope|address option|listed twice|broadcast address|use_vmac|virtual_ipaddress",
+    "address": r"scope|address option|listed twice|use_vmac|virtual_ipaddress",
     "failback": r"preempt",
     "priority": r"tracked by only some|tracked with different",
     "tracked": r"tracked by only some|tracked with different|timeout: |init_fail|shell syntax|whole seconds|'process' line|"
@@ -159,10 +159,12 @@ class Keepalived:
             priorities |= {priority} if any(weight for _, weight in weights) else set()
             delay = "manual" if field(text, "Preempt") == "disabled" else number(text, "Preempt delay")
             self.facts.setdefault(("failback", key), set()).add(delay)
-            for fact, pattern in (("vmac", r"Use (VMAC|IPVLAN)"), ("periodic ARP", r"ARP refresh = [1-9]"),
-                                  ("drops packets", r"(?s)Priority = (?!255).*Accept = disabled")):
+            for fact, pattern in (("vmac", r"Use (VMAC|IPVLAN)"), ("drops packets", r"(?s)Priority = (?!255).*Accept = disabled")):
                 if re.search(pattern, text):
                     self.facts[fact, key] = True
+            if interval := number(text, "Gratuitous ARP refresh"):
+                self.facts.update({("periodic ARP", str(address)): (interval, int(number(text, "Gratuitous ARP refresh repeat")))
+                                   for address, _ in self.addresses(text)})
             rules = ["add " + rule.replace("protocol 18", "") for rule in entries(text, "Virtual Rules")]
             for line in entries(text, "Virtual Routes") + rules:
                 self.facts.setdefault(("routes", key), set()).add(normal_route(line))
@@ -380,7 +382,11 @@ def group_facts(group, node, jail, facts):
     key = group_name([ipaddress.ip_interface(address.title) for address in addresses.values()], group.title)
     tracked = {(node_check(check), int(check.get("penalty", 0))) for check in node.all("check")}
     for address in addresses.values():
-        facts["address", key, str(ipaddress.ip_interface(address.title)), address.get("device")] = (address.get("label", ""),)
+        name = str(ipaddress.ip_interface(address.title))
+        broadcast = [("brd", address["broadcast"])] if "broadcast" in address else []
+        facts["address", key, name, address.get("device")] = (address.get("label", ""), *broadcast)
+        if "announce-interval" in address:
+            facts["periodic ARP", name] = (seconds(address["announce-interval"]), int(address.get("announce-repeat", 1)))
         tracked.add((("interface", address.get("device")), 0))
     priority = group.get("preference", ["0"])[0]
     calls = [(state, call) for state in STATES.values() if "notify" in group

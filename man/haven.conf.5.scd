@@ -424,6 +424,19 @@ address for each interface.
 	limited to 15 characters. If you change the label, the change takes effect the next time the virtual IP is started on a node.
 	Default: none.
 
+*broadcast* = _ADDRESS_
+	Broadcast address of an IPv4 virtual IP. Use this setting if the prefix length of the virtual IP differs from that of the network, as
+	with /32. A change takes effect the next time the virtual IP is started on a node. Default: the last address of the subnet, and none for
+	/31 and /32.
+
+*announce-interval* = _TIME_
+	Interval at which the active node repeats its gratuitous ARP or neighbor advertisement for as long as it has the virtual IP. Use this
+	setting if a switch or router forgets the location of the address, or misses the announcements after a failover. With 0s, haven announces
+	the address only after a move, a restored link or a conflict. Other values must be at least 1s. Range: 0s to 31d. Default: 0s.
+
+*announce-repeat* = _NUMBER_
+	Number of copies of each periodic announcement. Requires *announce-interval*. Range: 1 to 20. Default: 1.
+
 *route* = _LIST_
 	Routes that are added and removed with the virtual IP. The routes use the interface of the virtual IP, and have the virtual IP as their
 	source address. Write "NETWORK via GATEWAY", or "NETWORK" for a directly connected network; the network *default* matches all

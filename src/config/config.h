@@ -160,8 +160,11 @@ struct config_resource {
         char device[16]; /* empty: found by the prefix */
         struct ip verify[TARGETS_MAX];
         size_t verify_count;
-        bool skip_probe;                /* probe = no: do not check for a duplicate address */
-        char label[16];                 /* IPv4: what stands behind "eth0:"; empty: none */
+        bool skip_probe;        /* probe = no: do not check for a duplicate address */
+        char label[16];         /* IPv4: what stands behind "eth0:"; empty: none */
+        struct ip broadcast;    /* IPv4; no family: derived from the prefix */
+        span announce_interval; /* 0: no periodic announcements */
+        int announce_repeat;
         struct route route[ROUTES_MAX]; /* ways that go with it, and have it for their source */
         size_t route_count;
         int table; /* routing table of these, and of all that comes from the address; 0: the main one */

@@ -1,6 +1,7 @@
 #include "config/judge.h"
 
 #include "base/text.h"
+#include "config/judge_address.h"
 #include "config/judge_company.h"
 #include "config/judge_copies.h"
 #include "config/judge_director.h"
@@ -574,6 +575,7 @@ void judge(struct tree *t, const struct config *c)
                         judge_own_check(t, &c->node[i].check[k]);
         for (size_t g = 0; g < c->group_count; g++)
                 judge_group(t, c, g);
+        judge_address_links(t, c);
         judge_fences(t, c);
         judge_fence_targets(t, c);
         judge_copies(t, c);

@@ -112,3 +112,16 @@ static void probe_put(const struct word *w, const struct target *from, struct te
 }
 
 const struct value_type type_probe = {"yes or no", probe_set, probe_put};
+
+static int repeat_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        return type_int.set(w, to, text, why, size);
+}
+
+static void repeat_put(const struct word *w, const struct target *from, struct texts *to)
+{
+        if (*FIELD(int, w, from) > 1)
+                type_int.put(w, from, to);
+}
+
+const struct value_type type_repeat = {"a number", repeat_set, repeat_put};

@@ -108,12 +108,13 @@ void list_put(const struct word *w, const struct target *from, struct texts *to)
 
 extern const struct value_type type_string, type_url, type_own_url, type_pattern, type_statuses, type_headers,
         type_answers, type_host, type_hostnames, type_bytes, type_penalty, type_file, type_line,
-        type_interface, type_sip_uri;                                           /* value_check.c */
-extern const struct value_type type_command, type_environment;                  /* value_command.c */
-extern const struct value_type type_later_choice, type_later_int;               /* value.c */
-extern const struct value_type type_label, type_probe, type_routes, type_table; /* value_address.c */
-extern const struct value_type type_endpoint;                                   /* value_director.c */
-extern const struct value_type type_serials, type_broadcasts, type_hops;        /* value_link.c */
+        type_interface, type_sip_uri;                             /* value_check.c */
+extern const struct value_type type_command, type_environment;    /* value_command.c */
+extern const struct value_type type_later_choice, type_later_int; /* value.c */
+extern const struct value_type type_label, type_probe, type_repeat, type_routes,
+        type_table;                                                      /* value_address.c */
+extern const struct value_type type_endpoint;                            /* value_director.c */
+extern const struct value_type type_serials, type_broadcasts, type_hops; /* value_link.c */
 extern const struct value_type type_span, type_int, type_port, type_bool, type_choice, type_text, type_path,
         type_name, type_device, type_ip, type_ips, type_endpoints, type_nodes, type_preferences, type_groups,
         type_lag, type_failback, type_restart, type_events, type_signal, type_profile, type_user, type_agent;

@@ -300,14 +300,9 @@ static const struct reason reasons[] = {
         {"strict_mode", NULL},
         {"vrrp_garp_interval", NULL},
         {"vrrp_gna_interval", NULL},
-        {"vrrp_garp_master_refresh",
-         "haven has no setting for periodic gratuitous ARP; to confirm after a failover "
-         "that other hosts have learned the new location of the virtual IP, list those "
-         "hosts in the 'verify' setting of the address section"},
-        {"garp_master_refresh",
-         "haven has no setting for periodic gratuitous ARP; to confirm after a failover "
-         "that other hosts have learned the new location of the virtual IP, list those "
-         "hosts in the 'verify' setting of the address section"},
+        {"vrrp_garp_master_refresh", NULL}, /* without a virtual IP */
+        {"vrrp_garp_master_refresh_repeat", NULL},
+        {"garp_master_refresh", NULL},
         {"garp_master_delay", NULL},
         {"garp_master_repeat", NULL},
         {"garp_lower_prio_repeat", NULL},

@@ -15,7 +15,8 @@
         "hysteresis,script_user,smtp_server,notification_email_from,delay_loop,lvs_sched,lvs_method,"        \
         "protocol,persistence_timeout,persistence_granularity,sorry_server,virtualhost,connect_timeout,"     \
         "connect_port,connect_ip,bindto,retry,delay_before_retry,misc_path,misc_timeout,path,uthreshold,"    \
-        "lthreshold,nopreempt"
+        "lthreshold,nopreempt,garp_master_refresh,garp_master_refresh_repeat,vrrp_garp_master_refresh,"      \
+        "vrrp_garp_master_refresh_repeat"
 #define FIRST_WINS "notify,notify_master,notify_backup,notify_fault,notify_stop"
 #define JOINED                                                                                               \
         "global_defs,notification_email,virtual_ipaddress,virtual_ipaddress_excluded,virtual_routes,"        \

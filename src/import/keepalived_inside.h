@@ -72,6 +72,9 @@ void ka_draft_user(struct ka *k, int node, struct directive *script, struct item
 /* The interval for a check with this timeout, which haven does not allow to exceed the interval. */
 int64_t ka_interval(struct ka *k, int64_t interval, const struct directive *timeout);
 
+/* Adds the instance's periodic gratuitous ARP to one of its address sections. */
+void ka_draft_announcements(struct ka *k, const struct ka_instance *i, struct item *address);
+
 /* Removes the lines that keepalived ignores, and joins repeated blocks. */
 void ka_drop_ignored(struct import *im, struct directive *in);
 /* Reports a keyword that lacks a parameter which keepalived requires. Returns whether `d` is such a keyword. */

@@ -316,31 +316,39 @@ static const char *device_of(struct ka *k, const struct ka_instance *i)
         return device;
 }
 
-static bool is_usual_broadcast(const char *address, const char *broadcast)
+/* Sets 'broadcast' unless haven derives the same address. "+" and "-" are the last and the first address of the subnet. */
+static void draft_broadcast(struct ka *k, struct item *address, const struct ip *ip, uint8_t bits,
+                            const char *given)
 {
-        struct ip ip, given;
-        uint8_t bits;
+        struct ip last = *ip, first = ip_network(ip, bits), broadcast;
+        char text[IP_TEXT];
 
-        if (strcmp(broadcast, "+") == 0)
-                return true;
-        if (ip_parse_prefix(address, &ip, &bits) != 0 || ip_parse(broadcast, &given) != 0)
-                return false;
         for (int bit = bits; bit < 32; bit++)
-                ip.bytes[bit / 8] |= (uint8_t)(0x80 >> bit % 8);
-        return ip_equal(&ip, &given);
+                last.bytes[bit / 8] |= (uint8_t)(0x80 >> bit % 8);
+        if (!*given || strcmp(given, "+") == 0 || (strcmp(given, "-") == 0 && bits > 30))
+                return;
+        if (strcmp(given, "-") == 0)
+                given = ip_format(&first, text);
+        if (ip_parse(given, &broadcast) != 0 || !ip_equal(&broadcast, &last) || bits == 31)
+                item_set(k->im, address, "broadcast", "%s", given);
 }
 
-/* What stands behind an address. Returns its own interface, or NULL. */
-static const char *take_address_words(struct ka *k, const struct directive *d, const char **ret_label)
+/* The words behind an address. */
+struct address_words {
+        const char *device; /* NULL: the interface of the instance */
+        const char *label, *broadcast;
+};
+
+static struct address_words take_address_words(struct ka *k, const struct directive *d)
 {
-        const char *device = NULL;
+        struct address_words words = {.label = "", .broadcast = ""};
 
         for (size_t w = 1; w < d->count; w++) {
                 const char *word = d->word[w], *value = directive_word(d, w + 1);
                 if (strcmp(word, "dev") == 0) {
-                        device = value;
+                        words.device = value;
                 } else if (strcmp(word, "label") == 0) {
-                        *ret_label = import_label(value);
+                        words.label = import_label(value);
                 } else if (strcmp(word, "scope") == 0) {
                         if (strcmp(value, "global") != 0)
                                 remark(k->im, REMARK_LEFT, d->at, NULL,
@@ -348,11 +356,7 @@ static const char *take_address_words(struct ka *k, const struct directive *d, c
                                        "with global scope",
                                        value);
                 } else if (strcmp(word, "brd") == 0 || strcmp(word, "broadcast") == 0) {
-                        if (!is_usual_broadcast(directive_word(d, 0), value))
-                                remark(k->im, REMARK_LEFT, d->at, NULL,
-                                       "broadcast address %.50s is not imported, because haven derives the broadcast address "
-                                       "from the prefix length; this matters only to programs that send broadcasts from the virtual IP",
-                                       value);
+                        words.broadcast = value;
                 } else {
                         remark(k->im, REMARK_LEFT, d->at, NULL,
                                "address option %.50s is not imported, because haven has no equivalent", word);
@@ -360,7 +364,7 @@ static const char *take_address_words(struct ka *k, const struct directive *d, c
                 }
                 w++;
         }
-        return device;
+        return words;
 }
 
 /* Every node's file repeats the addresses. Within one file, an address may be on several interfaces, as fe80::1 often is. */
@@ -379,7 +383,8 @@ static bool is_drafted(struct ka *k, struct names *drafted, const char *address,
 static void draft_address(struct ka *k, const struct ka_instance *i, int node, struct directive *d,
                           struct names *drafted)
 {
-        const char *label = "", *device = take_address_words(k, d, &label), *name, *title;
+        const struct address_words words = take_address_words(k, d);
+        const char *device = words.device, *name, *title;
         bool has_prefix = strchr(directive_word(d, 0), '/');
         char text[IP_TEXT];
         uint8_t bits;
@@ -409,8 +414,11 @@ static void draft_address(struct ka *k, const struct ka_instance *i, int node, s
         a->beside = d->beside;
         if (device)
                 item_set(k->im, a, "device", "%s", device);
-        if (*label && ip.family == AF_INET)
-                item_set(k->im, a, "label", "%s", label);
+        if (*words.label && ip.family == AF_INET)
+                item_set(k->im, a, "label", "%s", words.label);
+        if (ip.family == AF_INET)
+                draft_broadcast(k, a, &ip, bits, words.broadcast);
+        ka_draft_announcements(k, i, a);
         if (!has_prefix && device)
                 remark(k->im, REMARK_OTHER, d->at, a,
                        "this address has no prefix length, so the importer added /%d, which is also "

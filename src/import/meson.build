@@ -1,7 +1,7 @@
 # What makes a haven.conf of other programs' files; only haven(8) has it.
 # its header alone: the library is loaded when a cib.xml is read
 expat = dependency('expat', required: false).partial_dependency(compile_args: true, includes: true)
-import_lib = static_library('import', 'arena.c', 'directive.c', 'heartbeat.c', 'heartbeat_groups.c', 'heartbeat_links.c', 'import.c', 'keepalived.c', 'keepalived_command.c', 'keepalived_fatal.c', 'keepalived_ignored.c', 'ldirectord.c', 'keepalived_lvs.c', 'keepalived_notify.c',
+import_lib = static_library('import', 'arena.c', 'directive.c', 'heartbeat.c', 'heartbeat_groups.c', 'heartbeat_links.c', 'import.c', 'keepalived.c', 'keepalived_arp.c', 'keepalived_command.c', 'keepalived_fatal.c', 'keepalived_ignored.c', 'ldirectord.c', 'keepalived_lvs.c', 'keepalived_notify.c',
                             'keepalived_read.c', 'keepalived_track.c', 'keepalived_vrrp.c', 'machine.c', 'mon.c', 'mon_alert.c', 'mon_check.c', 'mon_period.c', 'mon_read.c',
                             'pacemaker.c', 'pacemaker_audit.c', 'pacemaker_audit_constraints.c', 'pacemaker_audit_fence.c', 'pacemaker_constraints.c',
                             'pacemaker_corosync.c', 'pacemaker_crm.c', 'pacemaker_drbd.c', 'pacemaker_element.c', 'pacemaker_fence.c',

@@ -87,6 +87,14 @@ static struct address_routes routes_of(const struct config_resource *c)
                 .route = c->route, .count = c->route_count, .table = (uint32_t)c->table};
 }
 
+static struct address_options options_of(const struct config_resource *c)
+{
+        return (struct address_options){.label = c->label,
+                                        .broadcast = c->broadcast,
+                                        .announce_interval = c->announce_interval,
+                                        .announce_repeat = c->announce_repeat};
+}
+
 static int init(struct resource *r)
 {
         struct address_want want = {.ip = r->config.ip,
@@ -94,7 +102,7 @@ static int init(struct resource *r)
                                     .device = r->config.device,
                                     .verify = r->config.verify,
                                     .verify_count = r->config.verify_count,
-                                    .label = r->config.label,
+                                    .options = options_of(&r->config),
                                     .routes = routes_of(&r->config)};
         int error = address_new(r->world->setup.takeover, &want, on_address, r, &of(r)->address);
 
@@ -157,16 +165,17 @@ static bool expired(struct resource *r)
         return r->state == RESOURCE_STARTING && address_state(of(r)->address) == ADDRESS_WAITING;
 }
 
-/* The label is the kernel's as long as the address is there, and counts from the next taking on. */
 static int renew(struct resource *r, const struct config_resource *config)
 {
         const struct address_routes routes = routes_of(config);
+        const struct address_options options = options_of(config);
 
         memcpy(r->config.route, config->route, sizeof(r->config.route));
         r->config.route_count = config->route_count;
         r->config.table = config->table;
         r->config.skip_probe = config->skip_probe;
         address_skip_probe(of(r)->address, config->skip_probe);
+        address_set_options(of(r)->address, &options);
         address_set_routes(of(r)->address, &routes);
         return 0;
 }

@@ -120,6 +120,7 @@ static void on_due(struct address *a, enum due due, instant now)
         case DUE_TAKE: take_go_on(a); break;
         case DUE_PROBE: probe_step(a, now); break;
         case DUE_ANNOUNCE: announce_step(a, now); break;
+        case DUE_PERIODIC: announce_periodic(a, now); break;
         case DUE_ASK: verify_ask(a); break;
         case DUE_ALARM: verify_alarm(a); break;
         case DUE_RESTORE: restore_due(a, now); break;
@@ -197,6 +198,18 @@ void address_on_heard(void *user, const struct heard *heard)
         }
 }
 
+void address_set_options(struct address *a, const struct address_options *options)
+{
+        bool reschedule = a->announce_interval.us != options->announce_interval.us;
+
+        text_copy(a->label, sizeof(a->label), options->label ? options->label : "");
+        a->broadcast = options->broadcast;
+        a->announce_interval = options->announce_interval;
+        a->announce_repeat = options->announce_repeat > 1 ? options->announce_repeat : 1;
+        if (reschedule && address_is_held(a) && a->wire && a->carrier)
+                announce_schedule_periodic(a, instant_now());
+}
+
 int address_new(struct takeover *t, const struct address_want *want, address_event_fn *on_event, void *user,
                 struct address **ret_address)
 {
@@ -217,8 +230,7 @@ int address_new(struct takeover *t, const struct address_want *want, address_eve
                 free(a);
                 return -ENAMETOOLONG;
         }
-        if (want->label)
-                text_copy(a->label, sizeof(a->label), want->label);
+        address_set_options(a, &want->options);
         address_set_routes(a, &want->routes);
         for (size_t i = 0; i < want->verify_count && a->verify_count < ASK_MAX; i++)
                 a->verify[a->verify_count++] = want->verify[i];

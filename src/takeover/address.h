@@ -33,6 +33,7 @@ enum due {
         DUE_TAKE,     /* what a taking waits for is looked at again */
         DUE_PROBE,    /* the next question before taking, or the verdict */
         DUE_ANNOUNCE, /* the next announcement and question of the schedule */
+        DUE_PERIODIC, /* the next periodic announcement */
         DUE_ASK,      /* the first question to the neighbours, right after the first announcement */
         DUE_ALARM,    /* no proof until now: say so */
         DUE_RESTORE,  /* others have removed it more than once, and have had their time */
@@ -69,6 +70,9 @@ struct address {
         struct ip verify[ASK_MAX];
         size_t verify_count;
         char label[IFNAMSIZ];
+        struct ip broadcast;
+        span announce_interval;
+        int announce_repeat;
         struct route route[ADDRESS_ROUTES_MAX];
         size_t route_count;
         uint32_t table;
@@ -259,6 +263,9 @@ void announce_begin(struct address *a, instant now, bool silent);
 void announce_again(struct address *a, instant now);
 void announce_step(struct address *a, instant now);
 void announce_stop(struct address *a);
+/* Schedules the next periodic announcement, if the address has any. */
+void announce_schedule_periodic(struct address *a, instant now);
+void announce_periodic(struct address *a, instant now);
 /* Another station claims the held address. */
 void announce_defend(struct address *a, const struct heard *heard, instant now);
 

@@ -21,6 +21,7 @@ void announce_begin(struct address *a, instant now, bool silent)
         wire_listen(a->wire, WIRE_ALL);
         address_due(a, DUE_ANNOUNCE, instant_add(now, schedule_offset(1)));
         verify_begin(a, now);
+        announce_schedule_periodic(a, now);
 }
 
 void announce_again(struct address *a, instant now)
@@ -35,11 +36,13 @@ void announce_again(struct address *a, instant now)
         wire_listen(a->wire, WIRE_ALL);
         verify_begin(a, now);
         address_due(a, DUE_ANNOUNCE, now);
+        announce_schedule_periodic(a, now);
 }
 
 void announce_stop(struct address *a)
 {
         address_due(a, DUE_ANNOUNCE, INSTANT_NEVER);
+        address_due(a, DUE_PERIODIC, INSTANT_NEVER);
         address_due(a, DUE_ASK, INSTANT_NEVER);
         address_due(a, DUE_ALARM, INSTANT_NEVER);
 }
@@ -68,6 +71,22 @@ void announce_step(struct address *a, instant now)
         /* After a stall, the steps it swallowed are not made up for one after the other. */
         instant next = instant_add(a->announce_start, schedule_offset(a->announce_step));
         address_due(a, DUE_ANNOUNCE, instant_max(next, instant_add(now, schedule_offset(1))));
+}
+
+void announce_schedule_periodic(struct address *a, instant now)
+{
+        address_due(a, DUE_PERIODIC,
+                    a->announce_interval.us > 0 ? instant_add(now, a->announce_interval) : INSTANT_NEVER);
+}
+
+void announce_periodic(struct address *a, instant now)
+{
+        announce_schedule_periodic(a, now);
+        if (lease_over(a, now))
+                return;
+        wire_refresh(a->wire);
+        for (int i = 0; i < a->announce_repeat; i++)
+                wire_announce(a->wire);
 }
 
 void announce_defend(struct address *a, const struct heard *heard, instant now)

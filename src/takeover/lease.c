@@ -66,6 +66,7 @@ int lease_write(struct address *a, instant now)
                                          .prefix = a->prefix,
                                          .ifindex = a->ifindex,
                                          .valid_s = seconds_left(a, now),
+                                         .broadcast = a->broadcast,
                                          .label = label_of(a, label)};
 
         wanted.no_route = own_brings_route(a);

@@ -154,7 +154,10 @@ int netlink_address_set(struct netlink *n, const struct netlink_address *a)
         head->ifa_index = a->ifindex;
         put_ip(request, IFA_LOCAL, &a->ip);
         put_ip(request, IFA_ADDRESS, &a->ip);
-        put_broadcast(request, &a->ip, a->prefix);
+        if (a->broadcast.family == AF_INET)
+                put_ip(request, IFA_BROADCAST, &a->broadcast);
+        else
+                put_broadcast(request, &a->ip, a->prefix);
         if (a->label)
                 mnl_attr_put_strz(request, IFA_LABEL, a->label);
         mnl_attr_put_u32(request, IFA_FLAGS,

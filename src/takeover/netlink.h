@@ -28,8 +28,9 @@ struct netlink_address {
          * modify_prefix_route() may otherwise put this address's lifetime on the route that both share; 6.18
          * does not. IPv4: only as it is added, not when it has a new lifetime. */
         bool no_route;
-        bool passive;      /* used as a source by those only who name it */
-        const char *label; /* IPv4; NULL: the interface's name */
+        bool passive;        /* used as a source by those only who name it */
+        const char *label;   /* IPv4; NULL: the interface's name */
+        struct ip broadcast; /* IPv4; no family: derived from the prefix */
 };
 
 int netlink_open(struct netlink *n);

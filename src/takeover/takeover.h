@@ -60,13 +60,21 @@ struct address_routes {
                            rule */
 };
 
+/* The settings that can change while the address exists. */
+struct address_options {
+        const char *label;      /* IPv4: shown behind the interface's name; "" or NULL: none */
+        struct ip broadcast;    /* IPv4; no family: derived from the prefix */
+        span announce_interval; /* 0: no periodic announcements */
+        int announce_repeat;    /* copies of each periodic announcement; 0 counts as 1 */
+};
+
 struct address_want {
         struct ip ip;
         uint8_t prefix;
         const char *device;      /* "" or NULL: the interface whose network covers the address */
         const struct ip *verify; /* neighbours to ask besides the gateway and the kernel's neighbour table */
         size_t verify_count;
-        const char *label; /* IPv4: shown behind the interface's name; "" or NULL: none */
+        struct address_options options;
         struct address_routes routes;
 };
 
@@ -103,6 +111,8 @@ bool address_in_kernel(const struct address *a);
 /* It is in the kernel already, from the core before this one: hold it as if taken, without an announcement.
  */
 void address_adopt(struct address *a, instant lease_end);
+/* The kernel applies the label and the broadcast address only when the address is added the next time. */
+void address_set_options(struct address *a, const struct address_options *options);
 /* Others from now on; what is held goes on. */
 void address_set_routes(struct address *a, const struct address_routes *routes);
 /* It is known not to be in the kernel: what an earlier core left of its routes is removed. */

@@ -109,6 +109,10 @@ void address_announce(struct address *a)
         note("announce");
 }
 
+void address_set_options(struct address *a, const struct address_options *options)
+{
+}
+
 void address_set_routes(struct address *a, const struct address_routes *routes)
 {
 }

@@ -1,0 +1,61 @@
+#include "config/judge_address.h"
+
+#include <string.h>
+
+/* The kernel would send the traffic for such a host as a broadcast. */
+static bool is_cluster_address(const struct config *c, const struct ip *ip)
+{
+        for (size_t n = 0; n < c->node_count; n++)
+                for (size_t i = 0; i < c->node[n].address_count; i++)
+                        if (ip_equal(&c->node[n].address[i], ip))
+                                return true;
+        for (size_t g = 0; g < c->group_count; g++)
+                for (size_t i = 0; i < c->group[g].resource_count; i++)
+                        if (ip_equal(&c->group[g].resource[i].ip, ip))
+                                return true;
+        return false;
+}
+
+static void judge_broadcast(struct tree *t, const struct config *c, const struct config_resource *r)
+{
+        char text[IP_TEXT];
+
+        if (!r->broadcast.family)
+                return;
+        if (r->ip.family != AF_INET || r->broadcast.family != AF_INET)
+                tree_mistake(t, r->place,
+                             "address %s: IPv6 has no broadcast addresses; remove the 'broadcast' setting",
+                             r->name);
+        else if (is_cluster_address(c, &r->broadcast))
+                tree_mistake(t, r->place,
+                             "address %s: the broadcast address %s is the address of a node or a virtual IP; "
+                             "use the broadcast address of the subnet",
+                             r->name, ip_format(&r->broadcast, text));
+}
+
+static void judge_announcements(struct tree *t, const struct config_resource *r)
+{
+        if (r->announce_interval.us > 0 && r->announce_interval.us < span_s(1).us)
+                tree_mistake(
+                        t, r->place,
+                        "address %s: 'announce-interval' is too short; use at least 1s, or 0s to disable "
+                        "periodic announcements",
+                        r->name);
+        if (r->announce_repeat > 1 && r->announce_interval.us == 0)
+                tree_mistake(t, r->place,
+                             "address %s: 'announce-repeat' applies only to periodic announcements; set "
+                             "'announce-interval' too",
+                             r->name);
+}
+
+void judge_address_links(struct tree *t, const struct config *c)
+{
+        for (size_t g = 0; g < c->group_count; g++)
+                for (size_t i = 0; i < c->group[g].resource_count; i++) {
+                        const struct config_resource *r = &c->group[g].resource[i];
+                        if (r->kind != RESOURCE_ADDRESS)
+                                continue;
+                        judge_broadcast(t, c, r);
+                        judge_announcements(t, r);
+                }
+}

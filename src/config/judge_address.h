@@ -1,0 +1,6 @@
+/* judge_address.h - validates the link-layer settings of virtual IPs. */
+#pragma once
+
+#include "config/tree.h"
+
+void judge_address_links(struct tree *t, const struct config *c);
