@@ -34,7 +34,7 @@ KEYWORDS = {
     "startup": r"alpha|omega",
     "real": r"real_server: |virtual_server",
     "server script": r"notify_up|notify_down|quorum_up|quorum_down",
-    "checks": r"digest|has no port|connect_ip|_CHECK: |misc_dynamic|delay_before_retry|regex_|bind_|fwmark|virtual_server",
+    "checks": r"has no port|connect_ip|_CHECK: |misc_dynamic|delay_before_retry|regex_|bind_|fwmark|virtual_server",
 }
 
 
@@ -198,8 +198,8 @@ class Keepalived:
                   *re.findall(r"Bind i/f.*|Mark = .*", text))
         for url in re.split(r"^ +Checked url = ", text, flags=re.M)[1:]:
             yield ("https" if method == "SSL_GET" else "http", url.split("\n")[0], field(url, "Virtual host") or field(text, "Virtualhost"),
-                   status_set(entries(url, "HTTP Status Code")), field(url, "Regex", '""')[1:-1], *common,
-                   *re.findall(r"digest = .*|Regex (?:no match|m.. offset.*|options: *\S.*)", url))
+                   status_set(entries(url, "HTTP Status Code")), field(url, "Regex", '""')[1:-1], field(url, "digest"), *common,
+                   *re.findall(r"Regex (?:no match|m.. offset.*|options: *\S.*)", url))
         if method == "DNS_CHECK":
             yield ("dns", field(text, "Name"), field(text, "Type"), *common)
         elif not method.endswith("_GET"):
@@ -348,7 +348,8 @@ def pool_check(check, address, port):
     if check.title == "http":
         scheme, port, path = re.fullmatch(r"(\w+)://%h(?::([^/]+))?(.*)", check["url"]).groups()
         port = fill(port) if port else {"http": "80", "https": "443"}[scheme]
-        what = (scheme, path, check.get("host"), status_set(check["status"]), check.get("expect", "").replace("(*PERL)", ""))
+        what = (scheme, path, check.get("host"), status_set(check["status"]), check.get("expect", "").replace("(*PERL)", ""),
+                check.get("digest"))
     return (*what, endpoint(address, port), check.get("source", ""), seconds(check["timeout"]), *rhythm)
 
 

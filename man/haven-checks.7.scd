@@ -166,6 +166,11 @@ Fetches a URL, using a new connection for each probe. The check does not decompr
 	rest of the body. If the expression uses Perl syntax, the check reads the body (up to 1 MiB) even if its beginning already matches.
 	Default: any body is accepted.
 
+*digest* = _HEX_
+	Digest that the whole body must have: 64 hexadecimal digits for SHA-256, or 32 for MD5. To compute the value, run *curl -s* _URL_ *|
+	sha256sum*. The check reads the body to its end, regardless of its size. If the digest differs, the check fails and reports the digest of
+	the body that it received. Default: none.
+
 *redirect* = *stay*|*follow*
 	With *stay*, the check does not follow a redirect, and evaluates the redirect response. With *follow*, the check follows up to 5
 	redirects and evaluates the final response. Default: stay.

@@ -73,6 +73,7 @@ struct check_http {
         char *body; /* that is posted, whatever `method` is; NULL: none */
         struct status_ranges status;
         char *expect;            /* regular expression for the body; NULL: any body */
+        char *digest;            /* MD5 or SHA-256 of the body, in lower-case hexadecimal; NULL: any */
         int redirect;            /* enum http_redirect */
         int version;             /* enum http_version */
         bool verify;             /* https: the certificate must be good for the url's host */

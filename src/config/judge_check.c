@@ -83,6 +83,11 @@ static void judge_http(struct tree *t, const struct config_check *k)
                         t, k->place,
                         "check %s: the '%s' setting requires TLS, but the URL starts with http://; use https://",
                         k->name, h->verify ? "verify" : "certificate");
+        if (h->digest && h->method == METHOD_HEAD && !h->body)
+                tree_mistake(t, k->place,
+                             "check %s: the response to a HEAD request has no body to compare with 'digest'; "
+                             "use method = GET",
+                             k->name);
         if (tls && numeric && h->host && ip_parse(h->host, &ip) < 0)
                 tree_note(t, k->place,
                           "check %s: the URL contains an IP address, so the host name %s is sent only in "

@@ -484,3 +484,22 @@ static void penalty_put(const struct word *w, const struct target *from, struct 
 }
 
 const struct value_type type_penalty = {"a number", penalty_set, penalty_put};
+
+static int digest_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+{
+        size_t n = strspn(text, "0123456789abcdefABCDEF");
+
+        if (text[n] != '\0' || (n != 0 && n != 32 && n != 64)) {
+                snprintf(
+                        why, size,
+                        "is not a valid digest; use the 64 hexadecimal digits that sha256sum prints, or the 32 "
+                        "that md5sum prints");
+                return -EINVAL;
+        }
+        int error = string_set(w, to, text, why, size);
+        for (char *c = *FIELD(char *, w, to); c && *c; c++)
+                *c = (char)tolower((unsigned char)*c);
+        return error;
+}
+
+const struct value_type type_digest = {"a digest", digest_set, string_put, string_drop};

@@ -108,7 +108,7 @@ void list_put(const struct word *w, const struct target *from, struct texts *to)
 
 extern const struct value_type type_string, type_url, type_own_url, type_pattern, type_statuses, type_headers,
         type_answers, type_host, type_hostnames, type_bytes, type_penalty, type_file, type_line,
-        type_interface, type_sip_uri;                             /* value_check.c */
+        type_interface, type_sip_uri, type_digest;                /* value_check.c */
 extern const struct value_type type_command, type_environment;    /* value_command.c */
 extern const struct value_type type_later_choice, type_later_int; /* value.c */
 extern const struct value_type type_label, type_probe, type_repeat, type_routes,

@@ -57,6 +57,8 @@ const struct word check_words[] = {
          .most = STATUS_RANGES_MAX, .fallback = "200-399", .help = "accepted status codes"},
         {"check http", "expect", &type_pattern, .offset = CHECK(http.expect), .most = 256, .fallback = "",
          .help = "regular expression that the body must match"},
+        {"check http", "digest", &type_digest, .offset = CHECK(http.digest), .most = 65, .fallback = "",
+         .help = "MD5 or SHA-256 digest that the body must have", .at_first = ""},
         {"check http", "redirect", &type_choice, .choices = redirects, .offset = CHECK(http.redirect),
          .fallback = "stay", .help = "whether redirects are followed"},
         {"check http", "version", &type_choice, .choices = versions, .offset = CHECK(http.version),

@@ -80,7 +80,7 @@ static void drop_repeated(struct import *im, struct directive *in)
                 bool last_wins = before && text_has_word(LAST_WINS, key);
                 if (before && text_has_word(JOINED, key)) {
                         join(before, d);
-                } else if (last_wins || (before && text_has_word(FIRST_WINS, key))) {
+                } else if (last_wins || (before && text_has_word(FIRST_WINS ",digest", key))) {
                         struct directive *loser = last_wins ? before : d;
                         remark(im, REMARK_LEFT, loser->at, NULL,
                                "%s is set more than once; keepalived uses the %s value, and so does the new configuration",
@@ -199,6 +199,18 @@ static void drop_invalid_number(struct import *im, struct directive *d)
         }
 }
 
+static void drop_invalid_digest(struct import *im, struct directive *d)
+{
+        const char *digest = directive_word(d, 1);
+
+        if (strcmp(directive_word(d, 0), "digest") != 0 ||
+            (strlen(digest) == 32 && strspn(digest, "0123456789abcdefABCDEF") == 32))
+                return;
+        remark(im, REMARK_LEFT, d->at, NULL,
+               "keepalived ignores this line, because an MD5 sum has 32 hexadecimal digits; the new check ignores it too");
+        ignore(d);
+}
+
 static void drop_empty_script(struct import *im, struct directive *d)
 {
         const char *keyword = strcmp(directive_word(d, 0), "MISC_CHECK") == 0 ? "misc_path" : "script";
@@ -228,6 +240,7 @@ void ka_drop_ignored(struct import *im, struct directive *in)
                         drop_misnamed_block(im, d);
                         drop_unquoted_arguments(im, d);
                         drop_invalid_number(im, d);
+                        drop_invalid_digest(im, d);
                         drop_empty_script(im, d);
                 }
                 drop_repeated(im, in);

@@ -164,9 +164,7 @@ static void draft_url(struct lvs *l, struct item *in, struct directive *real, st
         if (regex)
                 item_set(im, check, "expect", "(*PERL)%s", directive_text(im, regex));
         if (digest)
-                remark(im, REMARK_LEFT, digest->at, check,
-                       "digest: haven does not compare checksums of HTTP responses; set 'expect' in the "
-                       "check to require specific text in the response");
+                item_set(im, check, "digest", "%s", directive_word(digest, 1));
         set_place(l, check, checker, NULL);
         draft_rhythm(l, check, real, checker, 1, 3000000);
 }

@@ -84,7 +84,7 @@ endforeach
 
 # Kinds of checks that bring a library, by the object they share.
 probe_objects = {
-  'curl': [['kinds/curl_loop.c', 'kinds/http.c', 'kinds/http_judge.c', 'kinds/login.c'], [curl]],
+  'curl': [['kinds/curl_loop.c', 'kinds/http.c', 'kinds/http_digest.c', 'kinds/http_judge.c', 'kinds/login.c'], [curl, libcrypto]],
   'dns': [['kinds/dns.c', 'kinds/dns_answer.c', 'runner/ares_loop.c', 'runner/lookup.c'], [cares, cc.find_library('resolv')]],
   'radius': [['kinds/radius.c', 'kinds/radius_packet.c'], [libcrypto]],
   'tls': [['kinds/redis_tls.c', 'kinds/tls.c', 'kinds/tls_session.c'], [openssl]],

@@ -4,6 +4,7 @@
  * where the check says so: it asks a service by the address it lives on, where the certificate names the
  * site. Nothing is ever decompressed: none is asked for, and what comes so all the same is taken as it is. */
 #include "monitor/kinds/curl_loop.h"
+#include "monitor/kinds/http_digest.h"
 #include "monitor/kinds/http_judge.h"
 #include "monitor/kinds/pattern.h"
 
@@ -25,8 +26,9 @@ struct probe {
         int status;    /* of the newest answer */
         bool switched; /* the server has changed to another protocol, which is what was asked for */
         size_t body_bytes;
-        bool enough; /* no more of it is wanted */
-        char *body;  /* kept only if something is expected of it */
+        bool enough;        /* no more of it is wanted */
+        char *body;         /* kept only if something is expected of it */
+        EVP_MD_CTX *digest; /* of the whole body; NULL: none is expected */
         char error[CURL_ERROR_SIZE];
         probe_done_fn *on_done;
         void *user;
@@ -37,6 +39,7 @@ static void probe_free(struct probe *p)
         curl_loop_return(p->loop, p->easy);
         curl_slist_free_all(p->headers);
         curl_slist_free_all(p->connect_to);
+        EVP_MD_CTX_free(p->digest);
         free(p->body);
         free(p);
 }
@@ -48,6 +51,8 @@ static void judge_answer(struct probe *p, struct ending *e)
         curl_easy_getinfo(p->easy, CURLINFO_RESPONSE_CODE, &status);
         curl_easy_getinfo(p->easy, CURLINFO_HTTP_VERSION, &version);
         http_judge(p->check, (int)status, p->body, p->body_bytes, e);
+        if (e->reason == REASON_WORKS && p->digest != NULL)
+                http_digest_judge(p->digest, p->check->digest, e);
         if (e->reason == REASON_WORKS && p->check->version == HTTP_VERSION_2 &&
             version != CURL_HTTP_VERSION_2) {
                 e->reason = REASON_MISMATCH;
@@ -100,6 +105,8 @@ static size_t on_body(char *bytes, size_t size, size_t n, void *user)
         size_t before = p->body_bytes, room = HTTP_BODY_MAX - before;
         size_t take = n < room ? n : room;
 
+        if (p->digest != NULL && EVP_DigestUpdate(p->digest, bytes, n) != 1)
+                return 0;
         if (p->check->expect != NULL) {
                 if (p->body == NULL)
                         p->body = malloc(HTTP_BODY_MAX + 1);
@@ -110,7 +117,7 @@ static size_t on_body(char *bytes, size_t size, size_t n, void *user)
         p->body_bytes += take;
         if (p->body != NULL)
                 p->body[p->body_bytes] = '\0'; /* regexec(3) wants a string, whatever REG_STARTEND says */
-        p->enough = http_body_is_enough(p->check, p->body, before, p->body_bytes);
+        p->enough = p->digest == NULL && http_body_is_enough(p->check, p->body, before, p->body_bytes);
         return p->enough ? 0 : n;
 }
 
@@ -198,8 +205,10 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         if (p->easy != NULL && set_headers(p)) {
                 set_options(p);
                 p->connect_to = curl_set_ends(p->easy, &check->source, &check->ip);
-                r = curl_loop_begin(p->loop, p->easy, on_over, p);
+                r = p->check->digest != NULL ? http_digest_begin(p->check->digest, &p->digest) : 0;
         }
+        if (r == 0)
+                r = curl_loop_begin(p->loop, p->easy, on_over, p);
         if (r != 0) {
                 probe_free(p);
                 return r;

@@ -41,7 +41,8 @@ static bool suits(const struct config_check *check)
         struct http_url url;
 
         return h->version == HTTP_VERSION_1_1 && h->method != METHOD_POST && h->body == NULL &&
-               http_url_parse(h->url, &url) && (check->ip.family != 0 || url.ip.family != 0);
+               h->digest == NULL && http_url_parse(h->url, &url) &&
+               (check->ip.family != 0 || url.ip.family != 0);
 }
 
 /* --- the request --- */

@@ -106,6 +106,8 @@ def test_a_script_gets_the_arguments_that_keepalived_passed(pair, line, argv):
     (MAIL % "smtp_server 192.0.2.25", "smtp_alert", "ops@example.org", "", ""),
     (MAIL % "", "smtp_alert", "", "alert", "smtp_server is not set"),
     (SERVER % ("", "TCP_CHECK {\n }"), "", "interval = 2s timeout = 5s", "", ""),
+    (SERVER % ("", "HTTP_GET {\n url {\n path /\n digest %s\n }\n }" % ("5a" * 16)), "", "digest = " + "5a" * 16, "", ""),
+    (SERVER % ("", "HTTP_GET {\n url {\n path /\n digest 5a\n }\n }"), "", "check http", "digest", "32 hexadecimal digits"),
     (SERVER % ("lb_algo sh\n sh-port", ""), "lvs_sync_daemon_interface eth1", "scheduler-flags = {port}", "", ""),
     (SERVER % ("", ""), "lvs_sync_daemon_interface eth1", "sync-interface = eth1", "", ""),
 ])
