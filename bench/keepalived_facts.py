@@ -219,13 +219,18 @@ class Keepalived:
                 count = int(match[2].split(".")[-1]) - first.packed[-1] + 1 if match[2] else 1
                 yield from ("%s %s" % (protocol, endpoint(str(first + n), match[3])) for n in range(count))
 
+    def hooks(self, text, prefix):
+        """The scripts of a real or virtual server, by the state that triggers them."""
+        return {state: normal_call(arguments(command), self.account(ids))
+                for state, command, ids in re.findall(prefix + r" (\w+) notify script = (.*), uid:gid (\S+)", text)} or None
+
     def real_server(self, title, text, server, checkers):
         address, port, weight = re.search(r"RIP = (\S+), RPORT = (\d+), WEIGHT = (\d+)", text).groups()
         forward = FORWARDING[field(text, "forwarding method").split(",")[0].split()[0]]
         name = (title, endpoint(address, port if forward == "masq" else None))
         self.facts[("real", *name)] = (int(weight), forward, field(text, "connection limit range"))
         self.facts.setdefault(("virtual", title, "quiesces"), set()).add("Inhibit on failure is ON" in text)
-        self.facts[("server script", *name)] = re.findall(r"RS (\w+ notify script = .*),", text) or None
+        self.facts[("server script", *name)] = self.hooks(text, "RS")
         host = (field(text, "VirtualHost") or field(server, "VirtualHost", "")).strip("'") or None
         found = [check for real, checker in checkers if re.fullmatch(r"\[%s\].*:%s" % (re.escape(address), port), real)
                  for check in self.checks(checker)]
@@ -244,7 +249,8 @@ class Keepalived:
                                                 "FWM " + field(text, "VS FWMARK"))
             quorum, slack = map(int, re.search(r"quorum = (\d+), hysteresis = (\d+)", text).groups())
             sorry = re.search(r"sorry server .*= \[(.*)\]\D*(\d*)\n +forwarding method = (\w+)", text)
-            for title in self.titles(text):
+            titles = list(self.titles(text))
+            for title in titles:
                 mask = field(text, "persistence granularity", "0")
                 self.facts["virtual", title] = (
                     field(text, "lvs_sched"), sorted(re.findall(r"(port|fallback|flag-\d|packet) (?:scheduling )?= enabled", text)),
@@ -253,7 +259,10 @@ class Keepalived:
                 by_weight = (quorum > 1 or slack) and any(" WEIGHT = 1 " not in real for real in reals)
                 self.facts["quorum", title] = ("by weight",) if by_weight else (max(quorum + slack, 1), max(quorum - slack, 1))
                 self.facts["startup", title] = re.findall(r"([Aa]lpha|omega) is ON", whole) or None
-                self.facts["server script", title] = re.findall(r"Quorum (\w+ notify script = .*),", text) or None
+                self.facts["server script", title] = self.hooks(text, "Quorum")
+                # haven's commands run on every node, and for each virtual service.
+                if ("notify script" in whole and "Using HA suspend" in text) or (self.hooks(text, "Quorum") and len(titles) > 1):
+                    self.facts["server script", title, "runs less often"] = True
                 for real in reals:
                     self.real_server(title, real, text, checkers[label])
             self.facts["synchronization",] = field(self.vrrp + self.lvs, "LVS syncd interface")
@@ -326,7 +335,7 @@ def node_check(check):
 
 
 def calls_of(jail, command, *more):
-    for argv in jail.calls(shlex.split(command) + list(more)):
+    for argv in jail.calls(shlex.split(command.replace("/usr/bin/env runuser ", "runuser ")) + list(more)):
         user = "root"
         if os.path.basename(argv[0]) == "runuser":
             user, argv = ":".join(argv[2:argv.index("--"):2]), argv[argv.index("--") + 1:]
@@ -358,7 +367,11 @@ def split_endpoint(text):
     return (match[1] or match[3], match[2] or match[4]) if match else (text, "")
 
 
-def director_facts(director, facts):
+def hooks_of(jail, section):
+    return {state: call for state in ("up", "down") if "on-" + state in section for call in calls_of(jail, section["on-" + state])} or None
+
+
+def director_facts(director, jail, facts):
     pools = {pool.title: pool for pool in director.all("pool")}
     facts["synchronization",] = director.get("sync-interface")
     for virtual in director.all("virtual"):
@@ -371,10 +384,12 @@ def director_facts(director, facts):
                                    (endpoint(address, port if forward == "masq" else None), forward) if address else None)
         facts["virtual", title, "quiesces"] = {virtual["failed"] == "quiesce"}
         facts["quorum", title] = (int(virtual["quorum"]), int(virtual["quorum-down"]))
+        facts["server script", title] = hooks_of(jail, virtual)
         for pool, real in ((pools[name], real) for name in virtual["pool"] for real in pools[name].all("real")):
             address, port = split_endpoint(real.title)
             name = (title, endpoint(address, port if real["forward"] == "masq" else None))
             facts[("real", *name)] = (int(real["weight"]), real["forward"], "%s -> %s" % (real["connections-again"], real["connections"]))
+            facts[("server script", *name)] = hooks_of(jail, real)
             facts[("checks", *name)] = sorted((pool_check(check, address, port) for check in pool.all("check")), key=str)
 
 
@@ -410,7 +425,7 @@ def of_haven(text, jail):
     root, facts = Section(iter(text.splitlines())), {}
     for group in root.all("group"):
         for director in group.all("director"):
-            director_facts(director, facts)
+            director_facts(director, jail, facts)
         if group.title != "lvs" or group.all("address"):  # the import's group for a file without a vrrp_instance
             group_facts(group, root.all("node")[0], jail, facts)
             heartbeat, dead = (seconds(root.all("cluster")[0][word]) for word in ("heartbeat", "dead"))

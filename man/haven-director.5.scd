@@ -283,6 +283,12 @@ is treated as healthy.
 	quarters of *connections*.
 	Range: 0 to 1000000000. Default: 0.
 
+*on-down* = _COMMAND_
+	Command to run when a health check marks a server of the pool as down. See *STATE CHANGE COMMANDS*. Default: none.
+
+*on-up* = _COMMAND_
+	Command to run when a server that was down passes all its checks again. Default: none.
+
 ## real
 
 *real* _ADDRESS_[:_PORT_] { } defines one server of a pool. If the port is omitted, the server uses the port of the virtual service. The
@@ -318,6 +324,12 @@ from the pool. If neither the *real* section nor the pool has the setting, its d
 	when its connection count has fallen to this value. The value must not exceed the *connections* setting. The value 0 means three
 	quarters of *connections*.
 	Range: 0 to 1000000000. Default: 0.
+
+*on-down* = _COMMAND_
+	Command to run when a health check marks the server as down. See *STATE CHANGE COMMANDS*. Default: none.
+
+*on-up* = _COMMAND_
+	Command to run when the server was down and passes all its checks again. Default: none.
 
 ## virtual
 
@@ -388,6 +400,41 @@ all ports, and must have the *persistence* setting.
 	Minimum number of healthy real servers that the virtual service needs to stay up. The service goes down when fewer than this many
 	servers are healthy. The value must not exceed the *quorum* setting. The value 0 means that *quorum-down* is equal to *quorum*.
 	Range: 0 to 1024. Default: 0.
+
+*on-down* = _COMMAND_
+	Command to run when the virtual service goes down, because too few real servers are healthy and not drained. See *STATE CHANGE COMMANDS*. Default: none.
+
+*on-up* = _COMMAND_
+	Command to run when the virtual service comes up: when haven starts, and when the service reaches its *quorum* again. Default: none.
+
+# STATE CHANGE COMMANDS
+
+Every node of the director's group checks the real servers, and runs the *on-down* and *on-up* commands according to its own results. The
+commands run as root and without a shell. The load balancer does not wait for them. haven adds no arguments, and sets these variables:
+
+*HAVEN_STATE*
+	*up* or *down*.
+
+*HAVEN_ACTIVE*
+	*yes* on the node that runs the director, and *no* on a standby node. Test this variable if only one node should act.
+
+*HAVEN_DIRECTOR*
+	Name of the director.
+
+*HAVEN_POOL*, *HAVEN_SERVER*
+	For a real server: the name of the pool, and the server, such as 10.0.0.11:80.
+
+*HAVEN_VIRTUAL*
+	For a virtual service: its protocol and address, such as tcp 10.0.0.111:80.
+
+When haven starts or restarts, or a reload adds a virtual service, the command for the first state of the service runs. That state is
+normally *up*. Real servers count as up at first, so their *on-up* command runs only after a failure. A reload does not repeat a command.
+After a restart of haven, *on-down* runs again for a server that is still down. A server causes no command while it is drained, and causes
+only one even if several virtual services use its pool.
+
+A director runs at most 8 commands at a time, and only one for each server or service. If the state changes and changes back while a command
+is waiting or running, no further command runs. haven kills a command after 60 seconds. A command that fails is reported in *haven events*
+and is not retried.
 
 # KERNEL MODULES
 

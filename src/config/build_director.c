@@ -50,6 +50,7 @@ static void pool_server(struct tree *t, const struct entry *e, struct config_poo
         r->place = said.place;
         r->ip = said.ip;
         r->port = said.port;
+        r->hooks = own.hooks;
         if (entry_find(e, "forward"))
                 r->forward = own.forward;
         if (entry_find(e, "tunnel"))

@@ -251,6 +251,12 @@ int config_find_watched(const struct config *c, const char *text, int *ret_watch
         return service[n] && *ret_host < 0 ? -EINVAL : 0;
 }
 
+static void free_hooks(struct config_hooks *hooks)
+{
+        command_free(hooks->on_up);
+        command_free(hooks->on_down);
+}
+
 static void free_director(struct config_director *d)
 {
         for (size_t i = 0; d && i < d->pool_count; i++) {
@@ -264,11 +270,16 @@ static void free_director(struct config_director *d)
                         free(p->check[k].check);
                         free(p->check[k].text);
                 }
+                for (size_t j = 0; j < p->server_count; j++)
+                        free_hooks(&p->server[j].hooks);
+                free_hooks(&p->all.hooks);
                 free(p->server);
                 free(p->check);
         }
-        for (size_t i = 0; d && i < d->virtual_count; i++)
+        for (size_t i = 0; d && i < d->virtual_count; i++) {
                 command_free(d->virtual[i].pool);
+                free_hooks(&d->virtual[i].hooks);
+        }
         if (d) {
                 command_free(d->ldirectord);
                 free(d->pool);

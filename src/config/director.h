@@ -22,6 +22,11 @@ enum forward { FORWARD_MASQ, FORWARD_DIRECT, FORWARD_TUNNEL };
 enum tunnel { TUNNEL_IPIP, TUNNEL_GUE, TUNNEL_GRE };
 enum tunnel_checksum { TUNNEL_NO_CHECKSUM, TUNNEL_CHECKSUM, TUNNEL_REMOTE_CHECKSUM };
 
+/* The commands that run when a real server or a virtual service changes its state; NULL: none. */
+struct config_hooks {
+        char **on_up, **on_down;
+};
+
 /* What a real server is; in a pool, what those are that say nothing else. */
 struct config_real {
         char name[64]; /* "10.0.0.11:80", canonical */
@@ -33,7 +38,8 @@ struct config_real {
         uint16_t tunnel_port; /* GUE */
         enum tunnel_checksum checksum;
         int weight;
-        int upper, lower; /* connections; 0: no limit */
+        int upper, lower;          /* connections; 0: no limit */
+        struct config_hooks hooks; /* not copied from the pool */
 };
 
 /* A check of a pool: one for each server, in their order. */
@@ -78,7 +84,8 @@ struct config_virtual {
         enum failed_server failed;
         span slow_start;
         int quorum, quorum_down; /* quorum_down 0: as quorum */
-        uint64_t digest;         /* as a pool's */
+        struct config_hooks hooks;
+        uint64_t digest; /* as a pool's */
 };
 
 enum config_backend { BACKEND_IPVS, BACKEND_NFT, BACKEND_AUTO };

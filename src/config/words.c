@@ -5,6 +5,7 @@
 #include "config/nfs.h"
 #include "config/ocf.h"
 #include "config/replicas.h"
+#include "config/words_server.h"
 
 #include <assert.h>
 #include <limits.h>
@@ -458,43 +459,10 @@ static const struct word words[] = {
         {"realserver", "device", &type_device, .offset = RESOURCE(device), .most = 16, .fallback = "",
          .help = "interface on which ARP replies for the address are suppressed; default: all"},
 
-#define SERVER_WORDS(section)                                                                                \
-        {section,                                                                                            \
-         "forward",                                                                                          \
-         &type_choice,                                                                                       \
-         .choices = forwards,                                                                                \
-         .offset = REAL(forward),                                                                            \
-         .fallback = "masq",                                                                                 \
-         .help = "packet forwarding method"},                                                                \
-                {section,                                                                                    \
-                 "tunnel",                                                                                   \
-                 &type_choice,                                                                               \
-                 .choices = tunnels,                                                                         \
-                 .offset = REAL(tunnel),                                                                     \
-                 .fallback = "ipip",                                                                         \
-                 .help = "encapsulation for forward = tunnel"},                                              \
-                {section,    "tunnel-port", &type_int,       .offset = REAL(tunnel_port),                    \
-                 .least = 0, .most = 65535, .fallback = "0", .help = "UDP port of a gue tunnel"},            \
-                {section,                                                                                    \
-                 "tunnel-checksum",                                                                          \
-                 &type_choice,                                                                               \
-                 .choices = tunnel_checksums,                                                                \
-                 .offset = REAL(checksum),                                                                   \
-                 .fallback = "none",                                                                         \
-                 .help = "checksum mode of gue and gre tunnels"},                                            \
-                {section,    "weight",      &type_int,       .offset = REAL(weight),                         \
-                 .least = 0, .most = 65535, .fallback = "1", .help = "share of the new connections"},        \
-                {section,         "connections",                                                             \
-                 &type_int,       .offset = REAL(upper),                                                     \
-                 .least = 0,      .most = 1000000000,                                                        \
-                 .fallback = "0", .help = "upper connection threshold; 0 is unlimited"},                     \
-        {                                                                                                    \
-                section, "connections-again", &type_int,                                                     \
-                        .offset = REAL(lower), .least = 0, .most = 1000000000, .fallback = "0",              \
-                        .help = "lower connection threshold; 0 is three quarters of the upper one"           \
-        }
         SERVER_WORDS("pool"),
         SERVER_WORDS("real"),
+        HOOK_WORDS("pool", REAL(hooks), "real server"),
+        HOOK_WORDS("real", REAL(hooks), "real server"),
 
         {"virtual", "protocol", &type_choice, .choices = transports, .offset = VIRTUAL(transport),
          .fallback = "tcp", .help = "transport protocol of an address and port"},
@@ -527,6 +495,7 @@ static const struct word words[] = {
          .fallback = "1", .help = "healthy servers required for the service to come up"},
         {"virtual", "quorum-down", &type_int, .offset = VIRTUAL(quorum_down), .least = 0, .most = SERVERS_MAX,
          .fallback = "0", .help = "the service goes down below this many healthy servers; 0: same as quorum"},
+        HOOK_WORDS("virtual", VIRTUAL(hooks), "virtual service"),
 
         {"watch", "hosts", &type_hosts, .list = true, .required = true, .offset = WATCH(host),
          .most = HOSTS_MAX, .help = "IP addresses or names of the hosts to monitor"},

@@ -128,6 +128,8 @@ static void tend(struct director *d)
 {
         director_save_checks(d);
         director_close_servers(d);
+        if (!d->setup.idle)
+                hooks_tend(&d->hooks, d->farm, d->active, d->now);
         d->more = false;
         if (!director_tends(d))
                 return;
@@ -162,7 +164,7 @@ static void on_timer(uv_timer_t *timer)
  * none is left, and only then looks whether a heartbeat has come. */
 static void set_timer_at(struct director *d, instant now)
 {
-        instant due = instant_min(d->save_due, d->close_due);
+        instant due = instant_min(instant_min(d->save_due, d->close_due), hooks_due(&d->hooks));
 
         if (d->backend->busy(d))
                 due = INSTANT_NEVER; /* its end is the next turn */
@@ -259,7 +261,8 @@ static int take_plan(struct director *d, struct plan *plan)
                 *kept = *plan;
                 farm = farm_new(kept);
         }
-        if (!farm) {
+        if (!farm || hooks_set_plan(&d->hooks, kept) < 0) {
+                farm_free(farm);
                 plan_free(plan);
                 free(kept);
                 free(number);
@@ -302,6 +305,15 @@ static int init_turns(struct director *d)
         return 0;
 }
 
+static void on_hook_end(void *user, const char *failure)
+{
+        struct director *d = user;
+
+        director_look_soon(d);
+        if (failure)
+                d->setup.on_event(d->setup.user, DIRECTOR_EV_NOTE, failure);
+}
+
 int director_new(const struct director_setup *setup, struct plan *plan, struct director **ret_director)
 {
         struct director *d = calloc(1, sizeof(*d));
@@ -317,6 +329,7 @@ int director_new(const struct director_setup *setup, struct plan *plan, struct d
                                           .retry = LOOK_AGAIN,
                                           .conclusive = SLOW_FAILURE};
         text_copy(d->name, sizeof(d->name), setup->name);
+        d->hooks = (struct hooks){.loop = setup->loop, .director = d->name, .on_end = on_hook_end, .user = d};
         text_copy(d->checker_path, sizeof(d->checker_path), setup->checker);
         d->setup.checker = d->checker_path;
         text_copy(d->keep_path, sizeof(d->keep_path), setup->keep);
@@ -357,6 +370,7 @@ void director_free(struct director *d)
         checker_free(d->checker);
         nft_job_free(d->nft_probe);
         director_end_manners(d);
+        hooks_done(&d->hooks);
         for (size_t i = 0; i < COUNT(backends); i++)
                 backends[i]->free(d);
         table_free(&d->wanted);

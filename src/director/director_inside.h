@@ -11,6 +11,7 @@
 
 #include "director/backend.h"
 #include "director/director.h"
+#include "director/hooks.h"
 #include "director/keep.h"
 #include "director/ldirectord/ldirectord.h"
 #include "director/nft/job.h"
@@ -82,6 +83,7 @@ struct director {
         uint32_t *id;          /* and in their order */
         struct checker *checker;
         struct drains drains;
+        struct hooks hooks;
 
         bool active;
         bool ready;     /* may be started any time: */

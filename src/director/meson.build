@@ -1,4 +1,4 @@
-director_lib = static_library('director', 'change.c', 'director.c', 'director_checks.c', 'director_manners.c', 'farm.c', 'forwarding.c', 'keep.c',
+director_lib = static_library('director', 'change.c', 'director.c', 'director_checks.c', 'director_manners.c', 'farm.c', 'forwarding.c', 'hooks.c', 'keep.c',
                               'loopback.c', 'own.c', 'places.c', 'plan.c', 'plan_files.c', 'problems.c', 'standby.c', 'table.c',
                               'ipvs/attributes.c', 'ipvs/backend.c', 'ipvs/ipvs.c', 'ipvs/settings.c', 'ipvs/sync.c',
                               'ldirectord/check.c', 'ldirectord/free.c', 'ldirectord/ldirectord.c', 'ldirectord/plan.c',

@@ -1,6 +1,7 @@
 #include "director/plan.h"
 
 #include "base/text.h"
+#include "config/command.h"
 #include "director/nft/text.h"
 
 #include <errno.h>
@@ -9,11 +10,23 @@
 #include <stdlib.h>
 #include <string.h>
 
+static void free_hooks(struct plan_hooks *hooks)
+{
+        if (!hooks)
+                return;
+        command_free(hooks->commands.on_up);
+        command_free(hooks->commands.on_down);
+        free(hooks);
+}
+
 void plan_free(struct plan *p)
 {
         for (size_t i = 0; p->service && i < p->service_count; i++) {
-                for (size_t j = 0; j < p->service[i].server_count; j++)
+                for (size_t j = 0; j < p->service[i].server_count; j++) {
                         free(p->service[i].server[j].check);
+                        free_hooks(p->service[i].server[j].hooks);
+                }
+                free_hooks(p->service[i].hooks);
                 free(p->service[i].server);
                 free(p->service[i].fallback_command);
                 free(p->service[i].maintenance);
@@ -141,6 +154,45 @@ static int put_checks(const struct config_director *d, struct plan *to)
         return 0;
 }
 
+static bool copy_command(char *const *argv, char ***ret_copy)
+{
+        size_t count = 0;
+
+        if (!argv)
+                return true;
+        while (argv[count])
+                count++;
+        char **copy = *ret_copy = calloc(count + 1, sizeof(*copy));
+        for (size_t i = 0; copy && i < count; i++)
+                if (!(copy[i] = strdup(argv[i])))
+                        return false;
+        return copy != NULL;
+}
+
+static int put_hooks(struct config_hooks from, const char *pool, const char *name,
+                     struct plan_hooks **ret_hooks)
+{
+        if (!from.on_up && !from.on_down)
+                return 0;
+        struct plan_hooks *hooks = *ret_hooks = calloc(1, sizeof(*hooks));
+        if (!hooks)
+                return -ENOMEM;
+        text_copy(hooks->pool, sizeof(hooks->pool), pool);
+        text_copy(hooks->name, sizeof(hooks->name), name);
+        return copy_command(from.on_up, &hooks->commands.on_up) &&
+                               copy_command(from.on_down, &hooks->commands.on_down)
+                       ? 0
+                       : -ENOMEM;
+}
+
+static int put_server_hooks(struct plan_server *s, const struct config_pool *p, const struct config_real *r)
+{
+        struct config_hooks hooks = {r->hooks.on_up ? r->hooks.on_up : p->all.hooks.on_up,
+                                     r->hooks.on_down ? r->hooks.on_down : p->all.hooks.on_down};
+
+        return put_hooks(hooks, p->name, r->name, &s->hooks);
+}
+
 static int put_server(struct plan_service *to, const struct config_pool *p, size_t server, size_t first_check)
 {
         struct plan_server *s = &to->server[to->server_count++];
@@ -154,8 +206,10 @@ static int put_server(struct plan_service *to, const struct config_pool *p, size
         return 0;
 }
 
-static int put_service(const struct config_director *d, const struct config_virtual *v, struct plan *to)
+static int put_service(const struct config_director *d, const struct config_virtual *v,
+                       bool pool_seen[static POOLS_MAX], struct plan *to)
 {
+        char key[VIRTUAL_TEXT];
         struct plan_service *s = &to->service[to->service_count++];
         size_t count = 0, first;
 
@@ -174,13 +228,16 @@ static int put_service(const struct config_director *d, const struct config_virt
         for (char **name = v->pool; name && *name; name++)
                 count += find_pool(d, *name, &first)->server_count;
         s->server = calloc(count + 1, sizeof(*s->server));
-        if (!s->server)
+        if (!s->server || put_hooks(v->hooks, "", virtual_key_format(&s->service.key, key), &s->hooks) < 0)
                 return -ENOMEM;
         for (char **name = v->pool; name && *name; name++) {
                 const struct config_pool *p = find_pool(d, *name, &first);
                 for (size_t i = 0; i < p->server_count; i++)
-                        if (put_server(s, p, i, first) < 0)
+                        if (put_server(s, p, i, first) < 0 ||
+                            (!pool_seen[p - d->pool] &&
+                             put_server_hooks(&s->server[s->server_count - 1], p, &p->server[i]) < 0))
                                 return -ENOMEM;
+                pool_seen[p - d->pool] = true;
         }
         return 0;
 }
@@ -287,13 +344,14 @@ static void drop(struct plan *p)
 
 static int put_config(const struct config_director *d, struct plan *to)
 {
+        bool pool_seen[POOLS_MAX] = {0};
         int error = put_checks(d, to);
 
         to->service = calloc(d->virtual_count + 1, sizeof(*to->service));
         if (!to->service)
                 error = -ENOMEM;
         for (size_t i = 0; i < d->virtual_count && !error; i++)
-                error = put_service(d, &d->virtual[i], to);
+                error = put_service(d, &d->virtual[i], pool_seen, to);
         return error;
 }
 

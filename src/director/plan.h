@@ -19,12 +19,20 @@ enum plan_use {
         USE_NEVER,
 };
 
+/* The `on-up` and `on-down` commands of a real server or a virtual service. */
+struct plan_hooks {
+        char pool[NAME_SIZE];    /* empty for a virtual service */
+        char name[VIRTUAL_TEXT]; /* "10.0.0.11:80", or the virtual service as in "tcp 10.0.0.111:80" */
+        struct config_hooks commands;
+};
+
 struct plan_server {
         struct real_server real; /* with its full weight */
         enum plan_use use;
         size_t check_count;
-        size_t *check;     /* indices into plan.check: all have to be content */
-        uint16_t own_port; /* as it was written, where the table has another; 0: real.port is it */
+        size_t *check;            /* indices into plan.check: all have to be content */
+        uint16_t own_port;        /* as it was written, where the table has another; 0: real.port is it */
+        struct plan_hooks *hooks; /* NULL: none. Only the first service that uses the pool has them */
 };
 
 /* What becomes of a server that does not work. */
@@ -43,6 +51,7 @@ struct plan_service {
         span slow_start;      /* a server that works again gets its full weight after so long; 0: at once */
         unsigned quorum;      /* so many working servers make the service up, */
         unsigned quorum_down; /* and fewer than so many, at most quorum, make it down */
+        struct plan_hooks *hooks; /* NULL: none */
         /* The rest is what ldirectord's files may ask for. */
         char *fallback_command; /* NULL, or what a shell runs with `fallback_words` behind it, and before them
                                    "start" when the service goes down, "stop" when it comes up */

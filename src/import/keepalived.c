@@ -275,8 +275,6 @@ static void draft_mail(struct ka *k)
 
 #define NO_DIRECTOR                                                                                          \
         "haven synchronizes IPVS connections only for its own load balancer, and the file has no virtual_server; no action is needed unless another program manages IPVS"
-#define NO_SERVER_SCRIPT                                                                                     \
-        "haven does not run this script when the state of a server changes; add an 'alert exec' section, which runs a program and describes the failure or recovery to it in environment variables"
 
 static const struct reason reasons[] = {
         {"smtp_connect_timeout", NULL},
@@ -336,13 +334,11 @@ static const struct reason reasons[] = {
         {"helo_name", NULL},
         {"garp_master_refresh_repeat", NULL},
         {"alpha", "haven assumes at startup that a real server is up, and sends it connections until a "
-                  "health check fails"},
-        {"omega", "haven keeps the IPVS table on the old node after a failover of the load "
-                  "balancer, so that established connections are not interrupted"},
-        {"quorum_up", NO_SERVER_SCRIPT},
-        {"quorum_down", NO_SERVER_SCRIPT},
-        {"notify_up", NO_SERVER_SCRIPT},
-        {"notify_down", NO_SERVER_SCRIPT},
+                  "health check fails; notify_up therefore does not run at startup"},
+        {"omega",
+         "haven keeps the IPVS table on the old node after a failover of the load "
+         "balancer, so that established connections are not interrupted; notify_down and quorum_down "
+         "do not run when haven stops"},
         {"UDP_CHECK", "haven has no generic UDP check; use 'check dns', 'check sip' or 'check radius', or a "
                       "'check command' that runs your own UDP test"},
         {"BFD_CHECK", "haven does not support BFD; use a 'check icmp' with a short interval instead"},

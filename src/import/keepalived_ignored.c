@@ -17,7 +17,8 @@
         "connect_port,connect_ip,bindto,retry,delay_before_retry,misc_path,misc_timeout,path,uthreshold,"    \
         "lthreshold,nopreempt,garp_master_refresh,garp_master_refresh_repeat,vrrp_garp_master_refresh,"      \
         "vrrp_garp_master_refresh_repeat"
-#define FIRST_WINS "notify,notify_master,notify_backup,notify_fault,notify_stop"
+#define FIRST_WINS                                                                                           \
+        "notify,notify_master,notify_backup,notify_fault,notify_stop,notify_up,notify_down,quorum_up,quorum_down"
 #define JOINED                                                                                               \
         "global_defs,notification_email,virtual_ipaddress,virtual_ipaddress_excluded,virtual_routes,"        \
         "virtual_rules,track_script,track_interface,track_process"

@@ -69,6 +69,8 @@ struct ka_account {
 struct ka_account ka_account(struct ka *k, int node, const struct directive *d, size_t word);
 /* Sets the user of the command check that was made from `script`, a vrrp_script or MISC_CHECK block. */
 void ka_draft_user(struct ka *k, int node, struct directive *script, struct item *check);
+/* Translates a line such as notify_down, which may be NULL, into the command setting `setting` of a director. */
+void ka_draft_hook(struct ka *k, int node, const struct directive *d, struct item *in, const char *setting);
 /* The interval for a check with this timeout, which haven does not allow to exceed the interval. */
 int64_t ka_interval(struct ka *k, int64_t interval, const struct directive *timeout);
 

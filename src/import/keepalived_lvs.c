@@ -296,6 +296,31 @@ static const char *endpoint(struct import *im, const char *address, const char *
         return arena_format(&im->arena, "%s%s%s:%s", six ? "[" : "", address, six ? "]" : "", port);
 }
 
+static void draft_hooks(struct lvs *l, struct directive *from, const char *up, const char *down,
+                        struct item *to)
+{
+        const struct directive *on_up = directive_use(from, up), *on_down = directive_use(from, down),
+                               *any = on_down ? on_down : on_up;
+
+        ka_draft_hook(l->k, l->node, on_up, to, "on-up");
+        ka_draft_hook(l->k, l->node, on_down, to, "on-down");
+        if (!any)
+                return;
+        remark(l->k->im, REMARK_OTHER, any->at, NULL,
+               "haven runs this script on every node when the state changes, as keepalived did. A script that stops "
+               "keepalived in order to cause a failover has no effect; add a check to the node section instead");
+        if (directive_use(l->server, "ha_suspend"))
+                remark(l->k->im, REMARK_OTHER, any->at, NULL,
+                       "%s: because of ha_suspend, keepalived ran this script only on the node that has the virtual IP; "
+                       "make the script exit unless HAVEN_ACTIVE is 'yes'",
+                       directive_word(any, 0));
+        if (from == l->server && strcmp(directive_word(from, 1), "group") == 0)
+                remark(l->k->im, REMARK_OTHER, any->at, NULL,
+                       "%s: haven runs this script once for each address of the virtual_server_group; to run it only "
+                       "once, keep the setting in only one 'virtual' section",
+                       directive_word(any, 0));
+}
+
 static void draft_real(struct lvs *l, struct directive *real)
 {
         static const struct {
@@ -327,6 +352,7 @@ static void draft_real(struct lvs *l, struct directive *real)
         }
         if (method && strcmp(forward, l->forward) != 0)
                 draft_forward(im, r, method);
+        draft_hooks(l, real, "notify_up", "notify_down", r);
 }
 
 static void draft_scheduler(struct lvs *l, struct item *v)
@@ -439,6 +465,7 @@ static void draft_virtual(struct lvs *l, struct place at, const char *title, boo
         draft_flags(l, v);
         draft_persistence(l, v);
         draft_quorum(l, v);
+        draft_hooks(l, l->server, "quorum_up", "quorum_down", v);
         if (inhibit)
                 item_set(im, v, "failed", "quiesce");
 }

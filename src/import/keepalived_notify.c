@@ -37,6 +37,14 @@ static const char *told_command(struct ka *k, int node, const struct directive *
                             arguments);
 }
 
+void ka_draft_hook(struct ka *k, int node, const struct directive *d, struct item *in, const char *setting)
+{
+        if (!d || d->count < 2)
+                return;
+        const char *command = told_command(k, node, d, "");
+        item_set(k->im, in, setting, "%s%s", runs_as_root(k, node, d) ? "" : "/usr/bin/env ", command);
+}
+
 /* Programs that hear what becomes of a node, as a shell's text: what haven calls it with are its $1 to $4. */
 struct told {
         struct growing text;

@@ -108,6 +108,9 @@ def test_a_script_gets_the_arguments_that_keepalived_passed(pair, line, argv):
     (SERVER % ("", "TCP_CHECK {\n }"), "", "interval = 2s timeout = 5s", "", ""),
     (SERVER % ("", "HTTP_GET {\n url {\n path /\n digest %s\n }\n }" % ("5a" * 16)), "", "digest = " + "5a" * 16, "", ""),
     (SERVER % ("", "HTTP_GET {\n url {\n path /\n digest 5a\n }\n }"), "", "check http", "digest", "32 hexadecimal digits"),
+    (SERVER % ('quorum_up "/bin/tell a"', "notify_down /bin/tell redis"), "", 'on-up = "/bin/tell a"', "", "on every node"),
+    (SERVER % ("ha_suspend", "notify_down /bin/tell redis"), "",
+     "on-down = \"/usr/bin/env runuser -u 'redis' -- /bin/tell", "", "HAVEN_ACTIVE"),
     (SERVER % ("lb_algo sh\n sh-port", ""), "lvs_sync_daemon_interface eth1", "scheduler-flags = {port}", "", ""),
     (SERVER % ("", ""), "lvs_sync_daemon_interface eth1", "sync-interface = eth1", "", ""),
 ])
