@@ -192,11 +192,18 @@ static void judge_user(struct tree *t, const struct config_check *k)
 /* Against senders of spam, who do not wait: postscreen of Postfix 6 s, sendmail 5 s. */
 #define GREETING_LATE span_s(6)
 
-static void judge_rhythm(struct tree *t, const struct config_check *k)
+static void judge_rhythm(struct tree *t, const struct config_check *k, bool allows_long_timeout)
 {
-        char timeout[SPAN_TEXT], interval[SPAN_TEXT];
+        char timeout[SPAN_TEXT], interval[SPAN_TEXT], delay[SPAN_TEXT];
 
-        if (k->timeout.us > k->interval.us)
+        if (k->timeout.us > k->interval.us && allows_long_timeout)
+                tree_note(
+                        t, k->place,
+                        "check %s: timeout %s is longer than interval %s, so a probe that hangs is detected only "
+                        "after %s; decrease 'timeout' to detect the failure sooner",
+                        k->name, span_format(k->timeout, timeout), span_format(k->interval, interval),
+                        span_format(span_times(k->timeout, k->fall), delay));
+        else if (k->timeout.us > k->interval.us)
                 tree_mistake(
                         t, k->place,
                         "check %s: timeout %s is longer than interval %s, so checks would overlap; decrease "
@@ -292,14 +299,15 @@ static void judge_penalty(struct tree *t, const struct config_check *k)
 
 void judge_own_check(struct tree *t, const struct config_check *k)
 {
-        judge_rhythm(t, k);
+        judge_rhythm(t, k, true);
         judge_words(t, k);
 }
 
 void judge_check(struct tree *t, const struct config_check *k)
 {
         judge_penalty(t, k);
-        judge_own_check(t, k);
+        judge_rhythm(t, k, false);
+        judge_words(t, k);
 }
 
 void judge_pool_check(struct tree *t, const struct config_check *k)

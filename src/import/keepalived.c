@@ -37,20 +37,6 @@ const char *ka_time_text(struct import *im, int64_t us)
         return arena_format(&im->arena, "%lldus", (long long)us);
 }
 
-int64_t ka_interval(struct ka *k, int64_t interval, const struct directive *timeout)
-{
-        int64_t least = ka_time(timeout, 0);
-
-        if (!timeout || least <= interval)
-                return interval;
-        remark(k->im, REMARK_OTHER, timeout->at, NULL,
-               "%s: the check interval was raised to %s, because in haven a check's timeout cannot exceed "
-               "its interval. Failures are now detected later; to detect them sooner, decrease both "
-               "'interval' and 'timeout' in the check",
-               directive_word(timeout, 0), ka_time_text(k->im, least));
-        return least;
-}
-
 struct directive *ka_setting(const struct ka *k, int node, struct directive *in, const char *word,
                              const char *global_word)
 {

@@ -71,8 +71,6 @@ struct ka_account ka_account(struct ka *k, int node, const struct directive *d, 
 void ka_draft_user(struct ka *k, int node, struct directive *script, struct item *check);
 /* Translates a line such as notify_down, which may be NULL, into the command setting `setting` of a director. */
 void ka_draft_hook(struct ka *k, int node, const struct directive *d, struct item *in, const char *setting);
-/* The interval for a check with this timeout, which haven does not allow to exceed the interval. */
-int64_t ka_interval(struct ka *k, int64_t interval, const struct directive *timeout);
 
 /* Adds the instance's periodic gratuitous ARP to one of its address sections. */
 void ka_draft_announcements(struct ka *k, const struct ka_instance *i, struct item *address);

@@ -72,9 +72,9 @@ static void draft_rhythm(struct ka *k, struct item *check, struct directive *d)
                 remark(k->im, REMARK_OTHER, d->at, check,
                        "keepalived 2.2 accepts only whole seconds for the interval and timeout of a script, whereas haven "
                        "uses the fractions as written; check that the script finishes within the timeout");
-        interval = ka_interval(k, interval < 50000 ? 50000 : interval, directive_use(d, "timeout"));
+        interval = interval < 50000 ? 50000 : interval;
         item_set(k->im, check, "interval", "%s", ka_time_text(k->im, interval));
-        item_set(k->im, check, "timeout", "%s", ka_time_text(k->im, timeout > interval ? interval : timeout));
+        item_set(k->im, check, "timeout", "%s", ka_time_text(k->im, timeout));
         item_set(k->im, check, "fall", "%d", ka_number(directive_use(d, "fall"), 1));
         item_set(k->im, check, "rise", "%d", ka_number(directive_use(d, "rise"), 1));
 }

@@ -105,3 +105,19 @@ def test_an_imported_script_runs_as_root_and_a_route_of_the_node_survives(lab, c
     alpha.run("touch", "/mnt/imported.broken")
     c.wait_group("web", "beta")
     assert alpha.run("ip", "route", "show", "172.31.0.0/16").stdout == own
+
+
+def test_a_node_check_with_a_timeout_above_its_interval_never_overlaps(cluster):
+    c = cluster(timing=CALM, service=None, watch=False)
+    prepare(c)
+    for machine in c.machines():
+        machine.run("sh", "-c", "cat >/mnt/probe", input="#!/bin/sh\nexec >>/mnt/seen/slow\necho begin; sleep 0.5; echo end\n"
+                                                         "test ! -e /mnt/broken\n")
+    slow = "\ncheck command { command = /mnt/probe  interval = 100ms  timeout = 30s  fall = 1  rise = 1 }\n"
+    c.reconfigure(re.sub(r"node \w+ \{", lambda m: m[0] + slow, c.text))
+    c.start()
+    wait_seen(c, "alpha", "slow", "(begin\nend\n){4}")
+    c.wait_group("web", "alpha")
+    wait_healthy(c)
+    c.machine("alpha").run("touch", "/mnt/broken")
+    c.wait_group("web", "beta")

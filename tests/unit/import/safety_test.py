@@ -296,7 +296,7 @@ def test_keepalived_loses_no_address(keepalived):
     ('"/usr/bin/curl -f http://localhost/?a=1&b=$X"', "command = \"/usr/bin/curl -f 'http://localhost/?a=1&b=\\$X'\""),
     ('"pgrep redis"', 'command = "/usr/bin/env pgrep redis"'),
     ('"killall -0 redis"', "program = redis"),
-    ("/bin/true\n interval 1\n timeout 5", "interval = 5s timeout = 5s"),
+    ("/bin/true\n interval 1\n timeout 5", "interval = 1s timeout = 5s"),
 ])
 def test_keepalived_scripts_keep_their_meaning(keepalived, script, expected):
     assert expected in sections(keepalived("vrrp_script s {\n script %s\n}" % script, " track_script {\n s\n }"), "node")["a"]
