@@ -263,7 +263,7 @@ span store_remaining(const struct options *o, const json_t *version)
         instant now = instant_now();
 
         if (file_read(deadline_path(o, path), line, sizeof(line) - 1) <= ID_DIGITS ||
-            strncmp(line, member_text(version, "id"), ID_DIGITS) != 0)
+            strstr(line, member_text(version, "id")) != line)
                 return SPAN_ZERO;
         instant deadline = {strtoll(line + ID_DIGITS, NULL, 10)};
         return instant_before(now, deadline) ? span_between(now, deadline) : SPAN_ZERO;

@@ -294,7 +294,7 @@ static void predict(struct pcm *p, struct pcm_unit *const *unit, int count, unsi
 {
         const struct seat *cold = play(p, unit, count, NULL, standby),
                           *healthy = play(p, unit, count, cold, standby);
-        const struct seat *without[NODES_MAX], *back[NODES_MAX];
+        const struct seat *without[NODES_MAX] = {0}, *back[NODES_MAX] = {0};
 
         for (int n = 0; n < p->node_count; n++) {
                 without[n] = play(p, unit, count, healthy, standby | 1U << n);

@@ -70,8 +70,7 @@ static void test_versions_are_totally_ordered(void **state)
         for (size_t i = 0; i < json_array_size(ascending); i++) {
                 assert_true(version_order(NULL, json_array_get(ascending, i)) < 0);
                 for (size_t k = 0; k < json_array_size(ascending); k++) {
-                        int order =
-                                version_order(json_array_get(ascending, i), json_array_get(ascending, k));
+                        int order = version_order(json_array_get(ascending, i), json_array_get(ascending, k));
                         assert_true(i < k ? order < 0 : i > k ? order > 0 : order == 0);
                 }
         }
