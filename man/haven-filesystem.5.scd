@@ -173,7 +173,8 @@ SCSI reservation".
   (*arbiter* witness, disk, etcd or fence). With *arbiter ping* or *arbiter none*, two nodes that have lost contact would keep taking the
   SCSI reservation from each other. In a two-node cluster with *arbiter ping* or *arbiter none*, haven therefore powers off an unresponsive
   node before the failover, as with *guard = cluster*.
-- The file system needs a disk of its own, because a reservation covers the whole disk and not a partition.
+- The group needs a disk of its own, because a reservation covers the whole disk and not a partition. Several file systems of one group
+  can be on logical volumes of that disk. The disk then stays reserved until the last of them is unmounted.
 - A multipath device is reserved over all its paths, including paths that appear later.
 - Failover can rely on reservations only if all of the group's data is on file systems with *guard = reservation*. Otherwise, failover still
   waits for confirmation that the unresponsive node is off. For example, failover waits if the group also contains a file system with a

@@ -15,6 +15,7 @@
 #include "mount/mount.h"
 #include "mount/reservation.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -129,6 +130,39 @@ dev_t record_device(uint64_t *ret_claim)
         char text[RECORD];
 
         return read_record(text, pread(record, text, sizeof(text) - 1, 0), ret_claim);
+}
+
+/* A record is named filesystem.GROUP.MOUNT-POINT, with underscores for slashes. The keys of different groups are not comparable. */
+static bool is_neighbor(const char *own, const char *other)
+{
+        const char *point = strstr(own, "._");
+
+        return point && strncmp(own, other, (size_t)(point - own) + strlen("._")) == 0 &&
+               strcmp(own, other) != 0;
+}
+
+uint64_t record_claim_of_neighbor(const struct work *w)
+{
+        char directory[PATH_MAX], text[RECORD], path[PATH_MAX];
+        const char *slash = strrchr(w->record, '/');
+        uint64_t found = 0;
+        struct dirent *e;
+
+        text_format(directory, sizeof(directory), "%.*s", slash ? (int)(slash - w->record) : 0, w->record);
+        DIR *d = slash && w->claim && !w->lease[0] && w->number ? opendir(directory) : NULL;
+        while (d && !found && (e = readdir(d))) {
+                if (!is_neighbor(slash + 1, e->d_name))
+                        continue;
+                struct work other = {.device = e->d_name, .source = ""};
+                text_format(path, sizeof(path), "%s/%s", directory, e->d_name);
+                other.number = read_record(text, file_read(path, text, sizeof(text) - 1), &other.claim);
+                if (other.number && other.claim && reservation_covers(w->number, other.number, other.claim) &&
+                    !disk_is_free(&other))
+                        found = other.claim;
+        }
+        if (d)
+                closedir(d);
+        return found;
 }
 
 /* --- looking --- */

@@ -63,3 +63,6 @@ void record_write(const char *text);
 void record_mounted(const struct work *w);
 /* The device that the record names, and the claim; 0: none. */
 dev_t record_device(uint64_t *ret_claim);
+/* Several logical volumes of one disk share its reservation. Returns the key under which another file system of the group
+ * is mounted from the same disk, or 0. */
+uint64_t record_claim_of_neighbor(const struct work *w);

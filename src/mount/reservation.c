@@ -244,6 +244,25 @@ enum reservation_state reservation_hold(const struct work *w, size_t *paths_seen
         return state;
 }
 
+bool reservation_covers(dev_t device, dev_t other, uint64_t key)
+{
+        struct paths p, q;
+        struct scsi_keys keys;
+        char why[PATHS_WHY];
+        bool same = false;
+
+        if (paths_open(device, &p, why) != 0)
+                return false;
+        (void)paths_open(other, &q, why);
+        for (size_t i = 0; i < p.count; i++)
+                for (size_t k = 0; k < q.count; k++)
+                        same |= strcmp(p.name[i], q.name[k]) == 0;
+        same = same && read_keys(&p, &keys) == 0 && has(&keys, key);
+        paths_close(&p);
+        paths_close(&q);
+        return same;
+}
+
 void reservation_give(const struct work *w)
 {
         struct paths p;

@@ -24,6 +24,9 @@ enum reservation_state reservation_hold(const struct work *w, size_t *paths_seen
  * reserved: what that one has not written yet is older than what is there now. The next owner takes it over. */
 void reservation_give(const struct work *w);
 
+/* Whether both devices lie on one disk, and `key` is registered there. */
+bool reservation_covers(dev_t device, dev_t other, uint64_t key);
+
 /* What a process knows of it from one look to the next; {0} before the first. */
 struct held {
         size_t paths; /* see reservation_hold() */

@@ -260,6 +260,9 @@ void start(struct work *w)
         if (crypt_is_wanted(w))
                 above_close(w);
         int fd = open_disk(w, &volume);
+        uint64_t shared = record_claim_of_neighbor(w);
+        if (shared) /* a new key would replace the one that the other file system relies on */
+                w->claim = shared;
         record_mounted(w); /* before: who is killed in the middle may have reserved or mounted it */
         if (w->claim)
                 claim_take(w);

@@ -352,7 +352,8 @@ void stop(struct work *w)
         }
         if (w->claim) {
                 keeper_end(w);
-                claim_give(w);
+                if (!record_claim_of_neighbor(w))
+                        claim_give(w);
         }
         record_write("");
 }

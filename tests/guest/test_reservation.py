@@ -30,9 +30,10 @@ dmsetup mknodes
 class Machine:
     """Mounts the disk as havend has it done. `epoch`: under which the group was given to it."""
 
-    def __init__(self, guest, device, number):
+    def __init__(self, guest, device, number, name=""):
         self.guest, self.device, self.number = guest, device, number
-        self.point = "/run/machine%d" % number
+        self.point = "/run/machine%d/filesystem.files._%s" % (number, name or "data")
+        guest.run("mkdir -p /run/machine%d" % number)
 
     def call(self, action, epoch, check=True, owing=""):
         return self.guest.run(
@@ -95,6 +96,30 @@ def test_who_lost_the_group_cannot_write(machines):
     assert alpha.guest.run("cat %s/file" % alpha.point).stdout == "on\n"
     alpha.call("stop", 8)
     alpha.guest.run("e2fsck -fn /dev/sda")
+
+
+def test_two_volumes_of_one_disk_share_its_reservation(machines):
+    alpha, beta = machines
+    g = alpha.guest
+    for name, first in (("one", 0), ("two", 16384)):
+        g.run("echo 0 16384 linear /dev/mapper/both %d | dmsetup create --noudevsync %s; dmsetup mknodes; mkfs.ext4 -qF /dev/mapper/%s"
+              % (first, name, name))
+    one, two = (Machine(g, "/dev/mapper/" + name, 0, name) for name in ("one", "two"))
+
+    def beta_can_write():
+        return any(g.run("dd if=/dev/zero of=%s bs=512 seek=60000 count=1 oflag=direct" % beta.device, check=False).returncode == 0
+                   for _ in range(3))  # the first command after a change only reports that change
+
+    one.call("start", 5)
+    for epoch in (5, 6):
+        two.call("start", epoch)
+        two.write("two")
+        one.call("monitor", 5)
+        two.call("stop", epoch)
+        one.call("monitor", 5)
+        assert not beta_can_write()
+    one.call("stop", 5)
+    assert beta_can_write()
 
 
 def test_a_stranger_is_never_shut_out(machines):

@@ -135,3 +135,36 @@ def test_an_encrypted_volume_goes_with_its_group(pair):
     alpha.run("umount %s; cryptsetup close /dev/mapper/haven-*" % PLACE)  # somebody closes half of it by hand
     pair.cluster.order("stop", GROUP)
     wait_for(lambda: alpha.run("ls /dev/mapper").stdout.split() == ["control"], 60, "all is closed", 0.5)
+
+
+def test_restarting_one_volume_leaves_the_reservation_of_the_other(lab, guest):
+    resources = """filesystem %s { device = /dev/shop/one  guard = reservation }
+    filesystem /run/two { device = /dev/shop/two  guard = reservation }
+    address %s/24 { device = front }"""
+    pair = make_pair(lab, guest, resources, "")
+    make_disk(pair, """wipefs -qa /dev/lun1
+vgcreate -qy --setautoactivation n shop /dev/lun1
+for name in one two; do lvcreate -qy -n $name -L 16M -Zn -Wn shop; vgmknodes; mkfs.ext4 -q /dev/shop/$name; done
+vgchange -qan shop; sync""")
+    alpha, beta = pair.guests
+    pair.start()
+    pair.cluster.wait_group(GROUP, "alpha", timeout=120)
+
+    def beta_can_write():
+        """To an unused sector. The first command after a change only reports that change."""
+        return any(beta.run("dd if=/dev/zero of=/dev/lun1 bs=512 seek=120000 count=1 oflag=direct", check=False).returncode == 0
+                   for _ in range(3))
+
+    assert not beta_can_write()
+    pair.cluster["alpha"].haven("restart", GROUP, "/run/two", timeout=120)
+    pair.cluster.wait_group(GROUP, "alpha", timeout=120)
+    assert not beta_can_write()
+    alpha.run("echo one >%s/page; echo two >/run/two/page; sync" % PLACE)
+    assert not [e for e in pair.cluster["alpha"].events() if "taken over" in e["text"]]
+    pair.cluster.order("stop", GROUP)
+    wait_for(beta_can_write, 60, "the last volume has released the disk", 0.5)
+    pair.cluster.order("start", GROUP)
+    pair.cluster.wait_group(GROUP, "alpha", timeout=120)
+    pair.cluster.order("move", GROUP, "beta")
+    pair.cluster.wait_group(GROUP, "beta", timeout=120)
+    assert beta.run("cat %s/page /run/two/page" % PLACE).stdout == "one\ntwo\n"
