@@ -80,6 +80,28 @@ the parameters against the agent's metadata.
 	the agent whether the resource has stopped. With 0s, haven uses the timeout that the agent recommends, or 60s if the agent recommends none.
 	Range: 0s to 1h. Default: 0s.
 
+havend reads the recommended timeouts from the agent's metadata. An action that needs such a timeout waits up to 5s for the metadata.
+
+# CHANGING PARAMETERS
+
+When *haven reload* changes a parameter, haven normally stops the resource with the old parameters and starts it with the new ones. The
+resources that follow it in the group are restarted as well.
+
+An agent can declare parameters as reloadable; *haven agents* _AGENT_ marks them. If only reloadable parameters are changed, added or
+removed, haven calls the agent's *reload-agent* action with the new parameters, and no resource is restarted. *start-timeout* applies to
+this action. If the action fails, haven treats the resource as failed, and recovers it with the new parameters.
+
+Promotable resources are always restarted. haven does not use the older *reload* action, because its meaning differs between agents.
+
+# VALIDATING PARAMETERS
+
+*haven check* compares the parameters with the agent's metadata, and runs no other action. *haven check --validate-agents* also runs the
+agent's *validate-all* action as root, with check level 10. In this action, most agents check that the required programs and files exist on
+the machine. Some agents also modify files.
+
+Run the command on each node. An agent that needs another resource, such as a configuration file on a shared disk, passes only on the node
+that runs the group. Promotable resources are not validated.
+
 # SPLIT BRAIN PROTECTION
 
 Some agents manage data that two nodes must never write at the same time. A group that contains such an agent gets the setting *exclusive =

@@ -334,7 +334,8 @@ takes two to four bytes).
 	the resources that are listed after it, in reverse order. haven starts those resources again after the change. An unchanged virtual IP
 	stays up, even if it is listed after a changed resource. If you change a virtual IP, the databases, mirrored directories and load
 	balancers that are listed after it keep running. To add a resource without interrupting the others, put the new resource at the end of
-	the group. Changing a timeout or an interval does not restart any resource.
+	the group. Changing a timeout or an interval does not restart any resource. Neither does changing a parameter that an OCF agent
+	declares as reloadable (see *haven-agents*(5)).
 
 	A reload also affects dependent groups: groups on the same node that name the changed group in their *after* setting. haven stops the
 	dependent groups, applies the change, and then starts the dependent groups again. If only virtual IPs have changed, the dependent groups
@@ -429,6 +430,10 @@ the quorum disk with the new key.
 	by three asterisks so that the output can be shared. If you add *--secrets*, the passwords are printed, and the output is a usable
 	configuration file. Note that the output contains explicit *heartbeat* and *dead* settings. In a configuration file, explicit
 	*heartbeat* and *dead* settings stop haven from tuning these two values automatically, unless the file also contains *profile = auto*.
+
+*check* *--validate-agents* [*-n*|*--node* _NODE_] [_FILE_]
+	Validates the configuration, and then runs the action *validate-all* of the agent of each *ocf* resource that this node may run. The
+	exit status is 1 if an agent rejects its parameters or is not installed. Requires root. See *haven-agents*(5).
 
 *check* *--against-running* [*-n*|*--node* _NODE_] [_FILE_]
 	Compares the configuration with what is currently running on this machine. Use it before you migrate from another program, such as

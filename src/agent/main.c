@@ -2,12 +2,14 @@
  * it recommends. Nothing is started: it runs the agent's `meta-data`, without privileges and not for long.
  *
  *   haven-agent describe heartbeat:IPaddr2
- *   haven-agent times heartbeat:IPaddr2      "START STOP MONITOR INTERVAL", milliseconds, 0: not said */
+ *   haven-agent times heartbeat:IPaddr2      "START STOP MONITOR INTERVAL", milliseconds, 0: not said
+ *                                            "reloadable NAME,NAME," if the agent has the action reload-agent */
 #include "agent/agent.h"
 #include "agent/meta.h"
 #include "agent/run.h"
 #include "base/privilege.h"
 #include "child/sandbox.h"
+#include "config/ocf.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -19,6 +21,7 @@
 
 #define DESCRIPTION (1 << 20)
 #define LIMIT       span_s(30) /* a shell needs half a second for it; a busy machine a multiple */
+#define NAMES_MAX   2048       /* bytes; havend reads a limited amount of output */
 #define WHY         1024
 
 static json_t *describe(const char *agent, char *why)
@@ -80,6 +83,29 @@ static long long time_of(const json_t *meta, const char *action, const char *mem
         return json_integer_value(json_object_get(find_action(meta, action), member));
 }
 
+static void print_times(const json_t *meta)
+{
+        const json_t *parameter;
+        size_t i, length = 0;
+
+        printf("%lld %lld %lld %lld\n", time_of(meta, "start", "timeout"), time_of(meta, "stop", "timeout"),
+               time_of(meta, "monitor", "timeout"), time_of(meta, "monitor", "interval"));
+        if (!find_action(meta, "reload-agent"))
+                return;
+        printf("reloadable ");
+        json_array_foreach(json_object_get(meta, "parameters"), i, parameter)
+        {
+                const char *name = json_string_value(json_object_get(parameter, "name"));
+                if (!name || !json_is_true(json_object_get(parameter, "reloadable")) ||
+                    !parameter_is_name(name))
+                        continue;
+                length += strlen(name) + 1;
+                if (length <= NAMES_MAX)
+                        printf("%s,", name);
+        }
+        putchar('\n');
+}
+
 int main(int argc, char **argv)
 {
         char why[WHY] = "";
@@ -103,9 +129,7 @@ int main(int argc, char **argv)
                 return 1;
         }
         if (strcmp(argv[1], "times") == 0)
-                printf("%lld %lld %lld %lld\n", time_of(meta, "start", "timeout"),
-                       time_of(meta, "stop", "timeout"), time_of(meta, "monitor", "timeout"),
-                       time_of(meta, "monitor", "interval"));
+                print_times(meta);
         else
                 json_dumpf(meta, stdout, JSON_COMPACT);
         json_decref(meta);

@@ -80,6 +80,8 @@ static void begin_parameter(struct reader *r, const XML_Char **a)
         json_object_set_new(r->parameter, "required", json_boolean(is_true(attribute(a, "required"))));
         if (is_true(attribute(a, "unique")))
                 json_object_set_new(r->parameter, "unique", json_true());
+        if (is_true(attribute(a, "reloadable")))
+                json_object_set_new(r->parameter, "reloadable", json_true());
 }
 
 static void begin_content(struct reader *r, const XML_Char **a)

@@ -2,7 +2,7 @@
  *
  *   {"title": "...", "text": "...",
  *    "parameters": [{"name": "ip", "required": true, "type": "string", "default": "...", "choices": ["..."],
- *                    "unique": true, "title": "...", "text": "..."}],
+ *                    "unique": true, "reloadable": true, "title": "...", "text": "..."}],
  *    "actions": [{"name": "monitor", "timeout": 20000, "interval": 10000, "depth": 0, "role": "..."}]}
  *
  * Times are milliseconds. A member is absent where the agent does not say it. Texts are UTF-8 and may have

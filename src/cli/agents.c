@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #define DESCRIPTION (1 << 20)
@@ -120,4 +121,37 @@ span agents_time(const json_t *meta, const char *action, span otherwise)
                         return span_ms(ms);
         }
         return otherwise;
+}
+
+int agents_call(const struct agent_call *c, char text[static AGENT_TEXT])
+{
+        static char output[65536];
+        char path[AGENT_PATH];
+        struct agent_run run = {.argv = (char *[]){path, (char *)c->action, NULL},
+                                .env = agent_environment(c),
+                                .limit = c->timeout,
+                                .errors = true,
+                                .output = output,
+                                .size = sizeof(output)};
+        char said[64];
+
+        if (!run.env)
+                abort();
+        agent_path(c->resource->agent, path);
+        int error = agent_run(&run);
+        for (char *const *e = run.env; *e; e++)
+                free(*e);
+        free((void *)run.env);
+        if (error) {
+                snprintf(text, AGENT_TEXT, "cannot run the agent: %s", strerror(-error));
+                return -1;
+        }
+        bool exited = run.status != -1 && WIFEXITED(run.status);
+        if (run.status == -1)
+                snprintf(said, sizeof(said), "timed out");
+        else
+                snprintf(said, sizeof(said), "status %d",
+                         exited ? WEXITSTATUS(run.status) : 128 + WTERMSIG(run.status));
+        agent_explain(run.status, output, said, text);
+        return exited ? WEXITSTATUS(run.status) : -1;
 }

@@ -19,6 +19,12 @@ const char *agents_meant(char *const *list, const char *agent);
 json_t *agents_describe(const char *agent, char why[static AGENTS_WHY]);
 /* How long it recommends to wait for the action; `otherwise` where it does not say. */
 span agents_time(const json_t *meta, const char *action, span otherwise);
+/* Runs an action and explains its result in `text`. Returns the exit status, or -1 if the agent did not exit in time. */
+int agents_call(const struct agent_call *c, char text[static AGENT_TEXT]);
+
+/* agents_validate.c: runs the action validate-all for each `ocf` resource that node `self` may run; -1 selects the node by
+ * the host name. False: an agent has failed. */
+bool agents_validate(const struct config *c, int self);
 
 /* agents_check.c: compares what the file says of each `ocf` with what its agent says; both mistakes and what
  * only this machine lacks are on stderr. False: there is a mistake. */

@@ -3,7 +3,6 @@
 #include "cli/agents.h"
 #include "cli/connection.h"
 
-#include "agent/run.h"
 #include "base/duration.h"
 #include "base/text.h"
 #include "config/ocf.h"
@@ -11,18 +10,14 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#define OUTPUT 65536
-#define LIMIT  span_s(60) /* where neither the file nor the agent gives one */
+#define LIMIT span_s(60) /* where neither the file nor the agent gives one */
 
 struct trial {
         const struct config_resource *resource;
         const json_t *meta;
         const char *node;
-        char path[AGENT_PATH];
-        char output[OUTPUT];
 };
 
 static const struct step {
@@ -50,37 +45,12 @@ static span limit_of(const struct trial *t, const char *action)
         return own.us > 0 ? own : agents_time(t->meta, action, LIMIT);
 }
 
-/* Its exit status, or -1: it did not end by itself, or not in time. */
-static int call(struct trial *t, const char *action, char text[static AGENT_TEXT])
+static int call(const struct trial *t, const char *action, char text[static AGENT_TEXT])
 {
-        struct agent_call c = {
+        const struct agent_call c = {
                 .resource = t->resource, .action = action, .timeout = limit_of(t, action), .node = t->node};
-        struct agent_run run = {.argv = (char *[]){t->path, (char *)action, NULL},
-                                .env = agent_environment(&c),
-                                .limit = c.timeout,
-                                .errors = true,
-                                .output = t->output,
-                                .size = OUTPUT};
-        char said[64];
 
-        if (!run.env)
-                abort();
-        int error = agent_run(&run);
-        for (char *const *e = run.env; *e; e++)
-                free(*e);
-        free((void *)run.env);
-        if (error) {
-                snprintf(text, AGENT_TEXT, "cannot run the agent: %s", strerror(-error));
-                return -1;
-        }
-        bool exited = run.status != -1 && WIFEXITED(run.status);
-        if (run.status == -1)
-                snprintf(said, sizeof(said), "timed out");
-        else
-                snprintf(said, sizeof(said), "status %d",
-                         exited ? WEXITSTATUS(run.status) : 128 + WTERMSIG(run.status));
-        agent_explain(run.status, t->output, said, text);
-        return exited ? WEXITSTATUS(run.status) : -1;
+        return agents_call(&c, text);
 }
 
 static bool is_expected(const struct step *s, int code)
@@ -189,7 +159,6 @@ static enum cli_status try_resource(const struct arguments *a, const struct conf
                 abort();
         t->resource = r;
         t->node = host;
-        agent_path(r->agent, t->path);
         agent_make_notes();
         json_t *meta = agents_describe(r->agent, why);
         t->meta = meta;

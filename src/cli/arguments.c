@@ -20,6 +20,8 @@ static const struct {
                  "with --print: include passwords, so that the output is a usable configuration file"},
         [OPTION_RUNNING] = {"against-running", 0, NULL,
                             "compare the configuration with the current state of this machine"},
+        [OPTION_VALIDATE] = {"validate-agents", 0, NULL,
+                             "also ask each OCF agent to validate its parameters"},
         [OPTION_NODE] = {"node", 'n', "NODE", "name of this node (default: the host name)"},
         [OPTION_REMOVE] = {"remove", 0, NULL, "print the command that removes haven's firewall rules"},
         [OPTION_CONFIRM] =

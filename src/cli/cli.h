@@ -34,6 +34,7 @@ enum cli_option {
         OPTION_PRINT,
         OPTION_SECRETS,
         OPTION_RUNNING,
+        OPTION_VALIDATE,
         OPTION_NODE,
         OPTION_REMOVE,
         OPTION_CONFIRM,

@@ -54,6 +54,8 @@ static void print_parameter(const json_t *p)
         text_print(stdout, cli_text(p, "name"));
         if (json_is_true(json_object_get(p, "required")))
                 printf(" (required)");
+        if (json_is_true(json_object_get(p, "reloadable")))
+                printf(" (reloadable)");
         if (own[0]) {
                 printf(" = ");
                 text_print(stdout, own);

@@ -351,12 +351,28 @@ static void print_reload(const struct config *c)
                span_format(span_times(holds, 2), least));
 }
 
+static bool validate_agents(const struct arguments *a, const struct config *c)
+{
+        int self = a->given[OPTION_NODE] ? config_find_node(c, a->value[OPTION_NODE]) : -1;
+
+        if (self >= 0 || !a->given[OPTION_NODE])
+                return agents_validate(c, self);
+        cli_fail("%s has no node named %s", c->path, a->value[OPTION_NODE]);
+        return false;
+}
+
 enum cli_status command_check(const struct command *command, const struct arguments *a)
 {
         if (a->given[OPTION_SECRETS] && !a->given[OPTION_PRINT])
                 return command_usage_error(command, "--secrets requires --print");
         if (a->given[OPTION_RUNNING] && a->given[OPTION_PRINT])
                 return command_usage_error(command, "--against-running cannot be combined with --print");
+        if (a->given[OPTION_VALIDATE] && (a->given[OPTION_PRINT] || a->given[OPTION_RUNNING]))
+                return command_usage_error(
+                        command, "--validate-agents cannot be combined with --print or --against-running");
+        if (a->given[OPTION_VALIDATE] && geteuid() != 0)
+                return cli_fail(
+                        "--validate-agents runs OCF agents, which requires root; try again with sudo");
         struct config *c = offline_config(a);
         if (!c)
                 return CLI_NOT_DONE;
@@ -368,6 +384,8 @@ enum cli_status command_check(const struct command *command, const struct argume
         bool good = a->given[OPTION_PRINT] || check_files(c, a->count == 0);
         good = (a->given[OPTION_PRINT] || check_director_files(c)) && good;
         bool itself = a->given[OPTION_PRINT] || check_agents(c); /* what agents are given stands in it */
+        if (itself && a->given[OPTION_VALIDATE])
+                itself = validate_agents(a, c);
         if (!good || !itself) {
                 if (itself)
                         fprintf(stderr, "%s is valid, but the problems listed above must be fixed\n",

@@ -294,7 +294,8 @@ const struct command commands[] = {
          "  haven restart web nginx\n",
          command_restart},
         {"check", "[FILE]", 0, 1,
-         BIT(OPTION_PRINT) | BIT(OPTION_SECRETS) | BIT(OPTION_RUNNING) | BIT(OPTION_NODE),
+         BIT(OPTION_PRINT) | BIT(OPTION_SECRETS) | BIT(OPTION_RUNNING) | BIT(OPTION_VALIDATE) |
+                 BIT(OPTION_NODE),
          "validate a configuration file",
          "Reads FILE (default: " CLI_CONFIG ") and reports each error with its file and line.\n"
          "If the file is valid, summarizes how the cluster will behave. Does not require havend.\n\n"
@@ -302,6 +303,7 @@ const struct command commands[] = {
          "  haven check - < new.conf       read standard input\n"
          "  haven check --print new.conf   print all settings and defaults, with *** for passwords\n"
          "  haven check --print --secrets  include the passwords, to get a usable configuration file\n"
+         "  haven check --validate-agents  also run the action validate-all of each OCF agent\n"
          "  haven check --against-running  compare with the current addresses and IPVS table, for\n"
          "                                 example before migrating from keepalived\n",
          command_check},

@@ -12,7 +12,8 @@ static struct resource *take_equal(struct resource **old, size_t count, const st
 {
         for (size_t i = 0; i < count; i++) {
                 struct resource *r = old[i];
-                if (r && resource_is(r, config)) {
+                if (r &&
+                    (resource_is(r, config) || (r->kind->can_reload && r->kind->can_reload(r, config)))) {
                         old[i] = NULL;
                         return r;
                 }

@@ -92,6 +92,8 @@ struct kind {
         /* Takes another definition that resource_is() finds equal although it is not; may be NULL. 0 or a
          * negative errno: it goes on as before. */
         int (*renew)(struct resource *r, const struct config_resource *config);
+        /* Whether renew() can apply a definition that resource_is() finds different, without a restart. May be NULL. */
+        bool (*can_reload)(const struct resource *r, const struct config_resource *config);
         /* It may have to be started any time, or no longer; `held`: an earlier core's order is in force, so
          * it comes to look() or stop() first. Said again and again; may be NULL. */
         void (*ready)(struct resource *r, bool ready, bool held);

@@ -16,6 +16,7 @@
 #include "resource/nfs.h"
 #include "resource/ocf_advice.h"
 #include "resource/ocf_probe.h"
+#include "resource/ocf_reload.h"
 #include "resource/prerequisites.h"
 #include "resource/storage.h"
 
@@ -30,6 +31,8 @@ struct ocf {
         struct program p;
         struct find *find; /* what is to be done next looks for the agent */
         struct ocf_advice *advice;
+        find_done_fn *deferred;  /* the next step, which waits for the recommended timeout */
+        char **new_parameters;   /* to be applied by reload-agent; NULL: none */
         struct mounted *mounted; /* of a file system; may be NULL */
         struct storage *storage; /* NULL for the type `ocf` */
         bool broken;             /* found, but not in order */
@@ -71,6 +74,14 @@ static void seek_no_more(struct ocf *o)
 {
         find_free(o->find);
         o->find = NULL;
+        o->deferred = NULL;
+}
+
+static enum program_action current_action(const struct resource *r)
+{
+        return r->state == RESOURCE_STARTING   ? PROGRAM_START
+               : r->state == RESOURCE_STOPPING ? PROGRAM_STOP
+                                               : PROGRAM_LOOK;
 }
 
 /* Agents lie on a disk that may hang. */
@@ -78,6 +89,10 @@ static void seek(struct ocf *o, find_done_fn *on_found)
 {
         ocf_probe_cancel(&o->probe);
         seek_no_more(o);
+        if (ocf_advice_is_pending(o->advice, &o->p.r.config, current_action(&o->p.r))) {
+                o->deferred = on_found;
+                return;
+        }
         int error = find_program(o->p.r.world->setup.loop, o->path, on_found, o, &o->find);
         if (error) /* then it is seen when it is run */
                 on_found(o, 0);
@@ -90,6 +105,7 @@ static void done(struct resource *r)
         seek_no_more(of(r));
         program_done(r);
         ocf_advice_free(of(r)->advice);
+        strings_free(of(r)->new_parameters);
         mounted_free(of(r)->mounted);
         storage_free(of(r)->storage);
 }
@@ -136,12 +152,7 @@ static const char *explain(const struct program *p, enum program_action action,
 
 static span limit(const struct program *p, enum program_action action)
 {
-        const struct config_resource *c = &p->r.config;
-        span own = action == PROGRAM_START  ? c->start_timeout
-                   : action == PROGRAM_STOP ? c->stop_timeout
-                                            : c->status_timeout;
-
-        return own.us > 0 ? own : ocf_advice_timeout(((const struct ocf *)p)->advice, action);
+        return ocf_advice_timeout(((const struct ocf *)p)->advice, &p->r.config, action);
 }
 
 static span interval(const struct program *p)
@@ -171,6 +182,20 @@ static int call(struct program *p, enum program_action action, struct action_wan
         return error;
 }
 
+/* The recommended timeout also applies to a start or stop that had to begin without it. */
+static void on_advice(void *user)
+{
+        struct ocf *o = user;
+        struct program *p = &o->p;
+        enum program_action action = current_action(&p->r);
+        bool runs = (p->step == PROGRAM_STARTING && !p->late) || (p->step == PROGRAM_STOPPING && !p->killed);
+
+        if ((o->deferred || runs) && ocf_advice_is_needed(&p->r.config, action))
+                resource_timer(&p->r, limit(p, action));
+        if (o->deferred)
+                seek(o, o->deferred);
+}
+
 /* ---- starting ---- */
 
 static void on_found_to_start(void *user, int error)
@@ -196,7 +221,8 @@ static void start(struct resource *r)
         struct ocf *o = of(r);
 
         o->p.late = o->degraded = false;
-        ocf_advice_ask(o->advice);
+        ocf_reload_commit(r, &o->new_parameters);
+        ocf_advice_ask_again(o->advice);
         o->began = instant_now();
         resource_timer(r, is_filesystem(&o->p) ? span_min(limit(&o->p, PROGRAM_START), CHECK_LOOK)
                                                : limit(&o->p, PROGRAM_START));
@@ -298,6 +324,7 @@ static void stopped(struct program *p)
         struct ocf *o = (struct ocf *)p;
 
         o->broken = o->degraded = false;
+        ocf_reload_commit(&p->r, &o->new_parameters);
 }
 
 static void on_found_to_stop(void *user, int error)
@@ -335,6 +362,7 @@ static void stop(struct resource *r)
         struct ocf *o = of(r);
 
         seek_no_more(o);
+        ocf_advice_ask(o->advice);
         if (o->p.action && (o->p.step == PROGRAM_STARTING || o->p.step == PROGRAM_PREPARING))
                 resource_set_seen(r, true);
         if (is_filesystem(&o->p))
@@ -381,6 +409,8 @@ static void answered(struct program *p, enum program_step step, const struct act
                 on_start_done(o, result);
         else if (step == PROGRAM_LOOKING)
                 on_looked(o, result);
+        else if (step == PROGRAM_RELOADING)
+                ocf_reload_finish(p, result);
         else
                 on_stop_done(o, result);
 }
@@ -411,6 +441,24 @@ static bool expired(struct resource *r)
         return true;
 }
 
+/* ---- changed settings ---- */
+
+static bool can_reload(const struct resource *r, const struct config_resource *config)
+{
+        return ocf_reload_is_possible(r, ((const struct ocf *)r)->advice, config);
+}
+
+static bool reload(struct program *p)
+{
+        struct ocf *o = (struct ocf *)p;
+
+        if (!o->new_parameters)
+                return false;
+        ocf_reload_commit(&p->r, &o->new_parameters);
+        ocf_reload_run(p, o->path);
+        return true;
+}
+
 /* The key of a disk is wanted when that is opened the next time. */
 static int renew(struct resource *r, const struct config_resource *config)
 {
@@ -421,7 +469,10 @@ static int renew(struct resource *r, const struct config_resource *config)
         strings_free(r->config.argv);
         r->config.argv = key_command;
         memcpy(r->config.key, config->key, sizeof(config->key));
-        return 0;
+        int error = ocf_reload_prepare(r, config, &of(r)->new_parameters);
+        if (of(r)->new_parameters)
+                program_check_now(r);
+        return error;
 }
 
 static void probed(struct program *p, const struct action_result *result)
@@ -459,6 +510,7 @@ static const struct program_how how = {
         .begin_stop = begin_stop,
         .watched = tell_degraded,
         .probed = probed,
+        .reload = reload,
         .stopped = stopped,
 };
 
@@ -476,7 +528,8 @@ static int init(struct resource *r)
                 error = -ENOMEM;
         if (!error && is_filesystem(&of(r)->p))
                 of(r)->mounted = mounted_new(r);
-        return error ? error : ocf_advice_new(&r->world->setup, r->config.agent, &of(r)->advice);
+        return error ? error
+                     : ocf_advice_new(&r->world->setup, r->config.agent, on_advice, r, &of(r)->advice);
 }
 
 static void readiness(struct resource *r, const struct problem_sink *to)
@@ -491,7 +544,7 @@ static void readiness(struct resource *r, const struct problem_sink *to)
         {                                                                                                    \
                 .name = (called), .size = sizeof(struct ocf), .init = init, .done = done, .start = start,    \
                 .stop = stop, .look = look, .expired = expired, .ready = ready, .renew = renew,              \
-                .check_now = program_check_now, .readiness = readiness,                                      \
+                .check_now = program_check_now, .readiness = readiness, .can_reload = can_reload,            \
         }
 
 const struct kind kind_ocf = KIND("ocf");

@@ -2,6 +2,7 @@
 
 #include "agent/agent.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "resource/action.h"
 
 #include <errno.h>
@@ -10,8 +11,11 @@
 #include <string.h>
 
 #define ANSWER   span_s(60) /* haven-agent has a shorter limit for the agent */
+#define WAIT     span_s(5)  /* longest delay of an action that needs a recommended timeout */
 #define INTERVAL span_s(10)
 #define LEAST    span_s(1) /* looks that follow each other faster are a slip in the agent */
+
+#define RELOADABLE "\nreloadable "
 
 static const span defaults[PROGRAM_ACTIONS] = {
         [PROGRAM_START] = {60000000}, [PROGRAM_STOP] = {60000000}, [PROGRAM_LOOK] = {20000000}};
@@ -20,18 +24,41 @@ struct ocf_advice {
         const struct engine_setup *setup;
         const char *agent;
         struct action *question;
-        bool asked;
+        struct loop_timer *wait;
+        ocf_advice_fn *on_change;
+        void *user;
+        bool asked, pending;
+        bool failed_quickly;
+        char *reloadable; /* comma-separated names; NULL: none */
+        bool slow;        /* the running query has taken longer than WAIT */
         span timeout[PROGRAM_ACTIONS];
         span interval;
 };
 
-int ocf_advice_new(const struct engine_setup *setup, const char *agent, struct ocf_advice **ret_advice)
+static void end_wait(void *user)
+{
+        struct ocf_advice *a = user;
+
+        a->slow = a->question != NULL;
+        a->pending = false;
+        loop_timer_clear(a->wait);
+        a->on_change(a->user);
+}
+
+int ocf_advice_new(const struct engine_setup *setup, const char *agent, ocf_advice_fn *on_change, void *user,
+                   struct ocf_advice **ret_advice)
 {
         struct ocf_advice *a = calloc(1, sizeof(*a));
 
         if (!a)
                 return -ENOMEM;
-        *a = (struct ocf_advice){.setup = setup, .agent = agent, .interval = INTERVAL};
+        *a = (struct ocf_advice){
+                .setup = setup, .agent = agent, .on_change = on_change, .user = user, .interval = INTERVAL};
+        a->wait = loop_timer_new(setup->loop, end_wait, a);
+        if (!a->wait) {
+                free(a);
+                return -ENOMEM;
+        }
         memcpy(a->timeout, defaults, sizeof(defaults));
         *ret_advice = a;
         return 0;
@@ -42,19 +69,21 @@ void ocf_advice_free(struct ocf_advice *a)
         if (!a)
                 return;
         action_free(a->question);
+        loop_timer_free(a->wait);
+        free(a->reloadable);
         free(a);
 }
 
-static void on_answer(void *user, const struct action_result *result)
+static void read_answer(struct ocf_advice *a, const struct action_result *result)
 {
-        struct ocf_advice *a = user;
+        const char *names = strstr(result->output, RELOADABLE);
         unsigned timeout[PROGRAM_ACTIONS], interval;
 
-        a->question = NULL;
         if (result->status != 0 || sscanf(result->output, "%u %u %u %u", &timeout[PROGRAM_START],
                                           &timeout[PROGRAM_STOP], &timeout[PROGRAM_LOOK], &interval) != 4) {
                 log_info("cannot read the recommended timeouts of agent %s, using the defaults: %s", a->agent,
                          result->text);
+                a->failed_quickly = !a->slow;
                 return;
         }
         for (int i = 0; i < PROGRAM_ACTIONS; i++)
@@ -62,6 +91,19 @@ static void on_answer(void *user, const struct action_result *result)
                         a->timeout[i] = span_max(span_ms(timeout[i]), LEAST);
         if (interval > 0)
                 a->interval = span_max(span_ms(interval), LEAST);
+        if (names) {
+                names += strlen(RELOADABLE);
+                a->reloadable = strndup(names, strcspn(names, "\n"));
+        }
+}
+
+static void on_answer(void *user, const struct action_result *result)
+{
+        struct ocf_advice *a = user;
+
+        a->question = NULL;
+        read_answer(a, result);
+        end_wait(a);
 }
 
 void ocf_advice_ask(struct ocf_advice *a)
@@ -80,14 +122,60 @@ void ocf_advice_ask(struct ocf_advice *a)
         if (error)
                 log_info("cannot query agent %s for its recommended timeouts, using the defaults: %s",
                          a->agent, strerror(-error));
+        else
+                loop_timer_set(a->wait, WAIT);
+        a->pending = !error;
+        a->failed_quickly = error != 0;
 }
 
-span ocf_advice_timeout(const struct ocf_advice *a, enum program_action action)
+void ocf_advice_ask_again(struct ocf_advice *a)
 {
-        return a->timeout[action];
+        bool repeats = a->failed_quickly && !a->question;
+
+        a->asked &= !repeats;
+        ocf_advice_ask(a);
+        a->pending &= !repeats; /* metadata that is never readable must not delay every start */
+}
+
+/* Zero: the agent's recommendation applies. */
+static span configured_timeout(const struct config_resource *c, enum program_action action)
+{
+        return action == PROGRAM_START  ? c->start_timeout
+               : action == PROGRAM_STOP ? c->stop_timeout
+                                        : c->status_timeout;
+}
+
+bool ocf_advice_is_needed(const struct config_resource *c, enum program_action action)
+{
+        return configured_timeout(c, action).us == 0;
+}
+
+bool ocf_advice_is_pending(const struct ocf_advice *a, const struct config_resource *c,
+                           enum program_action action)
+{
+        return a->pending && ocf_advice_is_needed(c, action);
+}
+
+span ocf_advice_timeout(const struct ocf_advice *a, const struct config_resource *c,
+                        enum program_action action)
+{
+        return ocf_advice_is_needed(c, action) ? a->timeout[action] : configured_timeout(c, action);
 }
 
 span ocf_advice_interval(const struct ocf_advice *a)
 {
         return a->interval;
+}
+
+bool ocf_advice_has_reload(const struct ocf_advice *a)
+{
+        return a->reloadable != NULL;
+}
+
+bool ocf_advice_is_reloadable(const struct ocf_advice *a, const char *parameter)
+{
+        char name[256];
+
+        text_format(name, sizeof(name), "%.*s", (int)strcspn(parameter, "="), parameter);
+        return a->reloadable && text_has_word(a->reloadable, name);
 }

@@ -390,6 +390,7 @@ static void on_action(void *user, const struct action_result *result)
         switch (step) {
         case PROGRAM_PREPARING:
         case PROGRAM_STARTING:
+        case PROGRAM_RELOADING:
         case PROGRAM_LOOKING:
         case PROGRAM_STOPPING: p->how->answered(p, step, result); break;
         case PROGRAM_WATCHING: on_watched(p, result); break;
@@ -427,6 +428,7 @@ static void on_pause(void *user)
                 resource_timer(&p->r, KILL_GRACE);
                 resource_cgroup_kill(p->cgroup); /* on_drained() follows */
         } else if (p->step == PROGRAM_IDLE && p->r.state == RESOURCE_STARTED) {
-                run_health_check(p);
+                if (!p->how->reload || !p->how->reload(p))
+                        run_health_check(p);
         }
 }

@@ -18,7 +18,8 @@ enum program_step {
         PROGRAM_IDLE,
         PROGRAM_PREPARING, /* the kind's own, before a start */
         PROGRAM_STARTING,
-        PROGRAM_WATCHING, /* the regular look */
+        PROGRAM_WATCHING,  /* the regular look */
+        PROGRAM_RELOADING, /* applies changed settings to the running resource */
         PROGRAM_LOOKING,
         PROGRAM_STOP_WAITING, /* a stop waits for the end of another action */
         PROGRAM_STOPPING,
@@ -46,12 +47,14 @@ struct program_how {
         /* The answer for people. Returns `text`. */
         const char *(*explain)(const struct program *p, enum program_action action,
                                const struct action_result *result, char text[static PROGRAM_TEXT]);
-        /* An action of the kind's own has ended: PREPARING, STARTING, LOOKING or STOPPING. */
+        /* An action of the kind's own has ended: PREPARING, STARTING, RELOADING, LOOKING or STOPPING. */
         void (*answered)(struct program *p, enum program_step step, const struct action_result *result);
         void (*begin_stop)(struct program *p); /* nothing else is under way */
         void (*watched)(struct program *p, const struct action_result *result); /* it runs; may be NULL */
         /* Receives the result of a probe that precedes a stop; may be NULL. */
         void (*probed)(struct program *p, const struct action_result *result);
+        /* Called when a health check is due. True: the step RELOADING has taken its place. May be NULL. */
+        bool (*reload)(struct program *p);
         void (*stopped)(struct program *p); /* may be NULL */
 };
 

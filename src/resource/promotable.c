@@ -13,6 +13,7 @@
 #include "resource/notify.h"
 #include "resource/ocf_advice.h"
 #include "resource/prerequisites.h"
+#include "resource/promotion_score.h"
 #include "resource/tools.h"
 
 #include <errno.h>
@@ -29,8 +30,6 @@
 #define STOPS_MAX  3
 #define LAST_LOOKS 10
 #define CUT        span_s(10) /* for what was killed to be gone */
-#define SCORE_NONE (-1000001)
-#define INFINITE   1000000
 
 enum role { ROLE_UNKNOWN, ROLE_STOPPED, ROLE_FOLLOWS, ROLE_LEADS, ROLE_BROKEN };
 
@@ -71,77 +70,23 @@ static void soon(struct promotable *p)
         loop_timer_set(p->tick, SPAN_ZERO);
 }
 
-/* --- scores --- */
-
-static long score_on(const struct promotable *p, const char *node)
-{
-        char name[NAME_SIZE + 16];
-
-        text_format(name, sizeof(name), "master-%s", p->r.config.name);
-        const char *text = tools_attribute(p->r.world, node, name);
-        if (!text || !text[0])
-                return SCORE_NONE;
-        if (strcmp(text, "INFINITY") == 0 || strcmp(text, "+INFINITY") == 0)
-                return INFINITE;
-        return strcmp(text, "-INFINITY") == 0 ? -INFINITE : strtol(text, NULL, 10);
-}
-
 static const char *self_name(const struct promotable *p)
 {
         return p->r.world->setup.config->node[p->r.world->setup.self].name;
 }
 
-/* Why this copy may not be promoted; NULL: it may. While nobody leads, the highest score goes first. */
-static const char *hindrance(const struct promotable *p)
-{
-        const struct engine_setup *s = &p->r.world->setup;
-        int group = config_find_group(s->config, p->r.group);
-        long own = score_on(p, self_name(p)), best = own;
-
-        if (own < 0)
-                return own == SCORE_NONE ? "the agent has set no promotion score on this node"
-                                         : "the agent has set a negative promotion score on this node";
-        for (size_t i = 0; group >= 0 && i < s->config->group[group].node_count; i++) {
-                uint8_t node = s->config->group[group].node[i];
-                const char *name = s->config->node[node].name;
-                if (node == s->self || s->is_silent(s->user, node))
-                        continue;
-                char role = tools_role(p->r.world, p->r.config.name, name);
-                long score = role == 'u' ? score_on(p, name) : SCORE_NONE;
-                if (role == 'p')
-                        return NULL;
-                best = score > best ? score : best;
-        }
-        return best > own ? "another node has a higher promotion score" : NULL;
-}
-
-/* Some agents give a score to only one of several replicas, so a replica without a score is not a fault by itself. */
-static bool has_promotable_replica(const struct promotable *p)
-{
-        const struct engine_setup *s = &p->r.world->setup;
-        bool found = score_on(p, self_name(p)) >= 0;
-
-        for (int node = 0; !found && node < (int)s->config->node_count; node++) {
-                const char *name = s->config->node[node].name;
-                found = node != s->self && name[0] && !s->is_silent(s->user, node) &&
-                        tools_role(p->r.world, p->r.config.name, name) == 'u' && score_on(p, name) >= 0;
-        }
-        return found;
-}
-
 /* --- running it --- */
+
+static enum program_action timed_as(enum verb verb)
+{
+        bool up = verb == VERB_START || verb == VERB_PROMOTE || verb == VERB_NOTIFY;
+
+        return up ? PROGRAM_START : verb == VERB_STOP || verb == VERB_DEMOTE ? PROGRAM_STOP : PROGRAM_LOOK;
+}
 
 static span limit(const struct promotable *p, enum verb verb)
 {
-        const struct config_resource *c = &p->r.config;
-        bool up = verb == VERB_START || verb == VERB_PROMOTE || verb == VERB_NOTIFY;
-        bool down = verb == VERB_STOP || verb == VERB_DEMOTE;
-        span own = up ? c->start_timeout : down ? c->stop_timeout : c->status_timeout;
-
-        return own.us > 0 ? own
-                          : ocf_advice_timeout(p->advice, up     ? PROGRAM_START
-                                                          : down ? PROGRAM_STOP
-                                                                 : PROGRAM_LOOK);
+        return ocf_advice_timeout(p->advice, &p->r.config, timed_as(verb));
 }
 
 static span interval(const struct promotable *p)
@@ -357,7 +302,7 @@ static enum verb next(const struct promotable *p)
         case ROLE_FOLLOWS:
                 if (to == ROLE_STOPPED)
                         return VERB_STOP;
-                return to == ROLE_LEADS && !hindrance(p) ? VERB_PROMOTE : VERB_NONE;
+                return to == ROLE_LEADS && !promotion_obstacle(&p->r) ? VERB_PROMOTE : VERB_NONE;
         case ROLE_LEADS: return to == ROLE_LEADS ? VERB_NONE : VERB_DEMOTE;
         case ROLE_BROKEN: return VERB_STOP;
         case ROLE_UNKNOWN: break;
@@ -392,7 +337,9 @@ static void settle(struct promotable *p)
 static void tell_fitness(struct promotable *p)
 {
         bool known = p->role == ROLE_FOLLOWS || (p->role != ROLE_LEADS && p->failures > 0);
-        const char *why = !p->wanted || !known ? NULL : p->role == ROLE_FOLLOWS ? hindrance(p) : p->why;
+        const char *why = !p->wanted || !known      ? NULL
+                          : p->role == ROLE_FOLLOWS ? promotion_obstacle(&p->r)
+                                                    : p->why;
 
         if (why)
                 resource_say(&p->r, RESOURCE_EV_UNFIT, "cannot be promoted: %s", why);
@@ -443,7 +390,8 @@ static void step(void *user)
         }
         enum verb verb = next(p);
         if (verb != VERB_NONE) {
-                begin(p, verb);
+                if (!ocf_advice_is_pending(p->advice, &p->r.config, timed_as(verb)))
+                        begin(p, verb);
                 return;
         }
         if (runs && !owes_answer(p) && instant_reached(instant_now(), p->look_due)) {
@@ -500,18 +448,37 @@ static void turn_round(struct promotable *p)
         soon(p);
 }
 
+static void set_deadline(struct promotable *p)
+{
+        if (p->r.state == RESOURCE_STARTING)
+                resource_timer(&p->r, span_times(limit(p, VERB_START), 3)); /* includes the promotion */
+        else if (p->r.state == RESOURCE_STOPPING)
+                resource_timer(&p->r, span_times(limit(p, VERB_STOP), 2));
+        else if (p->r.state == RESOURCE_LOOKING)
+                resource_timer(&p->r, span_times(limit(p, VERB_PROBE), 2));
+}
+
+static void on_advice(void *user)
+{
+        struct promotable *p = user;
+
+        if (!p->killed)
+                set_deadline(p);
+        soon(p);
+}
+
 static void start(struct resource *r)
 {
         struct promotable *p = of(r);
         int error = tools_open(r->world);
 
-        ocf_advice_ask(p->advice);
+        ocf_advice_ask_again(p->advice);
         if (error || access(p->path, X_OK) == -1) {
                 resource_say(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s", p->path,
                              strerror(error ? -error : errno));
                 return;
         }
-        resource_timer(r, span_add(span_times(limit(p, VERB_START), 2), limit(p, VERB_PROMOTE)));
+        set_deadline(p);
         p->awake = true;
         p->retry_due = (instant){0};
         soon(p);
@@ -533,7 +500,8 @@ static void stop(struct resource *r)
                 resource_say(r, RESOURCE_EV_STOPPED, "the agent is not installed");
                 return;
         }
-        resource_timer(r, span_times(limit(p, VERB_STOP), 2));
+        ocf_advice_ask(p->advice);
+        set_deadline(p);
         turn_round(p);
 }
 
@@ -542,7 +510,7 @@ static void look(struct resource *r)
         struct promotable *p = of(r);
 
         ocf_advice_ask(p->advice);
-        resource_timer(r, span_times(limit(p, VERB_PROBE), 2));
+        set_deadline(p);
         if (tools_open(r->world) != 0) {
                 resource_say(r, RESOURCE_EV_UNCLEAR, "%s", "");
                 return;
@@ -556,7 +524,7 @@ static void look(struct resource *r)
 static bool expired(struct resource *r)
 {
         struct promotable *p = of(r);
-        const char *why = p->role == ROLE_FOLLOWS ? hindrance(p) : NULL;
+        const char *why = p->role == ROLE_FOLLOWS ? promotion_obstacle(&p->r) : NULL;
 
         if (r->state == RESOURCE_STARTING && why) {
                 resource_say(r, RESOURCE_EV_START_REFUSED, "cannot be promoted: %s", why);
@@ -647,7 +615,7 @@ static int init(struct resource *r)
         agent_path(r->config.agent, p->path);
         resource_cgroup_path(setup->cgroup_root, r->group, r->config.name, p->cgroup);
         p->tick = loop_timer_new(setup->loop, step, p);
-        return p->tick ? ocf_advice_new(setup, r->config.agent, &p->advice) : -ENOMEM;
+        return p->tick ? ocf_advice_new(setup, r->config.agent, on_advice, p, &p->advice) : -ENOMEM;
 }
 
 static const char *shown(const struct resource *r)
@@ -677,8 +645,8 @@ static void readiness(struct resource *r, const struct problem_sink *to)
                 problem_raise(to, &instance_not_promotable, "the instance is not running as a replica%s%s",
                               p->why[0] ? ": " : "", p->why)
                         ->confirmed &= !starting;
-        else if (!has_promotable_replica(p))
-                problem_raise(to, &instance_not_promotable, "%s", hindrance(p));
+        else if (!promotion_has_candidate(&p->r))
+                problem_raise(to, &instance_not_promotable, "%s", promotion_obstacle(&p->r));
 }
 
 const struct kind kind_promotable = {

@@ -173,6 +173,40 @@ chmod +x /usr/local/ocf/resource.d/own/liar""")
     assert "is no longer running: FAILED: " in done.stdout
 
 
+@pytest.mark.skipif(not os.path.exists(AGENTS + "/../pacemaker/Dummy"), reason="pacemaker-resource-agents is not installed")
+def test_a_reloadable_parameter_is_applied_without_a_restart(servers):
+    c = servers(nodes=1, groups=["group web {\n nodes = alpha\n ocf it { agent = pacemaker:Dummy  fake = one }\n}\n"], prepare=RUN)
+    c.start()
+    c.wait_group("web", "alpha")
+    alpha = c["alpha"]
+    assert "fake (reloadable)" in alpha.haven("agents", "pacemaker:Dummy").stdout
+    c.text = c.text.replace("fake = one", "fake = two")
+    c.configure("alpha")
+    alpha.haven("reload")
+    wait_told(alpha, "ocf it: the changed parameters were applied without a restart")
+    assert resource(alpha, "it")["state"] == "started"
+    assert not told(alpha, "group-restarted")
+
+
+def test_check_asks_the_agents_on_request(servers):
+    text = """group web {
+    nodes = alpha
+    ocf good { agent = heartbeat:Dummy }
+    ocf bad { agent = heartbeat:anything  binfile = /usr/local/bin/missing }
+}
+"""
+    c = servers(nodes=1, groups=[text], prepare=RUN)
+    c.start(wait=False)
+    alpha, path = c["alpha"], c.config_path("alpha")
+    assert "validate-all" not in alpha.haven("check", path).stderr
+    done = alpha.haven("check", "--validate-agents", path, check=False)
+    assert done.returncode == 1 and "is valid" not in done.stdout + done.stderr
+    assert "ocf good: agent heartbeat:Dummy accepts the parameters" in done.stdout
+    assert re.search(r":\d+: ocf bad: the agent's action validate-all failed: .*/usr/local/bin/missing", done.stderr), done.stderr
+    alpha.sh("install -D /bin/true /usr/local/bin/missing")
+    assert "ocf bad: agent heartbeat:anything accepts" in alpha.haven("check", "--validate-agents", path).stdout
+
+
 def test_check_knows_the_parameters(tmp_path):
     path = tmp_path / "haven.conf"
     path.write_text("""cluster lab { }

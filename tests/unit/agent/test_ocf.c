@@ -22,7 +22,7 @@ static const char agent[] =
         "start) touch run; [ -e daemon ] && { setsid sleep 1000 & echo $! >pid; }; exit 0;;\n"
         "stop) rm -f run;;\n"
         "monitor) [ -e run ] || exit 7;;\n"
-        "meta-data) exit 1;;\n"
+        "meta-data) exec cat metadata;;\n"
         "esac\n";
 
 static void put(struct stage *s, const char *name, const char *text)
@@ -288,6 +288,107 @@ static void the_next_core_knows_that_the_resource_was_started(void **state)
         stage_done(&s);
 }
 
+/* haven-agent reads the metadata without privileges. */
+static struct config_resource *stage_with_metadata(struct stage *s, const char *reload_action)
+{
+        char xml[1024];
+
+        stage_init(s, false);
+        assert_int_equal(chmod(s->directory, 0755), 0);
+        text_format(xml, sizeof(xml),
+                    "<resource-agent><parameters><parameter name='rate' reloadable='1'/>"
+                    "<parameter name='path'/></parameters><actions><action name='start' timeout='300s'/>"
+                    "<action name='stop' timeout='240s'/><action name='%s'/></actions></resource-agent>",
+                    reload_action);
+        put(s, "metadata", xml);
+        return stage_ocf(s);
+}
+
+/* Starts resource a with the parameters path=x and rate=1, followed by script b. */
+static void start_reloadable(struct stage *s, const char *reload_action)
+{
+        static char *parameters[] = {"path=x", "rate=1", NULL};
+
+        stage_with_metadata(s, reload_action)->environment = parameters;
+        stage_script(s, "b");
+        s->group.restart_max = 1;
+        stage_open(s);
+        engine_start(s->engine, 0, epoch, ENGINE_ALL, false);
+        stage_await(s, ENGINE_STARTED);
+        stage_unflag(s, "log");
+}
+
+static void change_parameters(struct stage *s, char **parameters)
+{
+        s->resource[0].environment = parameters;
+        assert_int_equal(engine_reload(s->engine, &s->config), 0);
+}
+
+static void the_first_action_gets_the_recommended_timeout(void **state)
+{
+        static struct stage s;
+
+        stage_with_metadata(&s, "reload");
+        stage_flag(&s, "run");
+        stage_open(&s);
+        engine_stop(s.engine, 0);
+        stage_await(&s, ENGINE_STOPPED);
+        has(stage_read(&s, "env-stop"), "OCF_RESKEY_CRM_meta_timeout=240000");
+        stage_done(&s);
+}
+
+static void a_reloadable_parameter_restarts_nothing(void **state)
+{
+        static struct stage s;
+
+        start_reloadable(&s, "reload-agent");
+        change_parameters(&s, (char *[]){"path=x", "rate=2", NULL});
+        has(stage_await(&s, ENGINE_NOTE), "applied without a restart");
+        has(stage_read(&s, "env-reload-agent"), "OCF_RESKEY_rate=2");
+        change_parameters(&s, (char *[]){"path=x", NULL});
+        has(stage_await(&s, ENGINE_NOTE), "applied without a restart");
+        assert_null(strstr(stage_read(&s, "env-reload-agent"), "OCF_RESKEY_rate"));
+        assert_null(strstr(stage_log(&s), "stop"));
+        stage_done(&s);
+}
+
+static void any_other_change_restarts_the_resource(void **state)
+{
+        static struct {
+                const char *action;
+                char *parameters[3];
+        } row[] = {{"reload-agent", {"path=y", "rate=2"}},
+                   {"reload-agent", {"rate=2"}},
+                   {"reload", {"path=x", "rate=2"}}};
+
+        for (size_t i = 0; i < COUNT(row); i++) {
+                static struct stage s;
+                start_reloadable(&s, row[i].action);
+                change_parameters(&s, row[i].parameters);
+                stage_await(&s, ENGINE_RESTARTED);
+                assert_null(strstr(stage_log(&s), "reload"));
+                has(stage_read(&s, "env-stop"), "OCF_RESKEY_rate=1");
+                has(stage_read(&s, "env-start"), "OCF_RESKEY_rate=2");
+                has(stage_read(&s, "env-start"), "OCF_RESKEY_CRM_meta_timeout=300000");
+                stage_done(&s);
+        }
+}
+
+static void a_failed_reload_is_recovered_with_the_new_parameters(void **state)
+{
+        static struct stage s;
+
+        start_reloadable(&s, "reload-agent");
+        put(&s, "exit-reload-agent", "1");
+        put(&s, "say-reload-agent", "ocf-exit-reason:rate is too high\n");
+        change_parameters(&s, (char *[]){"path=x", "rate=2", NULL});
+        has(stage_await(&s, ENGINE_BROKEN), "(action reload-agent): rate is too high");
+        stage_await(&s, ENGINE_RESTARTED);
+        has(stage_log(&s), "b stop, a stop, a start");
+        has(stage_read(&s, "env-start"), "OCF_RESKEY_rate=2");
+        stage_done(&s);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -301,6 +402,10 @@ int main(void)
                 cmocka_unit_test_teardown(without_its_agent_nothing_is_said_to_have_stopped, stage_clear),
                 cmocka_unit_test_teardown(a_refused_stop_counts_only_for_what_cannot_have_run, stage_clear),
                 cmocka_unit_test_teardown(the_next_core_knows_that_the_resource_was_started, stage_clear),
+                cmocka_unit_test_teardown(the_first_action_gets_the_recommended_timeout, stage_clear),
+                cmocka_unit_test_teardown(a_reloadable_parameter_restarts_nothing, stage_clear),
+                cmocka_unit_test_teardown(any_other_change_restarts_the_resource, stage_clear),
+                cmocka_unit_test_teardown(a_failed_reload_is_recovered_with_the_new_parameters, stage_clear),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -516,19 +516,22 @@ static void groups_that_wait_for_the_next_turn_let_it_come(void **state)
 
 static void a_reload_leaves_a_file_system_mounted_whose_key_has_moved(void **state)
 {
-        struct resource r = {.kind = &kind_filesystem};
+        struct resource *r = calloc(1, kind_filesystem.size);
         struct config_resource changed = {.kind = RESOURCE_FILESYSTEM, .key = "/etc/haven/new.key"};
 
-        r.config = changed;
-        r.config.key[0] = '\0';
-        r.config.argv = strings_copy((char *[]){"/usr/bin/ask", NULL});
-        assert_true(resource_is(&r, &changed));
-        assert_int_equal(r.kind->renew(&r, &changed), 0);
-        assert_string_equal(r.config.key, "/etc/haven/new.key");
-        assert_null(r.config.argv[0]);
+        assert_non_null(r);
+        r->kind = &kind_filesystem;
+        r->config = changed;
+        r->config.key[0] = '\0';
+        r->config.argv = strings_copy((char *[]){"/usr/bin/ask", NULL});
+        assert_true(resource_is(r, &changed));
+        assert_int_equal(r->kind->renew(r, &changed), 0);
+        assert_string_equal(r->config.key, "/etc/haven/new.key");
+        assert_null(r->config.argv[0]);
         text_copy(changed.mount_options, sizeof(changed.mount_options), "noatime");
-        assert_false(resource_is(&r, &changed));
-        strings_free(r.config.argv);
+        assert_false(resource_is(r, &changed));
+        strings_free(r->config.argv);
+        free(r);
 }
 
 static void a_reload_changes_how_often_a_group_is_restarted(void **state)
