@@ -131,13 +131,17 @@ haven powers a node off automatically at most three times in ten minutes. After 
 	haven powers a fenced node on again only if the fence agent's metadata lists both the *reboot* and the *on* action. haven does not power
 	the node on if the metadata says that the agent requires unfencing (reconnecting a fenced node to its storage). haven also leaves a
 	fenced node off if the fence agent provides no metadata at all. Some fence agents disconnect a node from its storage or from a switch
-	instead of cutting its power, and haven never reconnects such a node. Such agents are called storage or fabric agents; examples are
+	instead of cutting its power, and the node that fences never reconnects it. Such agents are called storage or fabric agents; examples are
 	fence_scsi, fence_mpath, fence_brocade and fence_ifmib. *haven events* on the leader shows what each fence device has done.
 
 	A storage or fabric agent disconnects the node from its storage or network, but the node keeps running. Reboot the node before you
 	reconnect it. A storage or fabric agent protects only the data on the storage from which the node was disconnected. Do not rely on such
 	an agent for replicated data. With *arbiter fence*, *haven check* refuses a configuration in which all fence devices of one *level* use
 	storage or fabric agents.
+
+*unfence* = *yes*|*no*
+	With *yes*, each node runs the agent's *on* action for itself when havend starts. Use it for storage and fabric agents; see *STORAGE
+	FENCING*. Default: no.
 
 *confirm* = *yes*|*no*
 	Whether haven queries the power status after the *off* action, to confirm that the node is off. Use *no* for devices that have no status
@@ -176,6 +180,64 @@ If all links between the two nodes fail, the cluster leader gets a head start in
 to power off the leader. The wait is the fence device's *delay* setting if the waiting node's name comes first in the alphabet, and twice
 the *delay* otherwise. A node that starts while the other node is unreachable runs no groups until the other node appears or you run
 *haven confirm-off*. This arbiter has no settings.
+
+# STORAGE FENCING
+
+A storage agent revokes a node's access to the shared disks instead of cutting its power. fence_scsi and fence_mpath do this with SCSI-3
+persistent reservations: a disk accepts writes only from nodes that have registered a key, and fencing removes the key. Registering the key
+is called unfencing, and is enabled by *unfence* = yes. The storage must support the SCSI operation PREEMPT AND ABORT, so test the
+setup with *haven fence*.
+
+```
+fence san {
+	agent   = fence_scsi
+	node    = {alpha, beta}
+	option  = "devices=/dev/disk/by-id/wwn-0x5000c500a1b2c3d4"
+	unfence = yes
+}
+```
+
+*Quorum*
+	A fenced node keeps running, and stops its groups only because it has lost the quorum. The cluster therefore needs an odd number of
+	nodes, or *arbiter* witness, disk or etcd. With *arbiter* ping, none or fence, *haven check* requires a device that cuts the power at
+	the same *level*. With *arbiter* ping or none, a node that has no access to the storage fences no other node.
+
+*Disks*
+	The option *devices* must list every shared disk, separated by commas. Other data is not protected, so a replicated database or DRBD
+	device requires a power device at the same *level*. A node can fence others only if it has access to the disks itself, so list all
+	nodes in *node*. A disk cannot also use *guard* = reservation (see *haven-filesystem*(5)), which needs no agent and is simpler if the
+	disk holds only *filesystem* resources.
+
+*Keys*
+	For fence_scsi, haven derives each key from the names of the cluster and the node. To choose the keys, write *plug* = {"alpha=1",
+	"beta=2"}. fence_mpath requires this setting, and each key must equal *reservation_key* in the node's _/etc/multipath.conf_. A key has up
+	to 16 lowercase hexadecimal digits, without leading zeros. A section for a single node can use the option *key* instead.
+
+*Unfencing*
+	A node unfences itself once after havend has started. It first stops the groups with *exclusive = data* that an earlier run has left
+	behind, and it stays fenced if such a stop fails. It also waits for quorum, and waits while a node with a different configuration runs
+	such a group. These groups start on the node only after the unfencing, and only if they are still assigned to the node then. The first
+	unfencing reserves the disks, so stop any use of them that haven does not manage before you enable the setting.
+
+	If the action fails, haven gives these groups to other nodes, reports the problem *unfence-failed*, and tries again every 5 s. After
+	three failures of a device with a password, it tries every 15 minutes. The groups also go elsewhere if the unfencing takes over 15 s.
+
+*Proof of fencing*
+	fence_scsi and fence_mpath report success for any key that is not registered. haven therefore also verifies that every disk is reserved,
+	with *sg_persist* or *mpathpersist*, and otherwise treats the fencing as failed. The readiness check includes this test. Add the option
+	*aptpl=1* for fence_scsi if the storage must keep its reservations through a power failure.
+
+*After fencing*
+	A fenced node keeps running, but it stays fenced until it is rebooted, or until havend is stopped and started on it. Each node queries
+	its own access every 20 s, and before it receives a group in a switchover. A node without access declines the switchover, and
+	reports the problem *storage-access-revoked*. Groups without *exclusive = data* are not affected. When the node is reachable again, the
+	leader logs the event *fenced-node-alive*. A group that cannot be stopped on a reachable node stays blocked, even after that node has
+	been fenced.
+
+*Changes*
+	*haven reload* refuses to enable *unfence*, or to change the agent, disks or keys of such a section, while a group with *exclusive =
+	data* is running. Stop these groups, reload on all nodes, and start the groups again. Do not apply such a change with *haven restart*.
+	When you remove the section, clear the reservations with *sg_persist*(8).
 
 # STONITH PLUGINS
 

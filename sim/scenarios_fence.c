@@ -160,6 +160,82 @@ static void core_killed_before_it_heard(struct stage *s)
         expect_holder(s, 0, 0);
 }
 
+static void switchover_waits_for_unfencing(struct stage *s)
+{
+        world_storage(s->w, 1, false);
+        stage_order(s, ORDER_MOVE, 0, 1, SPAN_ZERO);
+        stage_run(s, span_s(5));
+        expect_holder(s, 0, 0);
+        world_storage(s->w, 1, true);
+        stage_run(s, span_s(2));
+        expect_holder(s, 0, 1);
+}
+
+/* The group is assigned to a node whose unfencing ends only after the other nodes have given the group to one of them. */
+static void late_unfencing_starts_nothing(struct stage *s)
+{
+        stage_order(s, ORDER_STOP, 0, NODE_NONE, SPAN_ZERO);
+        stage_run(s, span_s(2));
+        world_storage(s->w, 0, false);
+        stage_order(s, ORDER_START, 0, NODE_NONE, SPAN_ZERO);
+        stage_run(s, span_s(2));
+        expect(s, given(s, 1, 0)->owner == 0, "the group is not assigned to node 0");
+        expect_holder(s, 0, NODE_NONE);
+        world_isolate(s->w, 0, true);
+        stage_run(s, span_s(3));
+        stage_order(s, ORDER_CONFIRM_OFF, 0, 0, SPAN_ZERO);
+        stage_run(s, span_s(3));
+        uint8_t holder = world_holder(s->w, 0);
+        expect(s, holder != 0, "the node that was not unfenced holds the group");
+        world_storage(s->w, 0, true);
+        stage_run(s, span_s(5));
+        expect_holder(s, 0, holder);
+}
+
+static void switchover_to_a_node_without_storage(struct stage *s)
+{
+        world_storage(s->w, 1, false);
+        stage_move(s, 0, 1);
+        stage_run(s, span_s(1));
+        world_unable(s->w, 1, 0, true);
+        stage_run(s, span_s(2));
+        expect_holder(s, 0, 0);
+        expect(s, given(s, 0, 0)->owner == 0 && given(s, 0, 0)->from == NODE_NONE,
+               "the switchover is pending");
+}
+
+/* The record would settle the node's next debt, although the node has been unfenced since. */
+static void unfenced_node_waits_for_the_end_of_its_record(struct stage *s)
+{
+        world_isolate(s->w, 0, true);
+        stage_run(s, span_s(3));
+        stage_order(s, ORDER_CONFIRM_OFF, 0, 0, SPAN_ZERO);
+        stage_run(s, span_ms(20));
+        world_isolate(s->w, 0, false);
+        for (int i = 0; i < 150 && world_holder(s->w, 0) != 0; i++) {
+                stage_move(s, 0, 0);
+                stage_run(s, span_ms(20));
+        }
+        expect_holder(s, 0, 0);
+        expect(s, cluster_fence(world_brain(s->w, 0), 0) == FENCE_NONE, "the owner is recorded as fenced");
+}
+
+/* The leader disappears before it has noticed that the fenced node is back. */
+static void fenced_node_becomes_leader(struct stage *s)
+{
+        world_isolate(s->w, 0, true);
+        stage_run(s, span_s(3));
+        uint8_t leader = world_leader(s->w);
+        stage_order(s, ORDER_CONFIRM_OFF, 0, 0, SPAN_ZERO);
+        stage_run(s, span_ms(20));
+        world_isolate(s->w, 0, false);
+        stage_run(s, span_ms(300));
+        world_isolate(s->w, leader, true);
+        stage_run(s, span_s(5));
+        expect(s, cluster_fence(world_brain(s->w, 0), 0) == FENCE_NONE,
+               "the node is still recorded as fenced");
+}
+
 const struct scenario scenarios_fence[] = {
         {"data-of-a-silent-node-is-blocked",
          "and the command that frees it is named",
@@ -209,5 +285,25 @@ const struct scenario scenarios_fence[] = {
          "who was not heard since the boot is not powered off",
          {.nodes = 2, .arbiter = &arbiter_fence, .fence = true},
          core_killed_before_it_heard},
+        {"switchover-waits-for-unfencing",
+         "the owner keeps the group until the target has access to the storage",
+         {.nodes = 3, .data = true, .unfence = true},
+         switchover_waits_for_unfencing},
+        {"late-unfencing-starts-nothing",
+         "an assignment that was withdrawn during the unfencing is not carried out",
+         {.nodes = 3, .data = true, .unfence = true},
+         late_unfencing_starts_nothing},
+        {"switchover-to-a-node-without-storage",
+         "the switchover is canceled, and the owner keeps the group",
+         {.nodes = 3, .data = true, .unfence = true},
+         switchover_to_a_node_without_storage},
+        {"unfenced-node-waits-for-its-record",
+         "a node starts no group with data while it is recorded as fenced",
+         {.nodes = 3, .data = true, .unfence = true},
+         unfenced_node_waits_for_the_end_of_its_record},
+        {"fenced-node-becomes-leader",
+         "the leader removes the record of its own fencing",
+         {.nodes = 3, .data = true, .unfence = true},
+         fenced_node_becomes_leader},
         {0},
 };

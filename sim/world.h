@@ -49,6 +49,7 @@ struct world_config {
         bool fence;             /* every node can be powered off, */
         bool fence_reboots;     /* and is then switched on again; */
         double fence_fails;     /* so often the device says that it could not */
+        bool unfence;           /* a group with data needs access to the storage: world_storage() */
         span watchdog;          /* every node has one of this time; 0: none */
         unsigned words;         /* of the three groups, how they stand to each other: WORDS_... */
         bool locks;             /* a program on each node may take a lock */
@@ -157,6 +158,8 @@ void world_unable(struct world *w, uint8_t node, uint8_t group, bool unable);
 void world_backlog(struct world *w, uint8_t node, uint8_t group, bool backlog);
 /* Checks that only make the node less preferred. */
 void world_penalty(struct world *w, uint8_t node, uint16_t penalty);
+/* Whether the node has access to the storage. At first, all nodes have. */
+void world_storage(struct world *w, uint8_t node, bool access);
 void world_refuse_probe(struct world *w, bool refuse); /* probes see a living holder */
 
 /* --- programs that take a lock --- */

@@ -206,6 +206,14 @@ void world_penalty(struct world *w, uint8_t node, uint16_t penalty)
                                      .kind = CLUSTER_EV_PENALTY, .penalty = penalty, .text = "a check"});
 }
 
+void world_storage(struct world *w, uint8_t node, bool access)
+{
+        w->machine[node].lacks_storage = !access;
+        if (w->machine[node].core_up)
+                machine_step(w, &w->machine[node],
+                             &(struct cluster_event){.kind = CLUSTER_EV_STORAGE, .yes = access});
+}
+
 void world_refuse_probe(struct world *w, bool refuse)
 {
         w->probes_see = refuse;

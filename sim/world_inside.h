@@ -131,6 +131,7 @@ struct machine {
         uint32_t
                 waiting; /* in the sockets of a core that stands still: the first one's slot + 1; 0: nothing */
         bool unfit[WORLD_GROUPS], unable[WORLD_GROUPS], backlog[WORLD_GROUPS];
+        bool lacks_storage;
         span release_late; /* how long it takes to, this time */
         struct trouble trouble;
         uint32_t release;      /* of haven that runs here */

@@ -118,6 +118,7 @@ static void make_settings(const struct world *w, const struct machine *m, struct
         s->arbiter_forgets = c->arbiter == &arbiter_fence;
         s->arbiter_dead = c->arbiter_dead;
         s->fenceable = c->fence ? world_all_nodes(w) : 0;
+        s->unfencing = c->unfence ? world_all_nodes(w) : 0;
         for (uint8_t i = 0; i < c->nodes; i++)
                 s->fence_delay[i] = span_ms(2000); /* longer than a device takes */
         for (uint8_t i = 0; i < c->nodes; i++)
@@ -536,6 +537,8 @@ void machine_boot_core(struct world *w, struct machine *m, bool first)
                 if (m->unfit[g] || m->unable[g])
                         machine_tell_fit(w, m, g);
         machine_tell_asks(w, m);
+        if (w->config.unfence)
+                world_storage(w, machine_index(w, m), !m->lacks_storage);
         if (w->config.watchdog.us) /* time, stretched as the edge does it */
                 machine_step(w, m,
                              &(struct cluster_event){.kind = CLUSTER_EV_WATCHDOG,

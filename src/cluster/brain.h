@@ -297,6 +297,7 @@ struct cluster {
         uint16_t penalty; /* this node's */
         instant eased;    /* when it became less */
         span watchdog;    /* ours, armed; 0: not */
+        bool has_storage; /* this node has been unfenced, and has not lost its access since */
 
         struct cluster_promise promise;
         struct peer peer[CLUSTER_NODES_MAX];
@@ -584,6 +585,8 @@ void everywhere_settle(struct cluster *c, uint8_t g);
 
 /* fencing.c */
 void fencing_settle(struct cluster *c);
+/* Whether the group cannot start on this node before the node has been unfenced. */
+bool waits_for_storage(const struct cluster *c, uint8_t g);
 void fencing_distrust(struct cluster *c);
 void fencing_distrust_former(struct cluster *c, uint64_t nodes);
 /* The same for what is committed alone while leading. */

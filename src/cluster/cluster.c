@@ -381,6 +381,10 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
                 c->changed |= c->watchdog.us != event->wait.us;
                 c->watchdog = event->wait;
                 break;
+        case CLUSTER_EV_STORAGE:
+                c->changed |= c->has_storage != event->yes;
+                c->has_storage = event->yes;
+                break;
         case CLUSTER_EV_WARMED:
         case CLUSTER_EV_STARTED:
         case CLUSTER_EV_START_FAILED:

@@ -109,6 +109,7 @@ struct cluster_settings {
         span arbiter_dead;            /* strong: D of its own, if longer than the nodes' (disk); 0: no */
         uint64_t vacant;              /* bit i: the file has no node i (any more) */
         uint64_t fenceable;           /* bit i: a device can power node i off */
+        uint64_t unfencing;           /* bit i: node i must be unfenced before it uses exclusive data */
         span fence_delay[CLUSTER_NODES_MAX]; /* weak arbiter: between two who power each other off */
         uint8_t group_count;
         struct cluster_group group[CLUSTER_GROUPS_MAX];
@@ -192,6 +193,7 @@ enum cluster_event_kind {
                               */
         CLUSTER_EV_PENALTY,  /* `penalty`: by so much this node is less preferred by all groups */
         CLUSTER_EV_WATCHDOG, /* ours is armed: `wait` as in struct message; 0: it is not */
+        CLUSTER_EV_STORAGE,  /* `yes`: this node has access to the storage that fencing protects */
         /* of a group with copies, on each of its nodes: */
         CLUSTER_EV_COPY_STATE, /* `copy`, `position`: what this node has of its data */
         CLUSTER_EV_COPIES,     /* `seen`, `epoch`: of the engine that leads here, when something changed and

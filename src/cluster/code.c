@@ -132,6 +132,7 @@ static const char *const names[CODE_COUNT] = {
         [CODE_WAITING_FOR_DEPENDENCY] = "waiting-for-dependency",
         [CODE_WAITING_FOR_NETWORK] = "waiting-for-network",
         [CODE_WAITING_FOR_FILES] = "waiting-for-files",
+        [CODE_WAITING_FOR_STORAGE] = "waiting-for-storage",
         [CODE_WAITING_FOR_CAPACITY] = "waiting-for-capacity",
         [CODE_NO_CAPACITY] = "no-capacity",
         [CODE_NO_ELIGIBLE_NODE] = "no-eligible-node",

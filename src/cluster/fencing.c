@@ -106,6 +106,23 @@ static bool needs_data(const struct cluster *c, const struct cluster_group *g)
         return g->data && !g->everywhere && !(g->accept_split && arbiter_kind(c) == CLUSTER_ARBITER_WEAK);
 }
 
+static bool uses_unfencing(const struct cluster *c, uint8_t node)
+{
+        return c->settings->unfencing & 1ULL << node;
+}
+
+/* Rule 38: fencing a node that has no access yet revokes nothing, and the unfencing may complete afterwards. The node must therefore
+ * hold nothing until it has access, and until no record of that fencing is left that could settle a later debt. */
+bool waits_for_storage(const struct cluster *c, uint8_t g)
+{
+        const struct cluster_group *group = &c->settings->group[g];
+        uint8_t self = c->settings->self;
+
+        if (!uses_unfencing(c, self) || !group->data || group->everywhere || is_lock(c, g))
+                return false;
+        return !c->has_storage || fenced(c, self) || c->state.document.member[self].fencing;
+}
+
 static bool owes(const struct cluster *c, const struct cluster_group *g, uint8_t node)
 {
         const struct assignment *a = document_group_const(&c->state.document, g->id);
@@ -341,7 +358,20 @@ static void notice_alive(struct cluster *c, uint8_t node)
                 return;
         document_edit(c)->member[node].fenced = 0;
         note(c, NOTE_SPLIT, CODE_FENCED_NODE_ALIVE, node_name(c, node),
-             "the node sends heartbeats although it was fenced or reported to be off; check that its fence device controls the right machine, and that 'haven confirm-off' was not run by mistake");
+             "the node sends heartbeats although it was fenced or reported to be off; %scheck that its fence device controls the right machine, and that 'haven confirm-off' was not run by mistake",
+             uses_unfencing(c, node) ? "this is normal after storage fencing; otherwise, " : "");
+}
+
+/* A node survives storage fencing, and can become the leader while it is recorded as fenced. */
+static void forget_own_fencing(struct cluster *c)
+{
+        uint8_t self = c->settings->self;
+
+        if (!uses_unfencing(c, self))
+                return;
+        if (fenced(c, self))
+                document_edit(c)->member[self].fenced = 0;
+        set_fencing(c, self, false);
 }
 
 static void settle_result(struct cluster *c, uint8_t node)
@@ -357,6 +387,7 @@ static void settle_result(struct cluster *c, uint8_t node)
 
 void fencing_settle(struct cluster *c)
 {
+        forget_own_fencing(c);
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 struct fencing *f = &c->peer[i].fencing;
                 if (is_self(c, i))

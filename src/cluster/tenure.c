@@ -61,8 +61,9 @@ static uint64_t databases_with(const struct cluster *c, uint8_t g)
 static bool is_warming(const struct cluster *c, uint8_t g)
 {
         for (uint64_t left = databases_with(c, g) | 1ULL << g; left; left &= left - 1) {
-                const struct tenure *t = &c->tenure[__builtin_ctzll(left)];
-                if (t->hold == HOLD_WARM && !t->warm_ready)
+                uint8_t member = (uint8_t)__builtin_ctzll(left);
+                const struct tenure *t = &c->tenure[member];
+                if (t->hold == HOLD_WARM && (!t->warm_ready || waits_for_storage(c, member)))
                         return true;
         }
         return false;
@@ -72,8 +73,8 @@ static bool is_warming(const struct cluster *c, uint8_t g)
 static bool declines(const struct cluster *c, uint8_t g)
 {
         for (uint64_t left = databases_with(c, g) | 1ULL << g; left; left &= left - 1) {
-                const struct tenure *t = &c->tenure[__builtin_ctzll(left)];
-                if (t->unable && t->files)
+                uint8_t member = (uint8_t)__builtin_ctzll(left);
+                if (c->tenure[member].unable && (c->tenure[member].files || waits_for_storage(c, member)))
                         return true;
         }
         return false;
@@ -263,7 +264,7 @@ static void start(struct cluster *c, uint8_t g, const struct assignment *a)
         /* whoever is there and hands it over needs no person */
         if (obstacle && (a->from == NODE_NONE || !peer_present(c, a->from)))
                 tell_blocked(c, g, a, obstacle);
-        if (obstacle || waits_for(c, g) || lifetime_runs(c, g, a)) {
+        if (obstacle || waits_for(c, g) || waits_for_storage(c, g) || lifetime_runs(c, g, a)) {
                 /* whoever waits for itself to let go has to hold nothing: being ready is too much */
                 if (t->hold == HOLD_NONE && a->from != NODE_NONE && !is_self(c, a->from)) {
                         t->warm_ready = false;
@@ -428,7 +429,9 @@ static void settle_group(struct cluster *c, uint8_t g)
                 else if (declines(c, g))
                         tenure_stop(
                                 c, g,
-                                t->unable && !has_copies(c, g)
+                                waits_for_storage(c, g)
+                                        ? "the move to this node was canceled, because the node has no access to the storage"
+                                : t->unable && !has_copies(c, g)
                                         ? "the move to this node was canceled, because the group's files here are missing or out of date"
                                         : "the move to this node was canceled, because the replica on this node has not caught up with the primary");
                 else if (t->warm_ready)

@@ -223,9 +223,12 @@ static bool tell_stopped(const struct cluster *c, uint8_t g, const struct assign
 static bool tell_unable(const struct cluster *c, uint8_t g, struct state_reason *r)
 {
         const struct cluster_group *group = &c->settings->group[g];
+        bool storage = !c->tenure[g].files && c->tenure[g].unable && waits_for_storage(c, g);
         const char *before =
-                c->tenure[g].files
-                        ? "waiting for files on "
+                c->tenure[g].files ? "waiting for files on "
+                : storage          ? "waiting for access to the storage on "
+                : c->settings->unfencing && group->data
+                        ? "waiting for the network, or for access to the storage, on "
                         : "waiting for a network carrier, an interface or the node's own address on ";
         uint64_t unable = 0;
 
@@ -234,7 +237,9 @@ static bool tell_unable(const struct cluster *c, uint8_t g, struct state_reason 
                         unable |= 1ULL << group->node[i];
         if (!unable)
                 return false;
-        r->code = c->tenure[g].files ? CODE_WAITING_FOR_FILES : CODE_WAITING_FOR_NETWORK;
+        r->code = c->tenure[g].files ? CODE_WAITING_FOR_FILES
+                  : storage          ? CODE_WAITING_FOR_STORAGE
+                                     : CODE_WAITING_FOR_NETWORK;
         for (uint64_t left = unable; left; left &= left - 1) {
                 append(r->text, sizeof(r->text), "%s%s", before,
                        node_name(c, (uint8_t)__builtin_ctzll(left)));
@@ -472,6 +477,8 @@ static enum group_state owned(const struct cluster *c, uint8_t g, const struct a
         if (!tell_conflict(c, g, r) && h.state < HOLD_STARTING)
                 tell_dependency(c, g, r);
         migration_status(c, g, a, r);
+        if (is_self(c, a->owner) && h.state < HOLD_STARTING && waits_for_storage(c, g) && !r->text[0])
+                set_reason(r, CODE_WAITING_FOR_STORAGE, "waiting for access to the storage (unfencing)");
         return GROUP_STARTING;
 }
 

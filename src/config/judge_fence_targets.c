@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "config/fence_agents.h"
 #include "config/strict.h"
+#include "config/unfence.h"
 
 #include <stdarg.h>
 #include <string.h>
@@ -135,7 +136,7 @@ static void judge_sections(const struct reporter *to, const struct config *c, co
 static bool level_switches_power(const struct config *c, int level, int node)
 {
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++)
-                if (f->level == level && memchr(f->node, node, f->node_count) &&
+                if (f->level == level && memchr(f->node, node, f->node_count) && !f->unfence &&
                     !fence_agent_is_fabric(f->agent) && !fence_agent_is_for_tests(f->agent))
                         return true;
         return false;
@@ -205,6 +206,7 @@ void judge_fence_targets(struct tree *t, const struct config *c)
                                      "fence %s: agent = disk has no list of nodes; remove list-nodes",
                                      f->name);
         }
+        judge_unfence(t, c);
         if (strict())
                 fence_targets_check(c, refuse, t);
 }

@@ -197,6 +197,8 @@ static const struct word words[] = {
          .help = "whether to confirm with the device that the node is off"},
         {"fence", "list-nodes", &type_bool, .offset = FENCE(list_nodes), .fallback = "no", .at_first = "",
          .help = "whether to ask the device which of the nodes it controls"},
+        {"fence", "unfence", &type_bool, .offset = FENCE(unfence), .fallback = "no", .at_first = "",
+         .help = "whether each node enables its own access to the storage when havend starts"},
 
         {"address", "device", &type_device, .offset = RESOURCE(device), .most = 16, .fallback = "",
          .help = "network interface; default: the one in the same subnet"},

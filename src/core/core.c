@@ -8,6 +8,7 @@
 #include "core/admin.h"
 #include "core/held.h"
 #include "core/problems.h"
+#include "core/unfence.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -392,6 +393,7 @@ static void close_rooms(struct core *core, int status)
         core_reload_close(core);
         core_door_close(core);
         core_problems_close(core);
+        core_unfence_close(core);
         fencer_free(core->fencer);
         if (core->engine)
                 engine_free(core->engine);

@@ -85,6 +85,7 @@ struct core {
                 written;       /* or is written here */
         struct pinger *pinger; /* NULL: the arbiter is another */
         struct fencer *fencer;
+        struct core_unfence *unfence;
         struct arbiter_fence fence_arbiter;
         uv_timer_t fence_timer; /* its answer to the question */
         struct arbiter_answer fence_answer;

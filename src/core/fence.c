@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "core/unfence.h"
 #include "main/watchdog.h"
 
 #include <errno.h>
@@ -38,13 +39,18 @@ int core_fence_open(struct core *core)
                 return error;
         fencer_on_outcome(core->fencer, on_outcome);
         core_pill_tell(core);
-        return 0;
+        return core_unfence_open(core);
 }
 
 void core_fence(struct core *core, int node)
 {
-        int error = fencer_off(core->fencer, core->config, node);
+        const char *refusal = core_unfence_forbids_fencing(core, node);
 
+        if (refusal) {
+                on_fenced(core, node, false, instant_now(), refusal);
+                return;
+        }
+        int error = fencer_off(core->fencer, core->config, node);
         if (error)
                 on_fenced(
                         core, node, false, instant_now(),

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "cluster/maintenance.h"
 #include "core/notify.h"
+#include "core/unfence.h"
 #include "main/state.h"
 #include "takeover/remove.h"
 
@@ -185,6 +186,7 @@ void core_act(struct core *core, const struct cluster_action *a)
         }
         switch (a->kind) {
         case ACTION_WARM:
+                core_unfence_verify(core, a->group);
                 engine_start(core->engine, a->group, to_engine(a->epoch), ENGINE_WARM, false);
                 break;
         case ACTION_START:

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "core/problems.h"
+#include "core/unfence.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -43,6 +44,8 @@ bool core_health_serves(const struct core *core, int group)
         const struct health_marks *marks = core_health_marks(core);
         uint32_t id = core->config->group[group].id;
 
+        if (core_unfence_excludes(core, group))
+                return false;
         if (marks && is_in(&marks->disqualified, id))
                 return false;
         return !core->unwell && !is_in(&core->unable, id) && !is_in(&core->behind, id) &&
@@ -53,7 +56,8 @@ bool core_health_serves(const struct core *core, int group)
 void core_health_tell(struct core *core, int group, const char *text)
 {
         uint32_t id = core->config->group[group].id;
-        bool unable = is_in(&core->unable, id) || is_in(&core->behind, id);
+        bool unable =
+                is_in(&core->unable, id) || is_in(&core->behind, id) || core_unfence_excludes(core, group);
 
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_FIT,
                                                  .group = (uint8_t)group,

@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "cluster/fence_limit.h"
+#include "core/unfence.h"
 #include "fence/prober.h"
 #include "main/watchdog.h"
 
@@ -156,6 +157,7 @@ static void check_lease_filter(const struct core *core, const struct problem_sin
 void core_fencing_problems(struct core *core, const struct problem_sink *to)
 {
         check_devices(core, to);
+        core_unfence_problems(core, to);
         check_watchdog(core, *to);
         check_lease_filter(core, to);
 }

@@ -8,6 +8,7 @@
 #include "core/fresh.h"
 #include "core/held.h"
 #include "core/problems.h"
+#include "core/unfence.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -107,7 +108,7 @@ static bool resources_may_change(const struct core *core, const struct config *f
         char why[512];
 
         if (!engine_refuses_reload(core->engine, fresh, why, sizeof(why)))
-                return true;
+                return core_unfence_may_change(core, fresh, to);
         fprintf(to, "%s\n", why);
         return false;
 }
@@ -158,6 +159,7 @@ struct config *core_put_in_place(struct core *core, struct config *fresh, const 
         core_door_reload(core);
         core_checks_reload(core, old);
         core_health_open(core, old);
+        core_unfence_reload(core);
         if (core_watch_reload(core) < 0)
                 abort(); /* out of memory: the next core reads the new file from the start */
         core_problems_resume(core);

@@ -8,6 +8,7 @@ static void make_fence(const struct config_fence *f, struct cluster_settings *s)
 {
         for (size_t i = 0; i < f->node_count; i++) {
                 s->fenceable |= 1ULL << f->node[i];
+                s->unfencing |= (uint64_t)f->unfence << f->node[i];
                 s->fence_delay[f->node[i]] = span_max(s->fence_delay[f->node[i]], f->delay);
         }
 }

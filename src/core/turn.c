@@ -7,6 +7,7 @@
 #include "cluster/maintenance.h"
 #include "core/maintenance.h"
 #include "core/problems.h"
+#include "core/unfence.h"
 #include "resource/cgroup.h"
 
 #include <assert.h>
@@ -226,6 +227,7 @@ static void fence_turn(struct core *core)
         char text[NOTE_TEXT];
 
         fencer_look(core->fencer, core->config);
+        core_unfence_turn(core);
         for (uint8_t i = 0; i < (uint8_t)core->config->node_count; i++)
                 if (fencer_outcome(core->fencer, i)[0] && cluster_fence(core->brain, i) == FENCE_NONE &&
                     cluster_node(core->brain, i, instant_now(), text, sizeof(text)) != NODE_OFFLINE)

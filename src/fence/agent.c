@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "child/child.h"
 #include "config/fence_agents.h"
+#include "config/unfence.h"
 #include "fence/fencer.h"
 #include "fence/legacy.h"
 #include "fence/metadata.h"
@@ -34,7 +35,7 @@ struct agent_call {
         void *user;
 };
 
-static const char *const action_names[] = {"off", "on", "status", "metadata", "list"};
+static const char *const action_names[] = {"off", "on", "status", "metadata", "list", "verify reservation"};
 
 const char *agent_action_name(enum agent_action action)
 {
@@ -102,17 +103,6 @@ void agent_needs(const struct config_fence *f, const struct fencer_pill *pill, s
         text_copy(n->user, sizeof(n->user), f->user);
 }
 
-/* The value of the entry NAME=VALUE, or NULL. */
-static const char *find_value(char *const *entries, const char *name)
-{
-        size_t n = strlen(name);
-
-        for (; entries && *entries; entries++)
-                if (strncmp(*entries, name, n) == 0 && (*entries)[n] == '=')
-                        return *entries + n + 1;
-        return NULL;
-}
-
 static void use_plugin(struct agent *a, const char *plugin)
 {
         text_copy(a->plugin, sizeof(a->plugin), plugin);
@@ -123,9 +113,9 @@ static void use_plugin(struct agent *a, const char *plugin)
 
 static bool tell_node(struct agent *a, const struct config_fence *f, const char *name)
 {
-        const char *plug = find_value(f->plug, name), *option = find_value(f->option, "plug");
+        const char *plug = fence_entry(f->plug, name), *option = fence_entry(f->option, "plug");
 
-        option = option ? option : find_value(f->option, "port");
+        option = option ? option : fence_entry(f->option, "port");
         if (a->plugin[0])
                 return text_copy(a->plug, sizeof(a->plug), plug ? plug : name);
         if (!plug && !option && f->list_nodes)
@@ -136,6 +126,21 @@ static bool tell_node(struct agent *a, const struct config_fence *f, const char 
                                        : name) ||
                     !a->must_list;
         return fits && (!plug || add(a, "plug=%s\n", plug)) && add(a, "nodename=%s\n", name);
+}
+
+static bool use_reservations(struct agent *a, const struct config *c, const struct config_fence *f, int node)
+{
+        bool mpath = strcmp(fence_agent_name(f->agent), "fence_mpath") == 0;
+        const char *disks = fence_entry(f->option, "devices");
+        const char *tool = fence_entry(f->option, mpath ? "mpathpersist_path" : "sg_persist_path");
+        char generated[UNFENCE_KEY];
+        const char *key = fence_entry(f->option, "key") ? NULL : unfence_key(c, f, node, generated);
+
+        if (!tool)
+                tool = mpath ? "mpathpersist" : "sg_persist";
+        return text_copy(a->disks, sizeof(a->disks), disks ? disks : "") &&
+               text_copy(a->reservation_tool, sizeof(a->reservation_tool), tool) &&
+               (!key || add(a, "key=%s\n", key));
 }
 
 int agent_prepare(const struct config *c, const struct config_fence *f, int node,
@@ -149,7 +154,8 @@ int agent_prepare(const struct config *c, const struct config_fence *f, int node
         agent_needs(f, pill, &a->needs);
         a->timeout = f->timeout;
         a->confirm = f->confirm;
-        a->on_again = f->action == FENCE_ACTION_REBOOT;
+        a->on_again = f->action == FENCE_ACTION_REBOOT && !f->unfence;
+        a->unfences = f->unfence;
         a->level = f->level;
         a->must_list = a->may_omit = f->list_nodes;
         if (fence_agent_plugin(f->agent))
@@ -165,6 +171,8 @@ int agent_prepare(const struct config *c, const struct config_fence *f, int node
         for (char **o = f->option; o && *o; o++)
                 fits &= strchr(*o, '=') ? add_value(a, *o, strcspn(*o, "="), strchr(*o, '=') + 1)
                                         : add(a, "%s\n", *o);
+        if (f->unfence && fence_uses_reservations(f))
+                fits &= use_reservations(a, c, f, node);
         fits &= tell_node(a, f, c->node[node].name);
         if (fits)
                 return 0;
@@ -369,16 +377,24 @@ static int input_make(const struct agent *a, enum agent_action action)
         return fd;
 }
 
+/* fence_scsi and fence_mpath report "off" for any key that is not registered. That stops no writes unless the disk is also
+ * reserved. The first command after a change can fail with a unit attention. $0 is the tool, and $1 the list of disks. */
+static const char verify_reservation[] =
+        "set -f; IFS=', '; for disk in $1; do"
+        " answer=$(\"$0\" -i -r -d \"$disk\" 2>/dev/null) || answer=$(\"$0\" -i -r -d \"$disk\") || exit 1;"
+        " case $answer in *[Rr]egistrants*) ;;"
+        " *) echo \"$disk has no SCSI reservation, so a fenced node can still write to it\"; exit 1;; esac; done";
+
 /* `arguments` has at most LEGACY_ARGUMENTS entries. */
-static int spawn(struct agent_call *call, uv_loop_t *loop, int input, char *const *arguments,
-                 char *const *environment)
+static int spawn(struct agent_call *call, uv_loop_t *loop, int input, const char *program,
+                 char *const *arguments, char *const *environment)
 {
         enum { SETPRIV_WORDS = 6 };
         const struct agent *a = call->agent;
         char uid[32], gid[32];
         char *argv[SETPRIV_WORDS + 1 + LEGACY_ARGUMENTS + 1] = {
-                "/usr/bin/setpriv",      uid, gid, "--clear-groups", "--no-new-privs", "--inh-caps=-all",
-                (char *)a->needs.program};
+                "/usr/bin/setpriv", uid, gid, "--clear-groups", "--no-new-privs", "--inh-caps=-all",
+                (char *)program};
         const struct child_setup setup = {.loop = loop,
                                           .argv = a->as_user ? argv : argv + SETPRIV_WORDS,
                                           .environment = environment,
@@ -402,14 +418,19 @@ static int run(struct agent_call *call, uv_loop_t *loop, int input)
                                      a->readiness_check ? "HAVEN_READINESS_CHECK=1" : NULL, NULL};
         struct legacy_call legacy;
 
+        if (call->action == AGENT_RESERVATION)
+                return spawn(call, loop, input, "/bin/sh",
+                             (char *[]){"-c", (char *)verify_reservation, (char *)a->reservation_tool,
+                                        (char *)a->disks, NULL},
+                             environment);
         if (!a->plugin[0])
-                return spawn(call, loop, input, (char *[]){NULL}, environment);
+                return spawn(call, loop, input, a->needs.program, (char *[]){NULL}, environment);
         /* A plugin opens /dev/stderr again to log, and the writers must not overwrite each other. */
         if (fcntl(call->output, F_SETFL, O_APPEND) == -1)
                 return -errno;
         int error = legacy_call_make(a, call->action, environment, &legacy);
         if (!error)
-                error = spawn(call, loop, input, legacy.argument, legacy.environment);
+                error = spawn(call, loop, input, a->needs.program, legacy.argument, legacy.environment);
         explicit_bzero(&legacy, sizeof(legacy));
         return error;
 }

@@ -9,11 +9,12 @@
 
 #include <uv.h>
 
-enum agent_action { AGENT_OFF, AGENT_ON, AGENT_STATUS, AGENT_METADATA, AGENT_LIST };
+enum agent_action { AGENT_OFF, AGENT_ON, AGENT_STATUS, AGENT_METADATA, AGENT_LIST, AGENT_RESERVATION };
 const char *agent_action_name(enum agent_action action);
 
 /* AGENT_METADATA is DONE if the agent switches power, and NOT_POWER if its metadata says that it does not.
  * AGENT_LIST is DONE if the device lists every plug of the node, and otherwise NOT_LISTED.
+ * AGENT_RESERVATION is DONE if each of the `disks` rejects writes from nodes without a key.
  * For a STONITH plugin (legacy.h), AGENT_STATUS tests the device and says nothing about the node. */
 enum agent_result { AGENT_DONE, AGENT_IS_OFF, AGENT_NOT_POWER, AGENT_NOT_LISTED, AGENT_FAILED };
 
@@ -33,9 +34,12 @@ struct agent {
         bool must_list;       /* the device is used only if it lists the node */
         bool may_omit;        /* it is normal that the device does not list the node */
         bool resets;          /* AGENT_OFF restarts the node */
+        bool unfences;        /* AGENT_ON is for the node itself to run */
         int level;
-        char plugin[256];        /* name of the STONITH plugin; "": an ordinary fence agent */
-        char plug[256];          /* the node, as the device names it; several are separated by commas */
+        char plugin[256]; /* name of the STONITH plugin; "": an ordinary fence agent */
+        char plug[256];   /* the node, as the device names it; several are separated by commas */
+        char disks[2048]; /* that are protected by SCSI reservations, separated by commas; "": none */
+        char reservation_tool[256];
         char input[AGENT_INPUT]; /* all but the action */
 };
 

@@ -18,9 +18,10 @@
 #define LOOK_EVERY   span_s(20)
 #define READ_MS      300 /* for a disk to say what it says now; then counts what it said before */
 
-enum phase { PHASE_LIST, PHASE_OFF, PHASE_STATUS, PHASE_METADATA, PHASE_ON };
+enum phase { PHASE_LIST, PHASE_OFF, PHASE_STATUS, PHASE_RESERVATION, PHASE_METADATA, PHASE_ON };
 
-static const enum agent_action action_of[] = {AGENT_LIST, AGENT_OFF, AGENT_STATUS, AGENT_METADATA, AGENT_ON};
+static const enum agent_action action_of[] = {AGENT_LIST,        AGENT_OFF,      AGENT_STATUS,
+                                              AGENT_RESERVATION, AGENT_METADATA, AGENT_ON};
 
 struct device {
         struct job *job;
@@ -105,6 +106,7 @@ static bool takes_part(const struct job *j, const struct device *d)
         case PHASE_LIST: return d->agent.level == j->level && d->agent.must_list;
         case PHASE_OFF: return d->agent.level == j->level;
         case PHASE_STATUS: return d->agent.level == j->level && d->agent.confirm;
+        case PHASE_RESERVATION: return d->agent.level == j->level && d->agent.disks[0];
         case PHASE_METADATA: return may_switch_on(j, d);
         case PHASE_ON: return d->power;
         }
@@ -178,6 +180,29 @@ static void is_off(struct job *j)
         step_later(j, SPAN_ZERO);
 }
 
+static void after_reservation(struct job *j)
+{
+        bool failed = false;
+
+        for (size_t i = 0; i < j->count; i++) {
+                const struct device *d = &j->device[i];
+                if (!takes_part(j, d) || d->result == AGENT_DONE)
+                        continue;
+                failed = true;
+                blame(j, d, d->text);
+        }
+        if (failed)
+                level_failed(j);
+        else
+                is_off(j);
+}
+
+static void verify_reservations(struct job *j)
+{
+        j->phase = PHASE_RESERVATION;
+        step_later(j, SPAN_ZERO);
+}
+
 /* A level needs all of its devices. One that does not list the node may be its second power supply with a wrong label. */
 static void after_list(struct job *j)
 {
@@ -219,7 +244,7 @@ static void after_off(struct job *j)
         if (failed) {
                 level_failed(j);
         } else if (!query) {
-                is_off(j);
+                verify_reservations(j);
         } else {
                 j->phase = PHASE_STATUS;
                 j->tries = 0;
@@ -234,7 +259,7 @@ static void after_status(struct job *j)
         for (size_t i = 0; i < j->count; i++)
                 all_off &= !takes_part(j, &j->device[i]) || j->device[i].result == AGENT_IS_OFF;
         if (all_off) {
-                is_off(j);
+                verify_reservations(j);
         } else if (++j->tries < STATUS_TRIES) {
                 step_later(j, STATUS_PAUSE);
         } else {
@@ -278,6 +303,12 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
                             d->text);
                 return "powered off; powering on again failed";
         }
+        if (d->agent.unfences) {
+                text_copy(
+                        text, size,
+                        "the node's access to the storage was revoked, but the node might still be running; it regains access when havend starts on it again");
+                return "storage access revoked; the node might still be running";
+        }
         if (fence_agent_is_fabric(d->agent.needs.program) || d->result == AGENT_NOT_POWER) {
                 text_copy(
                         text, size,
@@ -302,6 +333,11 @@ static void describe_leftover(const struct device *d, char *text, size_t size)
         if (d->agent.resets)
                 text_format(text, size, "fencing level %d failed after this fence device had sent its reset",
                             d->agent.level);
+        else if (d->agent.unfences)
+                text_format(
+                        text, size,
+                        "fencing level %d failed after this fence device had revoked the node's access to the storage; it regains access when havend starts on it again",
+                        d->agent.level);
         else if (d->power && d->result == AGENT_DONE)
                 text_format(
                         text, size,
@@ -349,6 +385,7 @@ static void after(struct job *j)
         case PHASE_LIST: after_list(j); break;
         case PHASE_OFF: after_off(j); break;
         case PHASE_STATUS: after_status(j); break;
+        case PHASE_RESERVATION: after_reservation(j); break;
         case PHASE_METADATA: after_metadata(j); break;
         case PHASE_ON: after_on(j); break;
         }
@@ -479,6 +516,11 @@ void fencer_problems(struct fencer *f, struct prober_view view, const struct pro
                 look(f, view.config);
         f->recheck = to->recheck;
         prober_run(f->prober, &view, f->has_pill ? &f->pill : NULL, to);
+}
+
+const struct known *fencer_known(const struct fencer *f)
+{
+        return f->known;
 }
 
 void fencer_set_pill(struct fencer *f, const struct fencer_pill *pill)

@@ -16,6 +16,7 @@
 #define FENCER_TEXT 224
 
 struct fencer;
+struct known;
 
 /* What haven-fence-disk, the agent of `agent = disk`, is told besides the configuration. */
 struct fencer_pill {
@@ -46,6 +47,9 @@ void fencer_on_outcome(struct fencer *f, fencer_outcome_fn *on_outcome);
 const char *fencer_outcome(const struct fencer *f, int node);
 /* The node has come back. */
 void fencer_forget_outcome(struct fencer *f, int node);
+
+/* The passwords, users and programs of the devices (known.h). Valid as long as the fencer. */
+const struct known *fencer_known(const struct fencer *f);
 
 /* Copied. Without it a pill cannot be given. */
 void fencer_set_pill(struct fencer *f, const struct fencer_pill *pill);

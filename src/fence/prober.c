@@ -172,8 +172,11 @@ static void on_answer(void *user, enum agent_result result, const char *text)
         instant now = instant_now();
         span took = span_between(q->check.started, now);
 
-        if (result == AGENT_DONE && q->action == AGENT_LIST && q->tests_device) {
-                int error = ask(q, AGENT_STATUS);
+        if (result == AGENT_IS_OFF && q->agent->unfences)
+                result = AGENT_DONE; /* the node reports this itself, and can still be fenced */
+        if (result == AGENT_DONE && ((q->action == AGENT_LIST && q->tests_device) ||
+                                     (q->action == AGENT_STATUS && q->agent->disks[0]))) {
+                int error = ask(q, q->action == AGENT_LIST ? AGENT_STATUS : AGENT_RESERVATION);
                 if (!error)
                         return;
                 result = AGENT_FAILED;

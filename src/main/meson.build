@@ -108,7 +108,7 @@ haven_core = executable('haven-core', revision_h, '../core/access.c', '../core/a
                         '../core/foresee.c', '../core/files_difference.c', '../core/fresh.c', '../core/gate.c', '../core/gather.c',
                         '../core/group.c', '../core/health.c', '../core/history.c', '../core/keeper.c', '../core/locks.c', '../core/locks_room.c', '../core/lvs.c', '../core/mirror.c', '../core/mismatch.c', '../core/notify.c',
                         '../core/held.c', '../core/page.c', '../core/pill.c', '../core/pressure.c',
-                        '../core/problems.c', '../core/problems_addresses.c', '../core/problems_fencing.c', '../core/problems_groups.c', '../core/problems_nodes.c',
+                        '../core/problems.c', '../core/problems_addresses.c', '../core/problems_fencing.c', '../core/unfence.c', '../core/problems_groups.c', '../core/problems_nodes.c',
                         '../core/problems_arbiter.c', '../core/problems_links.c',
                         '../core/maintenance.c', '../core/restart_resource.c', '../core/reading.c', '../core/reload.c', '../core/confirm.c', '../core/restart.c', '../core/run_cgroup.c', '../core/runs.c', '../core/started.c',
                         '../core/settings.c', '../core/state.c', '../core/survives.c', '../core/takeovers.c', '../core/turn.c', '../core/view.c', '../core/watch.c',
