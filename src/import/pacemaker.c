@@ -228,7 +228,9 @@ static void draft_protection(struct pcm *p, const struct pcm_unit *u, bool data)
         if (u->everywhere || p->node_count < 2)
                 return;
         if (p->fences || (p->watchdog && majority)) {
-                if (!fence_arbiter && !(majority && has_only_addresses(u->item)))
+                /* Only groups with exclusive data wait for the unfencing. */
+                if ((!fence_arbiter && !(majority && has_only_addresses(u->item))) ||
+                    (p->unfences && !has_only_addresses(u->item)))
                         pcm_group_set(p, u->item, "exclusive", "data", false);
                 return;
         }

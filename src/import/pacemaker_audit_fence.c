@@ -49,13 +49,6 @@ static void audit_device(const struct audit *a, const struct directive *e, bool 
                                 !(strcmp(type, "fence_watchdog") == 0 && item_find(&a->im->root, "watchdog")),
                         "fence device", e,
                         "the importer could not convert it; add a 'fence' section for it by hand");
-        else if (strcmp(type, "fence_scsi") == 0 || strcmp(type, "fence_mpath") == 0)
-                remark(a->im, REMARK_UNSAFE, e->at, NULL,
-                       "fence device %.200s: %s protects a disk only if each node has registered its key by "
-                       "unfencing, and haven does not unfence nodes; use a power fence device instead. "
-                       "Alternatively, protect the disk with SCSI reservations: set 'guard = reservation' "
-                       "in a 'filesystem' section (see haven-filesystem(5))",
-                       element_get(e, "id"), type);
 }
 
 /* Whether the topology has a level of a higher rank for the node. */

@@ -200,6 +200,14 @@ static void assign_levels(struct pcm *p, struct device *d, int last_level[static
 
 /* --- its parameters --- */
 
+/* For these agents, haven's plug is the reservation key. Pacemaker's plug for fence_scsi is a node of corosync, which haven lacks. */
+static bool plug_is_no_key(const struct pcm *p, const struct device *d, int node)
+{
+        return strcmp(d->agent, "fence_scsi") == 0 ||
+               (strcmp(d->agent, "fence_mpath") == 0 &&
+                (element_parameter(d->e, "key") || strcmp(d->plug[node], p->uname[node]) == 0));
+}
+
 /* Pacemaker passes the node as the agent's plug, unless the plug is fixed or pcmk_host_argument says otherwise. */
 static void draft_plug(struct pcm *p, struct item *f, const struct device *d, int node)
 {
@@ -213,6 +221,8 @@ static void draft_plug(struct pcm *p, struct item *f, const struct device *d, in
                          arena_format(&p->im->arena, "%s=%s", p->node[node], d->plug[node]));
         if (d->plugin || d->replaced || (fixed && strcasecmp(fixed, "dynamic") != 0) ||
             is_listed(d->agent, "fence_kdump,fence_heuristics_ping"))
+                return;
+        if (usual && plug_is_no_key(p, d, node))
                 return;
         if (usual)
                 item_add(p->im, f, "plug",
@@ -318,22 +328,39 @@ static void draft_parameter(struct pcm *p, struct item *f, const struct device *
                 draft_option(p, f, d, pair->at, name, value);
 }
 
+/* Returns whether the node stays cut off after fencing. */
+static bool draft_unfencing(struct pcm *p, struct item *f, const struct device *d, const struct pcm_member *m)
+{
+        const char *provides = pcm_meta(p, m, "provides");
+        bool asked = provides && strcmp(provides, "unfencing") == 0;
+        bool possible = !d->plugin && !fence_agent_is_bmc(d->agent) &&
+                        !is_listed(d->agent, "fence_kdump,fence_heuristics_ping,fence_ovh");
+
+        if (possible && (asked || is_listed(d->agent, "fence_scsi,fence_mpath"))) {
+                p->unfences = true;
+                remark(p->im, REMARK_OTHER, d->e->at, item_set(p->im, f, "unfence", "yes"),
+                       "fence device %s has 'unfence = yes': each node enables its own access when havend starts, and only groups with 'exclusive = data' wait for that. A fenced node keeps running; reboot it to restore its access",
+                       d->id);
+        } else if (asked) {
+                remark(p->im, REMARK_LEFT, d->e->at, f,
+                       "provides=unfencing of fence device %s: haven cannot unfence nodes with agent %s. The device has 'action = off', so switch a fenced node on by hand",
+                       d->id, d->agent);
+        } else if (never_switches_on(d->agent) && strcmp(d->agent, "fence_kdump") != 0) {
+                remark(p->im, REMARK_LEFT, d->e->at, f,
+                       "automatic unfencing of fence device %s: without provides=unfencing, haven does not unfence nodes (restore their access after fencing). A fenced node keeps running but stays cut off; reboot it and restore its access by hand, or set 'unfence = yes'",
+                       d->id);
+        }
+        return asked || never_switches_on(d->agent);
+}
+
 static void draft_action(struct pcm *p, struct item *f, const struct device *d, const struct pcm_member *m)
 {
         const char *const actions[] = {pcm_fencing_property(p, "action"),
                                        element_parameter(d->e, "pcmk_reboot_action"),
                                        element_parameter(d->e, "action"), element_parameter(d->e, "option")};
-        const char *provides = pcm_meta(p, m, "provides"),
-                   *timeout = element_parameter(d->e, "pcmk_off_timeout");
-        bool unfences = provides && strcmp(provides, "unfencing") == 0,
-             off = unfences || never_switches_on(d->agent);
+        const char *timeout = element_parameter(d->e, "pcmk_off_timeout");
+        bool off = draft_unfencing(p, f, d, m);
 
-        if (off && strcmp(d->agent, "fence_kdump") != 0)
-                remark(p->im, REMARK_LEFT, d->e->at, f,
-                       "%s of fence device %s: haven does not unfence nodes (restore their access after fencing). The device has 'action = off', "
-                       "so a fenced node keeps running but stays cut off from its storage or network; after "
-                       "fencing, reboot the node, and then restore its access by hand",
-                       unfences ? "provides=unfencing" : "automatic unfencing", d->id);
         for (size_t i = 0; i < COUNT(actions); i++)
                 off |= actions[i] && is_listed(actions[i], "off,poweroff");
         if (off)

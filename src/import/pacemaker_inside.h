@@ -149,6 +149,7 @@ struct pcm {
         unsigned visit;
         bool fences;          /* at least one fence device was written */
         unsigned fenceable;   /* bit N: one of them fences node N */
+        bool unfences;        /* one of them has unfence = yes */
         bool watchdog;        /* a watchdog section was written */
         struct item *arbiter; /* NULL: none was written */
         const char *sbd_file; /* NULL: not known */

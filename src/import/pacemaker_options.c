@@ -207,8 +207,7 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
                                : NULL;
         if (strcmp(name, "requires") == 0)
                 return strcmp(value, "unfencing") == 0
-                               ? "haven does not unfence nodes (restore a fenced node's access to storage or "
-                                 "the network); restore the access by hand"
+                               ? "in haven, a group waits for unfencing only if the group has 'exclusive = data' and a fence section has 'unfence = yes'"
                                : "in haven, the failover of a group waits for fencing only if the group has "
                                  "'exclusive = data'";
         if (strcmp(name, "container") == 0)

@@ -127,12 +127,36 @@ def test_fencing_options(crm, more, present, absent):
     assert present in fence and absent not in fence
 
 
-@pytest.mark.parametrize("agent, meta, reported", [("fence_brocade", "meta provides=unfencing", "provides=unfencing"),
-                                                   ("fence_own", "meta provides=unfencing", "provides=unfencing"),
+@pytest.mark.parametrize("agent, meta, reported", [("fence_brocade", "meta provides=unfencing", "unfence = yes"),
+                                                   ("fence_own", "meta provides=unfencing", "unfence = yes"),
                                                    ("fence_ifmib", "", "does not unfence")])
 def test_fabric_fencing_is_not_undone(crm, agent, meta, reported):
     done = crm(THREE + VIP + FENCE.replace("fence_virsh", agent).replace("a,b", "a,b,c") % meta)
     assert "action = off" in sections(done, "fence")["power"] and reported in done.stderr
+
+
+@pytest.mark.parametrize("device, keys", [("fence_scsi params pcmk_host_list=a,b,c", None),
+                                          ('fence_mpath params pcmk_host_map="a:1;b:2;c:3"', "plug = {a=1, b=2, c=3}")])
+def test_storage_fencing_unfences(crm, device, keys):
+    done = crm(THREE + X + "primitive san stonith:%s devices=/dev/mapper/data\n" % device)
+    fence = sections(done, "fence")["san"].replace('"', "")
+    assert done.returncode == 0 and "unfence = yes" in fence and "exclusive = data" in done.stdout
+    assert keys in fence if keys else "plug" not in fence
+
+
+@pytest.mark.parametrize("nodes, device, reported", [
+    (PAIR, "fence_scsi params pcmk_host_list=a,b devices=/dev/sdb", "use arbiter witness, disk or etcd"),
+    (THREE, "fence_scsi params pcmk_host_list=a,b,c", "requires the list of shared disks"),
+    (THREE, "fence_mpath params pcmk_host_list=a,b,c devices=/dev/mapper/data", "node a has no reservation key")])
+def test_incomplete_storage_fencing_fails(crm, nodes, device, reported):
+    done = crm(nodes + X + "primitive san stonith:%s\n" % device)
+    assert done.returncode == 1 and reported in done.stderr
+
+
+def test_a_group_waits_for_unfencing_beside_a_power_device(crm):
+    done = crm(PAIR + X + FENCE % "" + "primitive san stonith:fence_scsi params pcmk_host_list=a,b devices=/dev/sdb\n"
+               "fencing_topology power,san\n")
+    assert done.returncode == 0 and "arbiter fence" in done.stdout and "exclusive = data" in done.stdout
 
 
 def test_fabric_fencing_is_no_tiebreaker_for_a_pair(crm):
@@ -214,7 +238,6 @@ LOSSES = {
     "one node unfenced": (PAIR + X + FENCE.replace("a,b", "a") % "", "can fence node b"),
     "only device stopped": (PAIR + X + FENCE % "meta target-role=Stopped", "can fence node a"),
     "watchdog": (PAIR + X + "property stonith-watchdog-timeout=10\n", "watchdog fencing"),
-    "scsi": (PAIR + X + FENCE.replace("virsh", "scsi") % "", "registered its key"),
     "half a level": (PAIR + X + FENCE % "" + "fencing_topology power,pdu\n", "does not include fence device pdu"),
     "level by attribute": (PAIR + X + FENCE % "" + "fencing_topology attr:rack=1 power\n", "fencing level 1"),
     "on-fail": (PAIR + FENCE % "" + "primitive x Dummy op start on-fail=fence\n", "on-fail = fence"),
