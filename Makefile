@@ -26,12 +26,15 @@ deps-demo:
 deps-test:
 	packaging/install-dependencies build run demo test
 
+deps-test-full:
+	packaging/install-dependencies build run demo test full
+
 # Linters, unit tests, simulator, sanitizers, and a real failover of every feature (as root), with fixed seeds.
 test: deps-test
 	tests/all
 
 # All tests: also the rest of the lab, storms with random seeds, guests, fresh roots, other architectures, newer servers.
-test-full: deps-test
+test-full: deps-test-full
 	tests/all --full
 
 test-unit: with-tests
@@ -101,5 +104,5 @@ uninstall: $(BUILD)/build.ninja
 deb: deps
 	packaging/make-deb $(BUILD)/deb
 
-.PHONY: all with-tests deps deps-demo deps-test ldirectord-record nightly rules test test-full test-unit test-lab clang \
+.PHONY: all with-tests deps deps-demo deps-test deps-test-full ldirectord-record nightly rules test test-full test-unit test-lab clang \
 	clang-options fuzz lint demo demo-up demo-down demo-built install uninstall deb
