@@ -274,6 +274,7 @@ static void draft_group(struct pcm *p, struct pcm_unit *u)
                         pcm_resource(p, u, m->e, &data);
         if (u->promoted && !u->disk)
                 draft_promoted(p, u);
+        data |= pcm_draft_migration(p, u);
         draft_protection(p, u, data);
 }
 

@@ -219,6 +219,8 @@ void pcm_report_utilization(struct pcm *p, const struct directive *pair, const c
 /* The operation's own value, or that of op_defaults, or "". */
 const char *pcm_operation_option(const struct pcm *p, struct directive *op, const char *name);
 void pcm_draft_operations(struct pcm *p, struct item *r, struct directive *e);
+/* Returns whether the unit's resource is migrated live, which makes its data exclusive. */
+bool pcm_draft_migration(struct pcm *p, const struct pcm_unit *u);
 void pcm_draft_failure(struct pcm *p, const struct pcm_unit *u);
 
 /* pacemaker_sbd.c */

@@ -6,8 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TIMEOUT_MAX 3600 /* seconds */
-
 static bool is_named(const struct directive *op, const char *name)
 {
         return strcmp(element_get(op, "name"), name) == 0;
@@ -55,6 +53,8 @@ static void draft_timeout(struct pcm *p, struct item *r, struct directive *e, st
                           const char *word)
 {
         const char *timeout = pcm_time(p->im, pcm_operation_option(p, op, "timeout"));
+        bool migration = strcmp(word, "migration-timeout") == 0;
+        int hours = migration ? 24 : 1; /* the maximum */
         char *unit;
 
         if (!timeout)
@@ -64,12 +64,14 @@ static void draft_timeout(struct pcm *p, struct item *r, struct directive *e, st
                    : strcmp(unit, "m") == 0 ? 60
                    : strcmp(unit, "s") == 0 ? 1
                                             : 0.001;
-        if (seconds > TIMEOUT_MAX) {
+        if (seconds > hours * 3600) {
                 remark(p->im, REMARK_OTHER, (op ? op : e)->at, r,
-                       "the %s of resource %.100s is shortened from %.30s to 1h, which is haven's maximum; check that the operation never takes longer",
-                       word, element_get(e, "id"), timeout);
-                timeout = "1h";
+                       "the %s of resource %.100s is shortened from %.30s to %dh, which is haven's maximum; check that the operation never takes longer",
+                       word, element_get(e, "id"), timeout, hours);
+                timeout = arena_format(&p->im->arena, "%dh", hours);
         }
+        if (migration && seconds < 1)
+                timeout = "1s"; /* the minimum */
         item_set(p->im, r, word, "%s", timeout);
 }
 
@@ -108,6 +110,68 @@ void pcm_draft_operations(struct pcm *p, struct item *r, struct directive *e)
                 draft_monitor(p, r, e);
         draft_timeout(p, r, e, find_operation(e, "start"), "start-timeout");
         draft_timeout(p, r, e, find_operation(e, "stop"), "stop-timeout");
+}
+
+/* --- allow-migrate --- */
+
+/* A DRBD clone belongs to the group that has received its disk. */
+static const struct pcm_unit *group_unit(const struct pcm_unit *u)
+{
+        return u->user ? u->user : u;
+}
+
+static bool links_to(const struct pcm_link *link, const struct pcm_unit *u)
+{
+        while (link && group_unit(link->to) != group_unit(u))
+                link = link->next;
+        return link != NULL;
+}
+
+/* The group's only resource if that is of the type ocf, or NULL. */
+static struct item *only_agent(const struct item *group)
+{
+        struct item *found = NULL;
+
+        for (struct item *i = group->first; i; i = i->next) {
+                if (i->section && (found || strcmp(i->word, "ocf") != 0))
+                        return NULL;
+                found = i->section ? i : found;
+        }
+        return found;
+}
+
+/* Why haven cannot migrate a resource of the unit, or NULL. */
+static const char *migration_obstacle(const struct pcm *p, const struct pcm_unit *u)
+{
+        if (u->everywhere || u->promoted)
+                return "haven does not migrate the instances of a clone";
+        if (!only_agent(u->item))
+                return "haven migrates only an OCF resource that is alone in its group";
+        for (const struct pcm_unit *o = p->unit; o; o = o->next)
+                if (!o->everywhere && links_to(o->later, u) &&
+                    (links_to(u->with, o) || links_to(u->followers, o)))
+                        return "the resource needs another one that moves with it";
+        return NULL;
+}
+
+bool pcm_draft_migration(struct pcm *p, const struct pcm_unit *u)
+{
+        for (const struct pcm_member *m = u->member; m; m = m->next) {
+                if (!pcm_is_true(pcm_meta(p, m, "allow-migrate")))
+                        continue;
+                const char *obstacle = migration_obstacle(p, u);
+                struct item *r = only_agent(u->item);
+                if (!obstacle && r->origin == m->e) {
+                        item_set(p->im, r, "live-migration", "yes");
+                        draft_timeout(p, r, m->e, find_operation(m->e, "migrate_to"), "migration-timeout");
+                        return true;
+                }
+                if (obstacle)
+                        remark(p->im, REMARK_LEFT, m->e->at, NULL,
+                               "allow-migrate = true of resource %.100s: %s, so a switchover stops the resource and starts it on the other node",
+                               element_get(m->e, "id"), obstacle);
+        }
+        return false;
 }
 
 /* --- on-fail --- */

@@ -189,7 +189,7 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
 
         if (is_listed(
                     name,
-                    "resource-stickiness migration-threshold failure-timeout promotable interleave ordered notify priority is-managed maintenance"))
+                    "resource-stickiness migration-threshold failure-timeout promotable interleave ordered notify priority is-managed maintenance allow-migrate"))
                 return NULL;
         if (device && is_listed(name, "target-role provides clone-max"))
                 return NULL;
@@ -201,9 +201,9 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
                 return pcm_role_is_unpromoted(value)
                                ? "haven always promotes one instance of a promotable resource"
                                : NULL;
-        if (is_listed(name, "allow-migrate allow_migrate"))
+        if (strcmp(name, "allow_migrate") == 0)
                 return pcm_is_true(value)
-                               ? "haven has no live migration; it stops the resource and starts it on the other node"
+                               ? "this spelling is obsolete; for live migration, rename the option to allow-migrate and repeat the import"
                                : NULL;
         if (strcmp(name, "requires") == 0)
                 return strcmp(value, "unfencing") == 0

@@ -184,6 +184,34 @@ def test_what_haven_cannot_do_is_named(crm: Importer, text: str, reported: str) 
     assert done.status == 1 and reported in done.report and "node r " not in done.text and done.groups()["x"]
 
 
+VM = "primitive vm VirtualDomain params config=/vm.xml meta allow-migrate=true %s\n"
+
+
+@pytest.mark.parametrize("timeout, expected", [("2h", "2h"), ("48h", "24h"), ("20ms", "1s")])
+def test_live_migration(crm: Importer, timeout: str, expected: str) -> None:
+    done = crm(THREE + X + VM % ("op migrate_to timeout=" + timeout) + "clone xs x\norder o inf: xs vm\ncolocation c inf: vm xs\n")
+    assert "live-migration = yes migration-timeout = " + expected in done.section("group vm")
+    assert "allow-migrate" not in done.report and done.groups()["vm"]
+
+
+def test_live_migration_by_default_makes_the_data_exclusive(crm: Importer) -> None:
+    done = crm(PAIR + "primitive d Dummy\nprimitive e Dummy meta allow-migrate=false\nrsc_defaults allow-migrate=true\n")
+    assert "live-migration = yes" in done.section("group d") and "accept-split = yes" in done.section("group d")
+    assert "live-migration" not in done.section("group e") and done.groups()["d"]
+
+
+@pytest.mark.parametrize("text, cause", [
+    ("group g x vm\n", "alone in its group"),
+    ("clone vms vm\n", "instances of a clone"),
+    ("order o inf: x vm\ncolocation c inf: vm x\n", "moves with it"),
+    ("order o 0: x vm\ncolocation c inf: x vm\n", "moves with it"),
+])
+def test_an_impossible_live_migration_is_reported(crm: Importer, text: str, cause: str) -> None:
+    done = crm(THREE + X + VM % "" + text)
+    assert "live-migration" not in done.text and done.groups()
+    assert re.search("allow-migrate = true of resource vm: [^:]*" + cause, " ".join(done.report.split()))
+
+
 def test_the_output_of_pcs_config_is_refused(crm: Importer) -> None:
     done = crm("Cluster Name: shop\nCorosync Nodes:\n a b\n")
     assert done.status == 1 and not done.text and "pcs cluster cib" in done.report
