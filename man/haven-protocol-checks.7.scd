@@ -61,7 +61,8 @@ data connection. If you cannot log in to the server, check only its greeting: us
 ## check smtp
 
 Checks that a mail server sends its greeting and responds to EHLO and NOOP. No mail is sent. If *user* is set, the check logs in with the
-strongest authentication mechanism that the server offers. If the server rejects that login, the check tries again with the PLAIN mechanism.
+strongest authentication mechanism that the server offers. If the server rejects that login, the check tries again with the PLAIN mechanism,
+or with LOGIN if the server does not offer PLAIN.
 
 *address* = _HOST_
 	Server to connect to. Required.

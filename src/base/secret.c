@@ -1,17 +1,17 @@
 #include "base/secret.h"
 
+#include "base/encoding.h"
+
 #include <assert.h>
 #include <string.h>
-
-#define MARK "\xef\xbb\xbf" /* as Windows puts it before UTF-8 */
 
 const char *secret_line(char *text, size_t n, size_t size)
 {
         assert(n < size);
         text[n] = '\0';
-        size_t mark = strncmp(text, MARK, strlen(MARK)) == 0 ? strlen(MARK) : 0, end = strcspn(text, "\r\n");
+        size_t mark = encoding_mark_size(text), end = strcspn(text, "\r\n");
 
-        if (n >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0))
+        if (encoding_is_utf16(text, n))
                 return "is encoded in UTF-16; save it as UTF-8";
         if (end < n && text[end] == '\0')
                 return "contains a NUL byte and is not a text file; write the secret as text on the first line";

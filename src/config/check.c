@@ -2,11 +2,13 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
+#include "config/url.h"
 #include "config/words.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define WHY 256
@@ -273,18 +275,15 @@ static void command_target(const struct check_command *k, char text[static CHECK
                 n += (size_t)snprintf(text + n, CHECK_TARGET - n, " %s", *h);
 }
 
-/* A url as people may see it: who logs in, and no password. */
 static void url_target(const char *url, char text[static CHECK_TARGET])
 {
-        const char *scheme = strstr(url, "://"), *from = scheme ? scheme + 3 : url;
-        size_t authority = strcspn(from, "/?#");
-        const char *at = memrchr(from, '@', authority),
-                   *colon = at ? memchr(from, ':', (size_t)(at - from)) : NULL;
+        FILE *to = fmemopen(text, CHECK_TARGET, "w");
 
-        if (colon)
-                snprintf(text, CHECK_TARGET, "%.*s...%s", (int)(colon + 1 - url), url, at);
-        else
-                snprintf(text, CHECK_TARGET, "%s", url);
+        if (!to)
+                abort();
+        url_print_masked(url, strlen(url), false, to);
+        fclose(to);
+        text[CHECK_TARGET - 1] = '\0';
 }
 
 /* Kinds that look at no address. False: it has one. */

@@ -1,5 +1,5 @@
 # The definition of a check: all of the configuration that the checker knows.
-config_check_lib = static_library('config_check', 'characters.c', 'check.c', 'command.c', 'strict.c', 'tree.c', 'value.c', 'value_check.c',
+config_check_lib = static_library('config_check', 'characters.c', 'check.c', 'command.c', 'strict.c', 'tree.c', 'url.c', 'value.c', 'value_check.c',
                                   'value_command.c', 'value_list.c', 'words_check.c', include_directories: inc, dependencies: base,
                                   c_args: [lively, (pq.found() ? ['-DHAVE_POSTGRESQL'] : []) + (mariadb.found() ? ['-DHAVE_MYSQL'] : [])])
 config_check = declare_dependency(link_with: config_check_lib, include_directories: inc, dependencies: base)

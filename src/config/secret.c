@@ -22,42 +22,26 @@ static void hide_value(const char *text, FILE *to)
         fprintf(to, "%.*s%s" SECRET_SIGN, (int)name, text, text[name] == ':' ? ": " : "=");
 }
 
-/* Of a url the login and the query; `path`: that too, where it is the secret. Returns what follows the url.
- */
-static const char *hide_in_url(const char *url, bool path, FILE *to)
+/* A URL among the arguments of a command. Returns what follows the URL. */
+static const char *hide_in_url(const char *url, FILE *to)
 {
-        const char *host = strstr(url, "://");
         size_t length = strcspn(url, " \t'\"");
 
-        if (!host || host > url + length) {
-                fprintf(to, "%.*s", (int)length, url);
-                return url + length;
-        }
-        host += strlen("://");
-        size_t n = strcspn(host, "/?# \t'\""), rest = strcspn(host, "?# \t'\"");
-        const char *at = memrchr(host, '@', n);
-        size_t user = at ? strcspn(host, ":@") : 0;
-        fprintf(to, "%.*s", (int)(host - url), url);
-        if (at && host + user < at)
-                fprintf(to, "%.*s:" SECRET_SIGN, (int)user, host);
-        else if (at)
-                fprintf(to, "%.*s", (int)user, host);
-        at = at ? at : host;
-        if (path && n < strcspn(host, " \t'\""))
-                fprintf(to, "%.*s/" SECRET_SIGN, (int)(host + n - at), at);
+        if (memmem(url, length, "://", 3))
+                url_print_masked(url, length, false, to);
         else
-                fprintf(to, "%.*s%s", (int)(host + rest - at), at, host[rest] == '?' ? "?" SECRET_SIGN : "");
+                fprintf(to, "%.*s", (int)length, url);
         return url + length;
 }
 
 static void hide_login(const char *text, FILE *to)
 {
-        hide_in_url(text, false, to);
+        url_print_masked(text, strlen(text), false, to);
 }
 
 static void hide_path(const char *text, FILE *to)
 {
-        hide_in_url(text, true, to);
+        url_print_masked(text, strlen(text), true, to);
 }
 
 bool secret_is_named(const char *name)
@@ -162,7 +146,7 @@ static void hide_arguments(const char *text, FILE *to)
                 secret = asks_for_secret(word, n, text + strspn(text, " \t"));
                 for (const char *at = word; at < text;)
                         if (strncmp(at, "http", 4) == 0)
-                                at = hide_in_url(at, false, to);
+                                at = hide_in_url(at, to);
                         else
                                 fputc(*at++, to);
         }
@@ -207,8 +191,7 @@ char *secret_open(const struct word *w, const char *value)
         size_t size;
 
         bool is_url = hide == hide_login || hide == hide_path, is_pair = hide == hide_value;
-        if (!hide || (is_pair && !strpbrk(value, "=:")) ||
-            (is_url && (!strchr(value, '@') || strpbrk(value, " \t"))))
+        if (!hide || (is_pair && !strpbrk(value, "=:")) || (is_url && !strpbrk(value, "@?")))
                 return memory_text(value);
         FILE *to = open_memstream(&result, &size);
         if (!to)

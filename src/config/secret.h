@@ -2,9 +2,8 @@
  * when they ask for help. What is left out is written *** outside of quotes, which no file is taken with. */
 #pragma once
 
+#include "config/url.h"
 #include "config/words.h"
-
-#define SECRET_SIGN "***"
 
 /* `text` is the setting's value as word_text() has it. The same without its secrets; the caller frees it. */
 char *secret_hide(const struct word *w, const char *text);

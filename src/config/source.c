@@ -1,5 +1,6 @@
 #include "config/source.h"
 
+#include "base/encoding.h"
 #include "config/tree.h"
 
 #include <errno.h>
@@ -13,8 +14,6 @@
 /* So that no slip takes all memory: a thousand virtual services of ten servers each have 650 KiB, and with
  * all their defaults, as config_print() writes them, 3.7 MiB. */
 #define FILE_SIZE_MAX (8 * 1024 * 1024)
-
-#define MARK "\xef\xbb\xbf" /* as Windows puts it before UTF-8 */
 
 /* Whether such a file can be taken. What it says is done as the user who reads it, and that is root. */
 static bool is_good(const char *path, const struct stat *st, char why[static SOURCE_WHY])
@@ -79,7 +78,7 @@ static bool is_text(const char *text, ssize_t n, char why[static SOURCE_WHY])
                 line += *c == '\n';
         if (n < 0)
                 snprintf(why, SOURCE_WHY, "%s", strerror((int)-n));
-        else if (n >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0))
+        else if (encoding_is_utf16(text, (size_t)n))
                 snprintf(why, SOURCE_WHY, "it is encoded in UTF-16; convert it to UTF-8");
         else if (nul)
                 snprintf(why, SOURCE_WHY, "it contains a NUL byte on line %d and is not a text file", line);
@@ -89,7 +88,7 @@ static bool is_text(const char *text, ssize_t n, char why[static SOURCE_WHY])
 /* What editors put before a text and at the end of its lines says nothing. */
 static void normalize(char *text)
 {
-        size_t mark = strncmp(text, MARK, strlen(MARK)) == 0 ? strlen(MARK) : 0;
+        size_t mark = encoding_mark_size(text);
 
         for (char *c = text; mark && (*c = c[mark]) != '\0';)
                 c++;

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "config/characters.h"
 #include "config/strict.h"
+#include "config/url.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -47,52 +48,6 @@ static void string_drop(const struct word *w, const struct target *of)
 
 const struct value_type type_string = {"a string", string_set, string_put, string_drop};
 
-/* 127.0.0.010 is 127.0.0.8 for who reads as C does, and 127.0.0.10 for people. */
-static bool has_octal_part(const char *host, size_t n)
-{
-        bool begins = true;
-
-        if (strspn(host, "0123456789.") < n)
-                return false;
-        for (size_t i = 0; i + 1 < n; i++) {
-                if (begins && host[i] == '0' && host[i + 1] != '.')
-                        return true;
-                begins = host[i] == '.';
-        }
-        return false;
-}
-
-/* 1o.0.0.111: no name ends in a number (RFC 1123 2.1). */
-static bool is_spoilt_address(const char *host, size_t n)
-{
-        const char *last = memrchr(host, '.', n);
-        size_t rest = last ? n - (size_t)(last + 1 - host) : 0;
-
-        return rest > 0 && strspn(last + 1, "0123456789") >= rest && strspn(host, "0123456789.") < n;
-}
-
-/* What follows the host's ':', if one does; those in [2001:db8::1] are none. */
-static const char *url_port(const char *host, size_t n)
-{
-        const char *bracket = memrchr(host, ']', n);
-        const char *from = bracket ? bracket : host;
-        const char *colon = memrchr(from, ':', n - (size_t)(from - host));
-
-        return colon ? colon + 1 : NULL;
-}
-
-static bool is_port(const char *text, size_t n)
-{
-        unsigned long port = 0;
-
-        for (size_t i = 0; i < n; i++) {
-                if (!isdigit((unsigned char)text[i]))
-                        return false;
-                port = port > 65535 ? port : port * 10 + (unsigned long)(text[i] - '0');
-        }
-        return port >= 1 && port <= 65535;
-}
-
 /* The scheme, a host, no blanks: what is finer, libcurl says in the checker; it is not loaded for this here.
  */
 static bool url_is_good(const char *text, char *why, size_t size)
@@ -101,21 +56,14 @@ static bool url_is_good(const char *text, char *why, size_t size)
         size_t authority = strcspn(text + scheme, "/?#");
         const char *at = memrchr(text + scheme, '@', authority), *host = at ? at + 1 : text + scheme;
         size_t n = (size_t)(text + scheme + authority - host);
-        const char *port = url_port(host, n);
         char trap[TRAP_TEXT];
 
         if (scheme == 0)
                 snprintf(why, size, "is not a valid URL; start it with http:// or https://");
         else if (n == 0 || host[0] == ':' || at == text + scheme)
                 snprintf(why, size, "has no host; write, for example, http://10.0.0.111/");
-        else if (port && !is_port(port, (size_t)(host + n - port)))
-                snprintf(why, size, "has an invalid port after the ':'; use a number from 1 to 65535");
-        else if (strict() && has_octal_part(host, port ? (size_t)(port - 1 - host) : n))
-                snprintf(why, size, "has an IP address with leading zeros; write 10.0.0.8, not 10.0.0.008");
-        else if (strict() && is_spoilt_address(host, port ? (size_t)(port - 1 - host) : n))
-                snprintf(
-                        why, size,
-                        "has a host that is neither a valid IP address nor a valid host name; correct the host");
+        else if (!url_host_is_valid(text + scheme, why, size))
+                return false;
         else if (strpbrk(text, " \t"))
                 snprintf(why, size, "contains a space; write %%20 instead");
         else if (strict() && text_misleads(text, trap))

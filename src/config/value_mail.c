@@ -3,6 +3,7 @@
 
 #include "config/characters.h"
 #include "config/strict.h"
+#include "config/url.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -22,6 +23,15 @@ static bool is_bare(const char *text, size_t n)
                (!at || (at + 1 < text + n && !memchr(at + 1, '@', (size_t)(text + n - at - 1))));
 }
 
+/* The display name before `open`, the '<', is free text. Only invisible characters are errors there. */
+static bool address_misleads(const char *text, const char *open, char trap[static TRAP_TEXT])
+{
+        for (const char *c = text; open && c < open; c++)
+                if (character_misleads(c, trap) && trap[0] == 'U')
+                        return true;
+        return text_misleads(open ? open : text, trap);
+}
+
 /* "ops@example.org", "root", "Night Shift <night@example.org>" */
 static int check_address(const char *text, const char *several_is, char *why, size_t size)
 {
@@ -34,7 +44,7 @@ static int check_address(const char *text, const char *several_is, char *why, si
                 return 0;
         if (several)
                 snprintf(why, size, "contains more than one address; %s", several_is);
-        else if (text_misleads(text, trap))
+        else if (address_misleads(text, open, trap))
                 snprintf(why, size, "contains a misleading character: %s", trap);
         else if ((open && end[-1] != '>') || !is_bare(from, (size_t)(end - from) - (open ? 1 : 0)))
                 snprintf(why, size,
@@ -83,6 +93,8 @@ static int mail_server_set(const struct word *w, const struct target *to, const 
                          "is not a valid mail server; write smtp://HOST[:PORT] or smtps://HOST[:PORT]");
                 return -EINVAL;
         }
+        if (strict() && !url_host_is_valid(text + scheme, why, size))
+                return -EINVAL;
         return type_text.set(w, to, text, why, size);
 }
 

@@ -2,6 +2,8 @@
 
 #include "base/text.h"
 #include "config/fence_agents.h"
+#include "config/strict.h"
+#include "config/url.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -101,6 +103,8 @@ static int endpoints_set(const struct word *w, const struct target *to, const ch
                 snprintf(why, size, "is not a valid endpoint; write, for example, https://10.0.0.9:2379");
                 return -EINVAL;
         }
+        if (strict() && !url_host_is_valid(host + 3, why, size))
+                return -EINVAL;
         return list_add(FIELD(char **, w, to), text, SIZE_MAX, why, size);
 }
 

@@ -1,5 +1,6 @@
 #include "heartbeat/key.h"
 
+#include "base/encoding.h"
 #include "base/file.h"
 #include "base/text.h"
 
@@ -82,6 +83,10 @@ static int read_private(const char *path, char *text, size_t size, char reason[s
                         path);
                 return -EFBIG;
         }
+        if (encoding_is_utf16(text, (size_t)n)) {
+                snprintf(reason, KEY_REASON, "key file %s: encoded in UTF-16; save it as UTF-8", path);
+                return -EBADMSG;
+        }
         text[n] = '\0';
         return 0;
 }
@@ -147,13 +152,13 @@ static int parse_keys(const char *path, char *text, struct keyring *keys, char r
 
 int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_REASON])
 {
-        char text[FILE_MAX];
+        char text[FILE_MAX] = "";
         struct keyring keys = {0};
 
         *reason = '\0';
         int error = read_private(path, text, sizeof(text), reason);
         if (!error)
-                error = parse_keys(path, text, &keys, reason);
+                error = parse_keys(path, text + encoding_mark_size(text), &keys, reason);
         if (!error)
                 *ret_keys = keys;
         sodium_memzero(text, sizeof(text));

@@ -23,16 +23,19 @@ static const char *const schemes[CHECK_KINDS] = {[CHECK_FTP] = "ftp",
                                                  [CHECK_POP3] = "pop3",
                                                  [CHECK_LDAP] = "ldap"};
 
+/* SASL mechanisms that send the password itself. */
+enum fallback { FALLBACK_NONE, FALLBACK_PLAIN, FALLBACK_LOGIN, FALLBACKS };
+
 struct probe {
         struct curl_loop *loop;
         const struct config_check *check;
         CURL *easy;
         struct curl_slist *ends;
-        uv_timer_t *nudge; /* NULL: it needs none */
-        size_t bytes;      /* of the answer */
-        bool greeted;      /* the first line was "+OK" (pop3) */
-        bool offers_plain; /* among other ways to log in */
-        bool plain;        /* which is how it logs in now */
+        uv_timer_t *nudge;     /* NULL: it needs none */
+        size_t bytes;          /* of the answer */
+        bool greeted;          /* the first line was "+OK" (pop3) */
+        enum fallback offered; /* by the server, beside a challenge-response mechanism */
+        enum fallback used;
         char refusal[200]; /* the server's own words; empty: none */
         char *file;        /* ftp: what was fetched, up to FILE_MAX; NULL: nothing, or none is wanted */
         size_t file_bytes;
@@ -110,10 +113,10 @@ static void judge_file(const struct probe *p, struct ending *e)
 
 /* --- how it logs in --- */
 
-/* Of the ways that a server offers libcurl tries one, the strongest; a server that has hashes of passwords
- * refuses that (CRAM-MD5), and takes PLAIN. Checks that have found out stay with it: a login that fails each
- * second has this node locked out. */
-static void *plain_checks; /* tsearch(3), by address */
+/* libcurl tries only the strongest mechanism that a server offers. A server that stores password hashes rejects
+ * CRAM-MD5, but accepts PLAIN or LOGIN. A check keeps the mechanism that has worked, because a failed login in every
+ * interval can get this node locked out. */
+static void *fallback_checks[FALLBACKS]; /* tsearch(3), by address */
 
 static int compare(const void *a, const void *b)
 {
@@ -122,22 +125,37 @@ static int compare(const void *a, const void *b)
 
 static void forget(void *shared, const struct config_check *check)
 {
-        tdelete(check, &plain_checks, compare);
+        for (int i = FALLBACK_PLAIN; i < FALLBACKS; i++)
+                tdelete(check, &fallback_checks[i], compare);
 }
 
-static void log_in_plainly(struct probe *p)
+static void use_fallback(struct probe *p, enum fallback mechanism)
 {
-        p->plain = true;
-        curl_easy_setopt(p->easy, CURLOPT_LOGIN_OPTIONS, "AUTH=PLAIN");
-        curl_easy_setopt(p->easy, CURLOPT_SASL_IR, 1L);
+        p->used = mechanism;
+        curl_easy_setopt(p->easy, CURLOPT_LOGIN_OPTIONS,
+                         mechanism == FALLBACK_PLAIN ? "AUTH=PLAIN" : "AUTH=LOGIN");
+        curl_easy_setopt(p->easy, CURLOPT_SASL_IR, mechanism == FALLBACK_PLAIN ? 1L : 0L);
 }
 
-/* "250-AUTH CRAM-MD5 PLAIN", "* CAPABILITY IMAP4rev1 AUTH=PLAIN AUTH=CRAM-MD5", "SASL PLAIN SCRAM-SHA-1" */
-static bool offers_plain(const char *line)
+static bool names_mechanism(const char *line, const char *name)
 {
-        return (strstr(line, "AUTH") != NULL || strstr(line, "SASL") != NULL) &&
-               strstr(line, "PLAIN") != NULL &&
-               (strstr(line, "MD5") != NULL || strstr(line, "SCRAM") != NULL || strstr(line, "NTLM") != NULL);
+        size_t n = strlen(name);
+
+        for (const char *at = line; (at = strstr(at, name)) != NULL; at += n)
+                if (at > line && strchr(" =", at[-1]) != NULL && strchr(" ]", at[n]) != NULL)
+                        return true;
+        return false;
+}
+
+/* "250-AUTH CRAM-MD5 LOGIN", "* CAPABILITY IMAP4rev1 AUTH=PLAIN AUTH=CRAM-MD5", "SASL PLAIN SCRAM-SHA-1" */
+static enum fallback offered_fallback(const char *line)
+{
+        if ((strstr(line, "AUTH") == NULL && strstr(line, "SASL") == NULL) ||
+            (strstr(line, "MD5") == NULL && strstr(line, "SCRAM") == NULL && strstr(line, "NTLM") == NULL))
+                return FALLBACK_NONE;
+        if (names_mechanism(line, "PLAIN"))
+                return FALLBACK_PLAIN;
+        return names_mechanism(line, "LOGIN") ? FALLBACK_LOGIN : FALLBACK_NONE;
 }
 
 /* --- what the server says --- */
@@ -165,7 +183,8 @@ static size_t on_bytes(char *bytes, size_t size, size_t n, void *user)
                 p->greeted = strncmp(line, "+OK", 3) == 0;
         if (is_refusal(line))
                 text_copy(p->refusal, sizeof(p->refusal), line);
-        p->offers_plain |= offers_plain(line);
+        if (offered_fallback(line) != FALLBACK_NONE)
+                p->offered = offered_fallback(line);
         p->bytes += size * n;
         return p->bytes > ANSWER_MAX ? 0 : size * n;
 }
@@ -200,13 +219,13 @@ static void on_over(void *user, CURL *easy, CURLcode code)
         void *look = p->user;
         struct ending ending = {0};
 
-        if (code == CURLE_LOGIN_DENIED && p->offers_plain && !p->plain) {
-                log_in_plainly(p);
+        if (code == CURLE_LOGIN_DENIED && p->offered != FALLBACK_NONE && p->used == FALLBACK_NONE) {
+                use_fallback(p, p->offered);
                 if (curl_loop_begin(p->loop, easy, on_over, p) == 0)
                         return; /* in what is left of its time */
         }
-        if (code == CURLE_OK && p->plain)
-                tsearch(p->check, &plain_checks, compare);
+        if (code == CURLE_OK && p->used != FALLBACK_NONE)
+                tsearch(p->check, &fallback_checks[p->used], compare);
         judge(p, code, &ending);
         if (ending.reason == REASON_WORKS && p->check->login.days > 0)
                 curl_judge_certificate(easy, p->check->login.days, &ending);
@@ -299,8 +318,9 @@ static void set_options(struct probe *p)
                 curl_easy_setopt(e, CURLOPT_USERNAME, login->user);
                 curl_easy_setopt(e, CURLOPT_PASSWORD, login->password == NULL ? "" : login->password);
         }
-        if (tfind(p->check, &plain_checks, compare) != NULL)
-                log_in_plainly(p);
+        for (enum fallback i = FALLBACK_PLAIN; i < FALLBACKS; i++)
+                if (tfind(p->check, &fallback_checks[i], compare) != NULL)
+                        use_fallback(p, i);
         curl_easy_setopt(e, CURLOPT_SSL_SESSIONID_CACHE, has_data_in_tls(p->check) ? 1L : 0L);
         curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, login->path != NULL ? on_file : on_bytes);
         curl_easy_setopt(e, CURLOPT_WRITEDATA, p);

@@ -209,10 +209,13 @@ static void what_may_be_meant_otherwise_is_told(void **state)
 static void a_password_in_a_url_is_shown_to_nobody(void **state)
 {
         static const char *const urls[][2] = {
-                {"http://bob:Pass:7@10.0.0.7:99/ok?a=b@c", "http://bob:...@10.0.0.7:99/ok?a=b@c"},
-                {"https://bob@10.0.0.7/", "https://bob@10.0.0.7/"},
+                {"http://bob:Pass:7@10.0.0.7:99/ok?a=b@c", "http://bob:***@10.0.0.7:99/ok?***"},
+                {"https://token@10.0.0.7/", "https://***@10.0.0.7/"},
+                {"https://token:@10.0.0.7/", "https://***@10.0.0.7/"},
+                {"http://bob:it's@10.0.0.7?key=secret", "http://bob:***@10.0.0.7?***"},
+                {"http://10.0.0.7/#token=secret", "http://10.0.0.7/"},
                 {"http://10.0.0.7:80/a:b@c", "http://10.0.0.7:80/a:b@c"},
-                {"http://bob:pass@[2001:db8::7]/", "http://bob:...@[2001:db8::7]/"},
+                {"http://bob:pass@[2001:db8::7]/", "http://bob:***@[2001:db8::7]/"},
         };
         char text[512], target[CHECK_TARGET];
 

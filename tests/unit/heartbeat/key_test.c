@@ -73,6 +73,11 @@ static void comments_and_blanks_are_allowed(void **state)
         assert_int_equal(keys.count, 1);
         assert_int_equal(keys.key[0].number, 7);
         assert_int_equal(keys.key[0].secret[31], 0x1f);
+        write_file("\xef\xbb\xbf"
+                   "8 " HEX "\r\n",
+                   0400);
+        assert_int_equal(key_load(path, &keys, reason), 0);
+        assert_int_equal(keys.key[0].number, 8);
 }
 
 static void unsafe_permissions_are_named_with_their_repair(void **state)
@@ -116,6 +121,9 @@ static void what_is_no_key_is_named_by_line_and_not_quoted(void **state)
         } row[] = {
                 {"", "contains no key"},
                 {"# nothing\n", "contains no key"},
+                {"\xff\xfe"
+                 "1",
+                 "encoded in UTF-16"},
                 {HEX "\n", ":1: expected a key number followed by a space"},
                 {"x " HEX "\n", ":1: expected a key number"},
                 {"99999999999 " HEX "\n", ":1: expected a key number"},

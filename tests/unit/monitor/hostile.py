@@ -139,6 +139,12 @@ def hashes(c):  # a mail server that has hashes of passwords: CRAM-MD5 is offere
           b"235 ok" if line == b"AUTH PLAIN AGFubmEAc2VjcmV0" else known.get(line.split()[0], b"535 5.7.8 no, Anna"))
 
 
+def hashes_login(c):  # the same with LOGIN instead of PLAIN
+    known = {b"AUTH CRAM-MD5": b"334 PDEuMkB4Pg==", b"AUTH LOGIN": b"334 VXNlcm5hbWU6", b"YW5uYQ==": b"334 UGFzc3dvcmQ6",
+             b"c2VjcmV0": b"235 ok", b"NOOP": b"250 ok", b"QUIT": b"221 bye"}
+    lines(c, b"220 x", lambda line: b"250-x\r\n250 AUTH CRAM-MD5 LOGIN" if line.startswith(b"EHLO") else known.get(line, b"535 5.7.8 no, Anna"))
+
+
 def busy(c):
     lines(c, b"421 too many of you", lambda line: b"421 no")
 
@@ -266,7 +272,7 @@ valid = secure(directory.name, "valid", "20200101000000Z", "20991231235959Z")
 ended = secure(directory.name, "ended", "20200101000000Z", "20200201000000Z")
 
 for f in (silent, drip, headers, body, reset, closed, short, noise, status, redirect, bomb, chunks, hundreds, odd, oldpost,
-          folded, hashes, busy, hello,
+          folded, hashes, hashes_login, busy, hello,
           records, rounds, row, valid, ended, copy("owner", "owner", "0", "0", "0"), copy("level", "copy", "0", "900", "300"),
           copy("late", "copy", "3", "60000", "20"), copy("unheard", "copy", "0", "20000", "20000"),
           copy("beginner", "new", "3", "50", "50"), copy("empty", "none", "0", "50", "50", "more")):

@@ -120,6 +120,8 @@ static void test_mail_servers_are_taken_as_they_are_and_quoted(void **state)
                 {CHECK_POP3, "oldpost", "secret", REASON_WORKS, ""},
                 {CHECK_SMTP, "hashes", "secret", REASON_WORKS, ""},
                 {CHECK_SMTP, "hashes", "wrong", REASON_DENIED, "refused: 535 5.7.8 no, Anna"},
+                {CHECK_SMTP, "hashes_login", "secret", REASON_WORKS, ""},
+                {CHECK_SMTP, "hashes_login", "wrong", REASON_DENIED, "refused: 535 5.7.8 no, Anna"},
                 {CHECK_SMTP, "busy", NULL, REASON_BAD_ANSWER, "421 too many of you"},
         };
 
