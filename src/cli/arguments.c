@@ -62,6 +62,9 @@ static const struct {
                             "how long to wait (default: 8s for 'health', 5m for 'mirror wait')"},
         [OPTION_REPAIR] = {"repair", 0, NULL, "repair the copies that differ"},
         [OPTION_SINCE] = {"since", 0, "DURATION", "select only the files that were deleted within DURATION"},
+        [OPTION_USER] = {"user", 'u', "USER", "run COMMAND as USER, with the groups of that user"},
+        [OPTION_CONFLICT] = {"conflict-exit-code", 'E', "NUMBER",
+                             "exit status if another node or program has the group or lock (default 125)"},
 };
 
 const char *arguments_option_name(enum cli_option option)

@@ -61,6 +61,8 @@ enum cli_option {
         OPTION_TIMEOUT,
         OPTION_REPAIR,
         OPTION_SINCE,
+        OPTION_USER,
+        OPTION_CONFLICT,
         OPTIONS,
 };
 

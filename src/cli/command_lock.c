@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #define LEADER_WAIT span_s(10) /* in which some node leads again, if any can */
+#define GRANT_WAIT  span_s(1)  /* even a free lock is granted only after the leader has saved its state */
 #define NAME_MAX_   30
 
 /* "30" are seconds, as of other programs that wait. */
@@ -31,6 +32,7 @@ static bool take_wait(const char *text, span *ret_wait)
 static int say_why(const struct run *r, const char *directory, int error)
 {
         const char *name = r->name + 1;
+        bool conflict = !error && r->role.node[0] && run_node_has_lease(directory);
 
         if (error == -EPERM)
                 cli_fail("%s", haven_lock_refusal(r->haven, name));
@@ -44,7 +46,7 @@ static int say_why(const struct run *r, const char *directory, int error)
                         name);
         else if (isatty(STDERR_FILENO))
                 cli_fail("lock %s is held on node %s; the command was not run", name, r->role.node);
-        return CLI_NOT_RUN;
+        return conflict ? r->conflict_status : CLI_NOT_RUN;
 }
 
 /* `waits`: also while another has it. */
@@ -76,7 +78,7 @@ enum cli_status command_lock(const struct command *command, const struct argumen
         char directory[512], name[NAME_MAX_ + 2];
         struct run r = {.name = name, .child.argv = a->word + 1};
         const char *wait = a->value[OPTION_WAIT_FOR];
-        span most = LEADER_WAIT;
+        span most = SPAN_ZERO;
 
         if (!text_is_name(a->word[0]) || strlen(a->word[0]) > NAME_MAX_)
                 return command_usage_error(
@@ -86,14 +88,15 @@ enum cli_status command_lock(const struct command *command, const struct argumen
         if (!take_wait(wait, &most))
                 return command_usage_error(
                         command, "--wait: '%s' is not a duration, such as 30 (seconds) or 5m", wait);
-        if (!run_take_grace(&r, a->value[OPTION_GRACE]))
-                return command_usage_error(command,
-                                           "--grace: '%s' is not a duration of up to 1h, such as 30s",
-                                           a->value[OPTION_GRACE]);
+        enum cli_status usage = run_take_options(&r, command, a);
+        if (usage != CLI_DONE)
+                return usage;
         snprintf(name, sizeof(name), "@%s", a->word[0]);
         if (!here_directory(a->socket, directory, sizeof(directory)) || !run_open(&r, directory))
                 return CLI_NOT_RUN;
-        int status = take_and_run(&r, directory, wait != NULL, instant_add(instant_now(), most));
+        bool waits = most.us > 0;
+        instant due = instant_add(instant_now(), waits ? span_max(most, GRANT_WAIT) : LEADER_WAIT);
+        int status = take_and_run(&r, directory, waits, due);
         run_close(&r);
         return (enum cli_status)status;
 }

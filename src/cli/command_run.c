@@ -24,7 +24,7 @@ static int lock_group(const struct run *r, const char *directory)
                 return fd;
         if (errno == EACCES)
                 cli_fail("'haven run' requires root. To run a command as another user: "
-                         "haven run %s -- runuser -u USER -- COMMAND",
+                         "haven run --user USER %s -- COMMAND",
                          r->name);
         else
                 cli_fail("%s: %s", path, strerror(errno));
@@ -58,6 +58,8 @@ static int run(struct run *r, const char *directory, bool wait)
         here_say(directory, r->name, error);
         if (r->role.state == HAVEN_ACTIVE)
                 status = run_command(r, directory);
+        else if (!error && r->role.node[0] && run_node_has_lease(directory))
+                status = r->conflict_status;
         close(lock);
         return status;
 }
@@ -67,10 +69,9 @@ enum cli_status command_run(const struct command *command, const struct argument
         struct run r = {.name = a->word[0], .child.argv = a->word + 1};
         char directory[512];
 
-        if (!run_take_grace(&r, a->value[OPTION_GRACE]))
-                return command_usage_error(command,
-                                           "--grace: '%s' is not a duration of up to 1h, such as 30s",
-                                           a->value[OPTION_GRACE]);
+        enum cli_status usage = run_take_options(&r, command, a);
+        if (usage != CLI_DONE)
+                return usage;
         if (a->word[0][0] == '@')
                 return command_usage_error(
                         command, "'%s' is not a group name; to run a command under a lock, use 'haven lock'",

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #define BIT(option) (1ULL << (option))
+#define JOB_OPTIONS (BIT(OPTION_GRACE) | BIT(OPTION_USER) | BIT(OPTION_CONFLICT))
 
 const struct command commands[] = {
         {"status", "", 0, 0, BIT(OPTION_JSON) | BIT(OPTION_LINKS), "show the state of the cluster",
@@ -86,7 +87,7 @@ const struct command commands[] = {
          "  haven active shop && /usr/local/bin/send-invoices\n"
          "  ExecCondition=haven active shop          in a systemd unit\n",
          command_active},
-        {"run", "GROUP COMMAND...", 2, 1024, BIT(OPTION_WAIT) | BIT(OPTION_GRACE),
+        {"run", "GROUP COMMAND...", 2, 1024, BIT(OPTION_WAIT) | JOB_OPTIONS,
          "run a command only while a group runs on this node",
          "Runs COMMAND if the group runs on this node. Before the group moves, COMMAND receives SIGTERM,\n"
          "and the move waits until COMMAND has exited. If this node loses its lease (its time-limited\n"
@@ -96,9 +97,9 @@ const struct command commands[] = {
          "Exit status: the exit status of COMMAND; 124 if the group left this node;\n"
          "125 if COMMAND was not run.\n\n"
          "  haven run shop -- /usr/local/bin/send-invoices --all\n"
-         "  haven run --wait shop -- runuser -u www-data -- php worker.php\n",
+         "  haven run --wait --user www-data shop -- php worker.php\n",
          command_run},
-        {"lock", "NAME COMMAND...", 2, 1024, BIT(OPTION_WAIT_FOR) | BIT(OPTION_GRACE),
+        {"lock", "NAME COMMAND...", 2, 1024, BIT(OPTION_WAIT_FOR) | JOB_OPTIONS,
          "run a command while holding a cluster-wide lock",
          "Acquires the lock NAME, runs COMMAND, and releases the lock when COMMAND exits. Locks need no\n"
          "configuration. If the lock is already held, COMMAND is not run, unless --wait is given. If this\n"

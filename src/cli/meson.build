@@ -10,7 +10,7 @@ haven_join = executable('haven-join', 'join_call.c', 'join_listen.c', 'join_main
                         include_directories: inc, dependencies: join, link_with: sandbox_lib, link_whole: helper_lib, install: true,
                         install_dir: libexecdir)
 
-haven_sources = files('command_active.c', 'command_admin.c', 'command_run.c', 'command_lock.c', 'run_child.c', 'run_confine.c', 'run_while.c', 'agents.c', 'agents_check.c', 'agents_try.c', 'agents_validate.c', 'command_agents.c',
+haven_sources = files('command_active.c', 'command_admin.c', 'command_run.c', 'command_lock.c', 'run_child.c', 'run_confine.c', 'run_tree.c', 'run_while.c', 'agents.c', 'agents_check.c', 'agents_try.c', 'agents_validate.c', 'command_agents.c',
                       'arguments.c', 'check_databases.c', 'check_director.c', 'check_files.c', 'check_filesystems.c', 'check_handover.c', 'check_ping.c', 'check_postgresql.c', 'check_running.c', 'check_services.c', 'check_trees.c', 'command_check.c', 'command_checks.c', 'command_disk.c', 'disk_clear.c', 'import.c', 'disk_measure.c', 'files_receiver.c', 'files_snapshots.c', 'client.c', 'command_database.c', 'database_restart.c', 'database_run.c', 'command_drill.c', 'command_events.c', 'command_fence.c', 'command_files.c',
                       'command_firewall.c', 'command_health.c', 'command_init.c', 'command_keygen.c', 'command_lvs.c', 'command_move.c',
                       'command_order.c', 'command_password.c', 'command_prove.c', 'command_restart.c', 'command_status.c', 'command_try.c',

@@ -3,6 +3,8 @@
 #include "cli/cli.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -56,23 +58,57 @@ static bool may_start(const struct run *r, const char *directory)
         return true;
 }
 
+static bool switch_user(const struct passwd *user)
+{
+        char name[256];
+        uid_t uid = user->pw_uid;
+        gid_t gid = user->pw_gid;
+
+        snprintf(name, sizeof(name), "%s", user->pw_name);
+        setenv("HOME", user->pw_dir, 1);
+        setenv("USER", name, 1);
+        setenv("LOGNAME", name, 1);
+        if (uid == getuid() && uid == geteuid())
+                return true;
+        if (initgroups(name, gid) == 0 && setgid(gid) == 0 && setuid(uid) == 0)
+                return true;
+        cli_fail("cannot switch to user %s: %s; --user requires root", name, strerror(errno));
+        return false;
+}
+
+/* Has this process killed when the client dies. Changing the user cancels this request. */
+static void die_with(pid_t parent)
+{
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        if (getppid() != parent)
+                _exit(CANNOT_RUN);
+}
+
 static void __attribute__((noreturn)) become(const struct run *r, const char *directory, pid_t parent)
 {
         const struct run_child *c = &r->child;
 
-        /* whoever kills us has the command killed; who did so before this line, too */
-        prctl(PR_SET_PDEATHSIG, SIGKILL);
-        if (getppid() != parent)
-                _exit(CANNOT_RUN);
+        die_with(parent);
         if (!c->shares_terminal)
                 setpgid(0, 0);
-        if (!may_start(r, directory))
+        if (!may_start(r, directory) || (c->user && !switch_user(c->user)))
                 _exit(CLI_NOT_RUN);
+        die_with(parent);
         sigprocmask(SIG_SETMASK, &c->mask, NULL);
         execvp(c->argv[0], c->argv);
         int error = errno;
         cli_fail("cannot run %s: %s", c->argv[0], strerror(error));
         _exit(error == ENOENT ? NOT_FOUND : CANNOT_RUN);
+}
+
+/* Programs such as ssh and sudo prompt on the controlling terminal, even if standard input is a pipe. */
+static bool has_terminal(void)
+{
+        int fd = open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+
+        if (fd != -1)
+                close(fd);
+        return fd != -1 || isatty(STDIN_FILENO);
 }
 
 void run_child_start(struct run *r, const char *directory)
@@ -81,8 +117,9 @@ void run_child_start(struct run *r, const char *directory)
         pid_t self = getpid();
 
         run_confine_prepare(c, directory, r->name);
+        run_tree_prepare(c);
         set_environment(r->name, &r->role);
-        c->shares_terminal = isatty(STDIN_FILENO);
+        c->shares_terminal = has_terminal();
         c->pid = fork();
         if (c->pid == 0)
                 become(r, directory, self);
@@ -94,31 +131,39 @@ void run_child_start(struct run *r, const char *directory)
 
 void run_child_signal(const struct run_child *c, int number)
 {
-        if (c->pid > 0)
-                kill(c->shares_terminal ? c->pid : -c->pid, number);
+        if (c->pid <= 0)
+                return;
+        if (number == SIGTERM) /* first, while the parents are still alive */
+                run_tree_signal(c, number);
+        kill(c->shares_terminal ? c->pid : -c->pid, number);
 }
 
 void run_child_kill(struct run_child *c)
 {
         c->killed = true;
-        run_child_signal(c, SIGKILL);
         run_confine_kill(c);
+        run_child_signal(c, SIGKILL);
+        run_tree_signal(c, SIGKILL);
 }
 
-bool run_child_ended(struct run_child *c, int *ret_status)
+/* The process stays a zombie until run_child_finish(), so that its process group ID is not reused. */
+bool run_child_has_exited(const struct run_child *c)
 {
         siginfo_t info = {0};
 
-        *ret_status = CANNOT_RUN;
+        return c->pid == -1 || waitid(P_PID, (id_t)c->pid, &info, WEXITED | WNOHANG | WNOWAIT) != 0 ||
+               info.si_pid != 0;
+}
+
+int run_child_finish(struct run_child *c)
+{
+        int status = 0;
+
         if (c->pid == -1)
-                return true;
-        run_confine_reap(c);
-        if (waitid(P_PID, (id_t)c->pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid == 0)
-                return false;
-        run_child_kill(c); /* what it has left running; its number is still its own */
-        waitpid(c->pid, NULL, 0);
+                return CANNOT_RUN;
+        run_child_kill(c);
+        waitpid(c->pid, &status, 0);
         run_confine_clear(c);
         c->pid = -1;
-        *ret_status = info.si_code == CLD_EXITED ? info.si_status : 128 + info.si_status;
-        return true;
+        return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }

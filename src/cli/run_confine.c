@@ -2,8 +2,7 @@
  *
  * The command runs in a cgroup below havend's, so that havend can kill it even if this client is killed or
  * suspended. A client with the permission creates that cgroup itself; any other asks havend to move the command.
- * A client without a cgroup of its own cannot write cgroup.kill, so it also adopts the command's orphans in order
- * to kill them. */
+ * A client without a cgroup of its own cannot write cgroup.kill, so it kills the command's orphans one by one. */
 #include "cli/run.h"
 
 #include "base/text.h"
@@ -15,9 +14,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -36,18 +33,34 @@ static bool write_to(const char *cgroup, const char *file, const char *text)
         return done;
 }
 
-/* Leaves c->cgroup empty if havend has no cgroup, or if this user may not create one there. */
-static void create_cgroup(struct run_child *c, const char *directory, const char *name)
+/* Reads a member of struct page that libhaven does not offer. */
+static bool read_page(const char *directory, void *member, size_t size, off_t offset)
 {
-        char path[600], root[PAGE_PATH];
+        char path[600];
 
-        c->cgroup[0] = '\0';
         snprintf(path, sizeof(path), "%s/" PAGE_FILE, directory);
         int fd = open(path, O_RDONLY | O_CLOEXEC);
-        ssize_t n = fd == -1 ? -1 : pread(fd, root, sizeof(root), offsetof(struct page, cgroup_root));
+        bool done = fd != -1 && pread(fd, member, size, offset) == (ssize_t)size;
         if (fd != -1)
                 close(fd);
-        if (n != sizeof(root) || root[0] == '\0')
+        return done;
+}
+
+bool run_node_has_lease(const char *directory)
+{
+        instant until = {0};
+
+        return read_page(directory, &until.us, sizeof(until.us), offsetof(struct page, until_us)) &&
+               instant_before(instant_now(), until);
+}
+
+/* Leaves c->cgroup empty if havend has no cgroup, or if this user may not create one there. */
+void run_confine_prepare(struct run_child *c, const char *directory, const char *name)
+{
+        char root[PAGE_PATH];
+
+        c->cgroup[0] = '\0';
+        if (!read_page(directory, root, sizeof(root), offsetof(struct page, cgroup_root)) || root[0] == '\0')
                 return;
         root[sizeof(root) - 1] = '\0';
         runs_cgroup(root, name, c->cgroup);
@@ -60,34 +73,6 @@ static void create_cgroup(struct run_child *c, const char *directory, const char
         rmdir(c->cgroup); /* left by an earlier process with this pid */
         if (mkdir(c->cgroup, 0755) == -1)
                 c->cgroup[0] = '\0';
-}
-
-static FILE *open_children(void)
-{
-        char path[64];
-
-        snprintf(path, sizeof(path), "/proc/self/task/%d/children", (int)getpid());
-        return fopen(path, "re");
-}
-
-/* A shell can have started children before it executed this program, as in `haven lock ... > >(logger)`. */
-static void record_inherited(struct run_child *c)
-{
-        FILE *children = open_children();
-        int pid;
-
-        while (children && c->inherited_count < COUNT(c->inherited) && fscanf(children, "%d", &pid) == 1)
-                c->inherited[c->inherited_count++] = pid;
-        if (children)
-                fclose(children);
-}
-
-void run_confine_prepare(struct run_child *c, const char *directory, const char *name)
-{
-        create_cgroup(c, directory, name);
-        c->adopts = !c->cgroup[0] && prctl(PR_SET_CHILD_SUBREAPER, 1) == 0;
-        if (c->adopts)
-                record_inherited(c);
 }
 
 /* havend identifies the process by the connection. NULL: no answer, or havend has too many clients. */
@@ -146,48 +131,12 @@ void run_confine_kill(const struct run_child *c)
                 write_to(c->cgroup, "cgroup.kill", "1");
 }
 
-void run_confine_reap(const struct run_child *c)
-{
-        while (c->adopts) {
-                siginfo_t info = {0};
-                if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == -1 || info.si_pid == 0 ||
-                    info.si_pid == c->pid)
-                        return;
-                waitpid(info.si_pid, NULL, 0);
-        }
-}
-
-static bool is_inherited(const struct run_child *c, pid_t pid)
-{
-        for (size_t i = 0; i < c->inherited_count; i++)
-                if (c->inherited[i] == pid)
-                        return true;
-        return false;
-}
-
-/* Kills one generation of orphans; their children are adopted next. Returns whether there were any. */
-static bool kill_orphans(const struct run_child *c)
-{
-        FILE *children = open_children();
-        bool killed = false;
-        int pid;
-
-        while (children && fscanf(children, "%d", &pid) == 1)
-                if (!is_inherited(c, pid) && kill(pid, SIGKILL) == 0) {
-                        waitpid(pid, NULL, 0);
-                        killed = true;
-                }
-        if (children)
-                fclose(children);
-        return killed;
-}
-
 void run_confine_clear(struct run_child *c)
 {
         struct timespec moment = {.tv_nsec = 1000000};
 
-        while (c->adopts && kill_orphans(c))
-                continue;
+        if (!c->cgroup[0])
+                run_tree_kill(c);
         /* killed processes take a moment to leave the cgroup */
         for (int i = 0; c->cgroup[0] && rmdir(c->cgroup) == -1 && errno == EBUSY && i < 1000; i++)
                 nanosleep(&moment, NULL);

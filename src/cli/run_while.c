@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/signalfd.h>
 #include <time.h>
@@ -37,17 +38,30 @@ bool run_was_ended(const struct run *r)
 {
         struct signalfd_siginfo info;
 
-        return read(r->signals, &info, sizeof(info)) == sizeof(info);
+        while (read(r->signals, &info, sizeof(info)) == sizeof(info))
+                if (info.ssi_signo != SIGCHLD) {
+                        cli_fail("%s was not run: a signal ended the wait (%s)", r->child.argv[0],
+                                 strsignal((int)info.ssi_signo));
+                        return true;
+                }
+        return false;
 }
 
-/* What came for us is the command's; but for what a terminal sends to both. */
+static void send_signal(struct run *r, int number)
+{
+        if (number == SIGTERM)
+                r->grace_end = instant_add(instant_now(), r->grace);
+        run_child_signal(&r->child, number);
+}
+
+/* Forwards signals to the command, except those that a terminal has sent to both processes. */
 static void pass_signals(struct run *r)
 {
         struct signalfd_siginfo info;
 
         while (read(r->signals, &info, sizeof(info)) == sizeof(info))
                 if (info.ssi_signo != SIGCHLD && (info.ssi_code != SI_KERNEL || !r->child.shares_terminal))
-                        run_child_signal(&r->child, (int)info.ssi_signo);
+                        send_signal(r, (int)info.ssi_signo);
 }
 
 static void see_to_it(struct run *r)
@@ -60,29 +74,38 @@ static void see_to_it(struct run *r)
                 r->left = true;
                 r->kill_at = leaving ? instant_add(now, r->grace) : now;
                 if (leaving)
-                        run_child_signal(&r->child, SIGTERM);
+                        send_signal(r, SIGTERM);
         }
         if (r->left && (!leaving || instant_reached(now, r->kill_at)))
                 run_child_kill(&r->child);
 }
 
-/* While it is told to end, the lease may end too: that comes first. */
+/* The lease can end during the grace period. */
 static instant next_look(const struct run *r)
 {
-        return instant_min(r->kill_at, (instant){r->role.until_us});
+        instant due = instant_min(r->kill_at, (instant){r->role.until_us});
+
+        return instant_before(instant_now(), r->grace_end) ? instant_min(due, r->grace_end) : due;
+}
+
+/* A shell exits at once on SIGTERM, while the worker that it has started needs the grace period. */
+static bool is_finished(const struct run *r)
+{
+        bool exited = run_child_has_exited(&r->child), has_orphans = run_tree_reap(&r->child);
+
+        return exited && (!has_orphans || r->child.killed || instant_reached(instant_now(), r->grace_end));
 }
 
 int run_command(struct run *r, const char *directory)
 {
-        int status;
-
         run_child_start(r, directory);
-        while (!run_child_ended(&r->child, &status)) {
-                run_await(r, r->child.killed ? INSTANT_NEVER : next_look(r));
+        for (instant due = next_look(r); !is_finished(r); due = next_look(r)) {
+                run_await(r, r->child.killed ? INSTANT_NEVER : due);
                 pass_signals(r);
                 if (!r->child.killed)
                         see_to_it(r);
         }
+        int status = run_child_finish(&r->child);
         if (!r->left)
                 return status;
         cli_fail(
@@ -93,22 +116,60 @@ int run_command(struct run *r, const char *directory)
         return CLI_GROUP_LEFT;
 }
 
+static bool is_ignored(int number)
+{
+        struct sigaction action;
+
+        return sigaction(number, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
+}
+
+/* A signal that the caller ignores, as nohup does, stays ignored. The exceptions are SIGCHLD, which delivers the exit
+ * status, and SIGTERM, which asks the command to stop. */
 static int open_signals(sigset_t *ret_before)
 {
         static const int taken[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
         sigset_t set;
 
+        signal(SIGCHLD, SIG_DFL);
+        signal(SIGTERM, SIG_DFL);
         sigemptyset(&set);
         for (size_t i = 0; i < COUNT(taken); i++)
-                sigaddset(&set, taken[i]);
+                if (!is_ignored(taken[i]))
+                        sigaddset(&set, taken[i]);
         sigprocmask(SIG_BLOCK, &set, ret_before);
+        sigdelset(ret_before, SIGTERM);
         return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-bool run_take_grace(struct run *r, const char *text)
+static bool parse_exit_status(const char *text, int *ret_status)
 {
+        size_t digits = strspn(text, "0123456789");
+
+        if (digits == 0 || digits > 3 || text[digits])
+                return false;
+        *ret_status = (int)strtol(text, NULL, 10);
+        return *ret_status <= 255;
+}
+
+enum cli_status run_take_options(struct run *r, const struct command *command, const struct arguments *a)
+{
+        const char *grace = a->value[OPTION_GRACE], *conflict = a->value[OPTION_CONFLICT];
+        const char *user = a->value[OPTION_USER];
+
         r->grace = GRACE;
-        return !text || (span_parse(text, &r->grace) == 0 && r->grace.us <= GRACE_MOST.us);
+        r->conflict_status = CLI_NOT_RUN;
+        if (grace && (span_parse(grace, &r->grace) != 0 || r->grace.us > GRACE_MOST.us))
+                return command_usage_error(command,
+                                           "--grace: '%s' is not a duration of up to 1h, such as 30s", grace);
+        if (conflict && !parse_exit_status(conflict, &r->conflict_status))
+                return command_usage_error(
+                        command, "--conflict-exit-code: '%s' is not a number from 0 to 255", conflict);
+        r->child.user = user ? getpwnam(user) : NULL;
+        if (user && !r->child.user) {
+                cli_fail("--user: user '%s' does not exist on this machine", user);
+                return CLI_NOT_RUN;
+        }
+        return CLI_DONE;
 }
 
 bool run_open(struct run *r, const char *directory)
@@ -116,6 +177,7 @@ bool run_open(struct run *r, const char *directory)
         int error = haven_open(directory, &r->haven);
 
         r->kill_at = INSTANT_NEVER;
+        r->grace_end = INSTANT_LONG_AGO;
         r->signals = open_signals(&r->child.mask);
         if (!error && r->signals != -1)
                 return true;

@@ -22,6 +22,7 @@
 
 #define SOCKET_DEFAULT "/run/haven/haven.sock"
 #define LOOK_AGAIN_US  500000 /* while there is no havend */
+#define POLL_US        100000 /* if the user has no inotify instance or watch left */
 #define GRACE_MS       10000
 #define TRIES          100 /* it changes a few times a minute */
 
@@ -210,7 +211,7 @@ static void wake_at(struct haven *h, int64_t us)
 /* The core tells of every change but of its own death: that shows in a time that is over. */
 static void wait_more(struct haven *h, const struct copy *c)
 {
-        int64_t due = c->here ? 0 : c->now_us + LOOK_AGAIN_US;
+        int64_t due = !c->here ? c->now_us + LOOK_AGAIN_US : h->watch == -1 ? c->now_us + POLL_US : 0;
 
         for (uint32_t i = 0; i < c->count; i++)
                 if (c->group[i].state != HAVEN_AWAY && (due == 0 || until(c, &c->group[i]) < due))
@@ -237,7 +238,7 @@ static void forget_wakes(struct haven *h)
         char buffer[1024] __attribute__((aligned(8)));
         uint64_t ticks;
 
-        while (read(h->notify, buffer, sizeof(buffer)) > 0)
+        while (h->notify != -1 && read(h->notify, buffer, sizeof(buffer)) > 0)
                 continue;
         (void)!read(h->timer, &ticks, sizeof(ticks));
         for (struct lock *l = h->locks; l; l = l->next)
@@ -388,9 +389,9 @@ static int open_descriptors(struct haven *h)
         h->epoll = epoll_create1(EPOLL_CLOEXEC);
         h->timer = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
         h->notify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
-        if (h->epoll == -1 || h->timer == -1 || h->notify == -1 ||
+        if (h->epoll == -1 || h->timer == -1 ||
             epoll_ctl(h->epoll, EPOLL_CTL_ADD, h->timer, &readable) == -1 ||
-            epoll_ctl(h->epoll, EPOLL_CTL_ADD, h->notify, &readable) == -1)
+            (h->notify != -1 && epoll_ctl(h->epoll, EPOLL_CTL_ADD, h->notify, &readable) == -1))
                 return -errno;
         wake_at(h, 1); /* there is something to tell from the start */
         return 0;
