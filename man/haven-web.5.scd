@@ -47,8 +47,15 @@ The *web* { } section has no name and may appear once. Changes to this section t
 	the node in order to read the responses. Default: none.
 
 *trusted* = _LIST_
-	Client addresses that may read the metrics and the status, in addition to the local machine. Other clients can use only the health check
-	paths, which report whether a node or a group is healthy. At most 16 addresses. Default: none.
+	Addresses and networks, such as 10.0.0.0/24, whose clients may read the metrics and the status without a login. Other clients can use
+	only the health check paths, which report whether a node or a group is healthy. At most 16 entries. Default: none.
+
+*trust-local* = *yes*|*no*
+	Whether clients on the node itself are trusted. Any local user can then read the status over HTTP, regardless of the *viewers* setting
+	in *haven.conf*(5). A request that has a *Forwarded*, *X-Forwarded-\**, *X-Real-IP* or *Via* header never counts as local. Default: yes.
+
+*proxies* = _LIST_
+	Addresses and networks from which reverse proxies connect. See *REVERSE PROXIES*. At most 16 entries. Default: none.
 
 *certificate* = _PATH_
 	PEM file containing the server certificate and its chain. If a certificate is configured, the dashboard and all other paths are also
@@ -63,11 +70,12 @@ The *web* { } section has no name and may appear once. Changes to this section t
 	TCP port for HTTPS. Plain HTTP remains available on the port in the *port* setting. Range: 1 to 65535. Default: 6943.
 
 *users* = _PATH_
-	File of the user accounts for the dashboard. A user who has logged in can read all information and give commands. The file contains one
-	_NAME:HASH_ line per user, as printed by *haven password* or *htpasswd -B*. The file is read again when it changes, and a user whose
-	line has changed must log in again. A login session ends one hour after the user has closed the last dashboard page, and in any case
-	twelve hours after the login. Sessions survive *haven reload* and a restart of havend. This setting requires the *certificate* setting.
-	Without a users file, no commands are accepted over HTTP. Default: none.
+	File of the user accounts and API tokens. The file contains one _NAME:HASH_ line per account, as printed by *haven password*, *haven
+	token* or *htpasswd -B*. An account can read all information and give commands. If its line ends with *:read-only*, the account cannot
+	give commands. The file is read again when it changes, and a user whose password has changed must log in again. A login session ends one
+	hour after the user has closed the last dashboard page, and in any case twelve hours after the login. Sessions survive *haven reload*
+	and a restart of havend. This setting requires the *certificate* or the *proxies* setting. Without a users file, no commands are
+	accepted over HTTP. Default: none.
 
 # PATHS
 
@@ -118,7 +126,8 @@ also depends on havend.
 
 ## Dashboard, metrics and status
 
-These paths are available only to the local machine, to the addresses in the *trusted* setting, and to users who have logged in over TLS.
+These paths are available only to the local machine, to the addresses in the *trusted* setting, to users who have logged in over TLS, and
+to clients with an API token.
 
 */*
 	The dashboard. If the *users* setting is present, any client can load this page over TLS in order to log in, even if its address is not
@@ -141,7 +150,57 @@ These paths are available only to the local machine, to the addresses in the *tr
 */live*
 	A live stream of status updates and cluster events, in the server-sent events format. The stream carries the same data that a program
 	gets by sending the *watch* and *events* requests to havend's control socket; see *haven-socket*(7). Up to 64 clients can be connected
-	at a time.
+	at a time. A stream that requires a login ends when that login ends.
+
+# API TOKENS
+
+A program authenticates with the header *Authorization: Bearer* _TOKEN_. Create the token with *haven token* (see *haven*(8)). To revoke a
+token, delete its line from the users file. Tokens are accepted only over TLS. An unknown token results in status *401*.
+
+To give a command, send a request object of *haven-socket*(7) with the method *POST* to the path */order*. The commands that the dashboard
+offers are accepted. The response has status 200 and contains the response object of havend, whose member *ok* tells whether the command was
+accepted. A read-only account gets status *403*.
+
+```
+curl -H "Authorization: Bearer $TOKEN" -d '{"command": "move", "group": "web", "node": "beta"}' https://alpha:6943/order
+```
+
+# REVERSE PROXIES
+
+List the address of every reverse proxy in *proxies*. haven-web cannot recognize a proxy on the node itself that is not listed and adds no
+headers. *All clients of such a proxy count as local and can read the status*, unless *trust-local* is *no*.
+
+A request from a listed address never counts as local. haven-web takes these facts from its headers:
+
+*X-Forwarded-For*
+	The address of the client, which is compared with *trusted* and written to the log. The last address that is not in *proxies* applies.
+	Without this header, the client is not trusted.
+
+*X-Forwarded-Proto*
+	With the value *https*, logins and API tokens are accepted even though the proxy connects over plain HTTP. If that connection crosses a
+	network, let the proxy connect to *tls-port* instead.
+
+*X-Forwarded-Host*
+	Optional. Replaces the *Host* header, so the name must be listed in *hosts*.
+
+The proxy must set *X-Forwarded-For* and *X-Forwarded-Proto* in every request, because it would otherwise pass on values that the client has
+chosen. Any process that can connect from a listed address can set these headers too.
+
+The dashboard uses relative URLs, so it works under any path that ends with a slash. The proxy must remove that path from the request, and
+must not buffer the response of */live*. nginx turns off buffering for that response automatically.
+
+# LOGGING
+
+haven-web writes logins, logouts and failed logins to the log of havend. The name of an unknown user is not logged, because it might be a
+password. At most five rejected API tokens are logged per second.
+
+```
+web: login from 10.0.0.50: user anna
+web: logout from 10.0.0.50: user anna
+web: failed login from 10.0.0.51: wrong password for user anna
+web: failed login from 10.0.0.51: unknown user
+web: failed login from 10.0.0.51: unknown API token
+```
 
 # RESTARTS AND FAILURES
 

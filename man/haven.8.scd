@@ -536,9 +536,14 @@ the quorum disk with the new key.
 	*haven reload* there. You can update the nodes in any order and take as long as you need, but do not start the next step until all nodes
 	have the file. See *Key rotation* above.
 
-*password* _NAME_
+*password* [*--read-only*] _NAME_
 	Prompts for a password, or reads it from standard input, and prints a line with the user name _NAME_ and the password hash. Add that
-	line to the users file of the dashboard (the *users* setting in *haven-web*(5)).
+	line to the users file of the dashboard (the *users* setting in *haven-web*(5)). With *--read-only*, the user can see everything but
+	cannot give commands.
+
+*token* [*--read-only*] _NAME_
+	Generates a token for the HTTP API, shows it on standard error, and prints a line with _NAME_ and the hash of the token. Add that line
+	to the same users file. The token is not stored, so it cannot be shown again. See *API TOKENS* in *haven-web*(5).
 
 *init* [*-n*|*--node* _NODE_] [*--state-dir* _DIR_] [*--force*]
 	Creates the node's persistent state in _DIR_ (default: _/var/lib/haven_). Run it once, before havend starts for the first time. These files

@@ -65,6 +65,7 @@ static const struct {
         [OPTION_USER] = {"user", 'u', "USER", "run COMMAND as USER, with the groups of that user"},
         [OPTION_CONFLICT] = {"conflict-exit-code", 'E', "NUMBER",
                              "exit status if another node or program has the group or lock (default 125)"},
+        [OPTION_READ_ONLY] = {"read-only", 0, NULL, "the account may read, but may not give commands"},
 };
 
 const char *arguments_option_name(enum cli_option option)

@@ -63,6 +63,7 @@ enum cli_option {
         OPTION_SINCE,
         OPTION_USER,
         OPTION_CONFLICT,
+        OPTION_READ_ONLY,
         OPTIONS,
 };
 
@@ -166,6 +167,7 @@ enum cli_status command_check(const struct command *command, const struct argume
 enum cli_status command_prove(const struct command *command, const struct arguments *a);
 enum cli_status command_import(const struct command *command, const struct arguments *a);
 enum cli_status command_password(const struct command *command, const struct arguments *a);
+enum cli_status command_token(const struct command *command, const struct arguments *a);
 enum cli_status command_keygen(const struct command *command, const struct arguments *a);
 enum cli_status command_init(const struct command *command, const struct arguments *a);
 enum cli_status command_invite(const struct command *command, const struct arguments *a);

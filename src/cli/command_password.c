@@ -1,7 +1,8 @@
-/* `haven password`: a line for the file of people who may log in to the page. */
+/* `haven password` and `haven token`: lines for the users file of haven-web. */
 #include "cli/cli.h"
 
 #include "base/text.h"
+#include "web/accounts_format.h"
 
 #include <poll.h>
 #include <signal.h>
@@ -68,15 +69,44 @@ static size_t read_line(const char *prompt, char *text, size_t size)
         return n;
 }
 
+static bool check_name(const char *name)
+{
+        if (text_is_clean(name) && name[0] && !strpbrk(name, ": #") && strlen(name) <= NAME_MAX_BYTES)
+                return true;
+        cli_fail("'%s' is not a valid user name: use up to %d characters, without spaces, ':' or '#'", name,
+                 NAME_MAX_BYTES);
+        return false;
+}
+
+static void print_entry(const struct arguments *a, const char *hash)
+{
+        printf("%s:%s%s\n", a->word[0], hash, a->given[OPTION_READ_ONLY] ? ":" ACCOUNT_READ_ONLY : "");
+}
+
+enum cli_status command_token(const struct command *command, const struct arguments *a)
+{
+        unsigned char random[32];
+        char token[sizeof(ACCOUNT_TOKEN_PREFIX) + 2 * sizeof(random)], hash[ACCOUNT_TOKEN_HASH];
+
+        if (!check_name(a->word[0]))
+                return CLI_NOT_DONE;
+        if (sodium_init() < 0)
+                return cli_fail("cannot generate a token: no random numbers are available");
+        randombytes_buf(random, sizeof(random));
+        sodium_bin2hex(stpcpy(token, ACCOUNT_TOKEN_PREFIX), 2 * sizeof(random) + 1, random, sizeof(random));
+        account_hash_token(token, hash);
+        fprintf(stderr, "API token for %s (it is not stored and cannot be shown again): %s\n", a->word[0],
+                token);
+        print_entry(a, hash);
+        return CLI_DONE;
+}
+
 enum cli_status command_password(const struct command *command, const struct arguments *a)
 {
         char password[512], again[512], hash[crypto_pwhash_STRBYTES];
-        const char *name = a->word[0];
 
-        if (!text_is_clean(name) || !name[0] || strpbrk(name, ": #") || strlen(name) > NAME_MAX_BYTES)
-                return cli_fail(
-                        "'%s' is not a valid user name: use up to %d characters, without spaces, ':' or '#'",
-                        name, NAME_MAX_BYTES);
+        if (!check_name(a->word[0]))
+                return CLI_NOT_DONE;
         if (read_line("password: ", password, sizeof(password)) < SHORTEST)
                 return cli_fail("the password must have at least %d characters", SHORTEST);
         if (isatty(STDIN_FILENO)) {
@@ -88,6 +118,6 @@ enum cli_status command_password(const struct command *command, const struct arg
                 return cli_fail("cannot hash the password: out of memory");
         sodium_memzero(password, sizeof(password));
         sodium_memzero(again, sizeof(again));
-        printf("%s:%s\n", name, hash);
+        print_entry(a, hash);
         return CLI_DONE;
 }

@@ -357,12 +357,20 @@ const struct command commands[] = {
          "archive FILE (default: haven-report-DATE-TIME.tar). Secrets are masked. Requires root.\n\n"
          "  haven report\n",
          command_report},
-        {"password", "NAME", 1, 1, 0, "create a login for the dashboard",
+        {"password", "NAME", 1, 1, BIT(OPTION_READ_ONLY), "create a login for the dashboard",
          "Prompts for a password, or reads it from standard input, and prints an entry for the dashboard's\n"
          "user file (setting 'users' in the web section). If a name occurs twice in that file, the last entry\n"
          "applies. havend reloads the file automatically. Does not require havend.\n\n"
-         "  haven password anna >>/etc/haven/web-users\n",
+         "  haven password anna >>/etc/haven/web-users\n"
+         "  haven password --read-only helpdesk >>/etc/haven/web-users\n",
          command_password},
+        {"token", "NAME", 1, 1, BIT(OPTION_READ_ONLY), "create a token for the HTTP API",
+         "Generates an API token and shows it on standard error. Prints an entry for the dashboard's user\n"
+         "file, which contains only a hash of the token. To revoke the token, delete that entry.\n"
+         "Does not require havend.\n\n"
+         "  haven token deploy >>/etc/haven/web-users\n"
+         "  haven token --read-only prometheus >>/etc/haven/web-users\n",
+         command_token},
         {"init", "", 0, 0, BIT(OPTION_NODE) | BIT(OPTION_STATE_DIR) | BIT(OPTION_FORCE),
          "create the persistent state of a new node",
          "Creates the persistent state of this node. Run this command once, before havend starts for the\n"

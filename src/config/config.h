@@ -436,6 +436,10 @@ struct config_person {
 /* haven-web: health addresses and metrics. */
 #define WEB_ADDRESSES_MAX 8
 #define WEB_TRUSTED_MAX   16
+struct config_network {
+        struct ip ip;
+        uint8_t bits;
+};
 struct config_web {
         bool present;
         struct config_place place;
@@ -444,9 +448,13 @@ struct config_web {
         uint16_t port;
         char **host; /* names that it may be called by */
         size_t trusted_count;
-        struct ip trusted[WEB_TRUSTED_MAX]; /* who may read more than whether something is well */
-        char certificate[256];              /* "": no TLS */
-        char key[256];                      /* "": it is in the certificate's file */
+        struct config_network trusted[WEB_TRUSTED_MAX]; /* clients that may read the status without a login */
+        bool trust_local;
+        size_t proxy_count;
+        struct config_network
+                proxy[WEB_TRUSTED_MAX]; /* reverse proxies, whose X-Forwarded headers are believed */
+        char certificate[256];          /* "": no TLS */
+        char key[256];                  /* "": it is in the certificate's file */
         uint16_t tls_port;
         char users[256]; /* who may log in, and order; "": nobody */
 };

@@ -547,12 +547,13 @@ static void judge_web(struct tree *t, const struct config *c)
 
         note_deaf_nodes(t, c);
 
-        if (!w->certificate[0] && (w->users[0] || w->key[0]))
+        if (!w->certificate[0] && ((w->users[0] && !w->proxy_count) || w->key[0]))
                 tree_mistake(
-                        t, place_of(t, "web", w->users[0] ? "users" : "key"),
+                        t, place_of(t, "web", w->key[0] ? "key" : "users"),
                         "the '%s' setting requires TLS, because passwords and commands are never sent unencrypted; "
-                        "add the 'certificate' setting to the web section",
-                        w->users[0] ? "users" : "key");
+                        "add the 'certificate' setting to the web section%s",
+                        w->key[0] ? "key" : "users",
+                        w->key[0] ? "" : ", or list a reverse proxy that provides TLS under 'proxies'");
         if (w->certificate[0] && w->port == w->tls_port)
                 tree_mistake(t, place_of(t, "web", "tls-port"),
                              "tls-port: %u is already the port for plain HTTP; choose a different port",

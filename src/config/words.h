@@ -118,7 +118,8 @@ extern const struct value_type type_serials, type_broadcasts, type_hops; /* valu
 extern const struct value_type type_span, type_int, type_port, type_bool, type_choice, type_text, type_path,
         type_name, type_device, type_ip, type_ips, type_endpoints, type_nodes, type_preferences, type_groups,
         type_lag, type_failback, type_restart, type_events, type_signal, type_profile, type_user, type_agent;
-extern const struct value_type type_people; /* value_people.c */
+extern const struct value_type type_people;   /* value_people.c */
+extern const struct value_type type_networks; /* value_network.c */
 /* value_watch.c */
 extern const struct value_type type_hosts, type_names, type_texts, type_watched, type_periods, type_where,
         type_after, type_rate, type_mail, type_mails, type_mail_server;

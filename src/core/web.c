@@ -21,7 +21,7 @@
 #define RETRY_PORTS  span_s(30) /* a haven-web that could not open all its ports is replaced this often */
 #define HANDOVER_MS  15000      /* longer than haven-web waits for its successor */
 
-#define WORDS_MAX (16 + 2 * (WEB_ADDRESSES_MAX + WEB_TRUSTED_MAX + NODES_MAX + 64))
+#define WORDS_MAX (20 + 2 * (WEB_ADDRESSES_MAX + 2 * WEB_TRUSTED_MAX + NODES_MAX + 64))
 
 static const struct problem_type web_server_failed = {
         .code = "web-server-failed",
@@ -95,7 +95,7 @@ static void on_exit_of(void *user, int status)
 struct words {
         size_t count;
         char *word[WORDS_MAX];
-        char text[WORDS_MAX][IP_TEXT];
+        char text[WORDS_MAX][IP_TEXT + 4];
 };
 
 static void add(struct words *w, const char *option, const char *value)
@@ -110,6 +110,19 @@ static void add_ips(struct words *w, const char *option, const struct ip *ip, si
 {
         for (size_t i = 0; i < count; i++)
                 add(w, option, ip_format(&ip[i], w->text[w->count]));
+}
+
+static void add_networks(struct words *w, const char *option, const struct config_network *list, size_t count)
+{
+        char ip[IP_TEXT];
+
+        for (size_t i = 0; i < count && w->count < WORDS_MAX; i++) {
+                /* An older haven-web accepts only addresses. It is started if a downgrade has been installed. */
+                bool is_host = list[i].bits == 8 * ip_size(&list[i].ip);
+                text_format(w->text[w->count], sizeof(w->text[0]), is_host ? "%s" : "%s/%u",
+                            ip_format(&list[i].ip, ip), list[i].bits);
+                add(w, option, w->text[w->count]);
+        }
 }
 
 static void add_port(struct words *w, const char *option, uint16_t port)
@@ -127,7 +140,10 @@ static void make_words(const struct core *core, struct words *w)
         add(w, "-d", core->options.run_dir);
         add_port(w, "-p", c->port);
         add_ips(w, "-a", c->address, c->address_count);
-        add_ips(w, "-t", c->trusted, c->trusted_count);
+        add_networks(w, "-t", c->trusted, c->trusted_count);
+        add_networks(w, "-x", c->proxy, c->proxy_count);
+        if (!c->trust_local)
+                add(w, "-l", "no");
         if (c->certificate[0]) {
                 add_port(w, "-s", c->tls_port);
                 add(w, "-c", c->certificate);

@@ -59,26 +59,6 @@ static bool host_is_ours(const struct web *w, const char *header)
         return strcasecmp(name, "localhost") == 0;
 }
 
-static bool is_trusted(const struct web *w, struct MHD_Connection *c)
-{
-        const union MHD_ConnectionInfo *info = MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD);
-        struct sockaddr_storage here = {0}, there = {0};
-        socklen_t size = sizeof(here), other = sizeof(there);
-        struct ip own = {0}, ip = {0};
-
-        if (!info || getsockname(info->connect_fd, (struct sockaddr *)&here, &size) == -1 ||
-            getpeername(info->connect_fd, (struct sockaddr *)&there, &other) == -1)
-                return false;
-        ip_from_sockaddr((struct sockaddr *)&here, &own);
-        ip_from_sockaddr((struct sockaddr *)&there, &ip);
-        if (ip_equal(&own, &ip)) /* this machine itself */
-                return true;
-        for (size_t i = 0; i < w->trusted_count; i++)
-                if (ip_equal(&w->trusted[i], &ip))
-                        return true;
-        return ip_is_loopback(&ip);
-}
-
 /* The view of `haven status --json`. false: the visit waits for it. */
 static bool look(struct web *w, struct visit *v, const json_t **ret_view)
 {
@@ -251,7 +231,7 @@ static enum MHD_Result answer_foresee(struct web *w, struct visit *v)
 
 static enum MHD_Result answer_live(struct web *w, struct visit *v)
 {
-        struct MHD_Response *r = live_listen(w->live, v->connection);
+        struct MHD_Response *r = live_listen(w->live, v->connection, v->client.trusted ? NULL : &v->id);
 
         return r ? reply_response(v->connection, MHD_HTTP_OK, "text/event-stream", r)
                  : reply_line(v->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
@@ -284,22 +264,31 @@ static answer_fn *find_answer(const char *url)
         return NULL;
 }
 
+static enum MHD_Result refuse(const struct web *w, const struct visit *v)
+{
+        if (v->client.secure && w->logins)
+                return reply_line(v->connection, MHD_HTTP_UNAUTHORIZED, "log in first");
+        return reply_line(
+                v->connection, MHD_HTTP_FORBIDDEN,
+                v->client.forwarded
+                        ? "forbidden: the request came through a proxy, and the client is not trusted; list the proxy under 'proxies' in "
+                          "the web section of haven.conf, and make it send X-Forwarded-For and X-Forwarded-Proto; then list the client under 'trusted', or log in over HTTPS"
+                        : "forbidden: the client address is not listed under 'trusted' in the web section of haven.conf");
+}
+
 static enum MHD_Result answer_trusted(struct web *w, struct visit *v, const char *url)
 {
         const struct page_file *file = page_find(url);
         const struct detail *detail = find_detail(url);
         answer_fn *answer = find_answer(url);
-        bool tls = is_over_tls(v->connection);
 
         if (!file && !detail && !answer)
                 return no_such_path(v);
-        /* the page itself says nothing, and asks who somebody is */
-        if (!(tls && w->logins && (file || session_of(v->connection))) && !is_trusted(w, v->connection))
-                return tls && w->logins
-                               ? reply_line(v->connection, MHD_HTTP_UNAUTHORIZED, "log in first")
-                               : reply_line(v->connection, MHD_HTTP_FORBIDDEN,
-                                            "forbidden: the client address is not listed under 'trusted' in "
-                                            "the web section of haven.conf");
+        if (v->id.error)
+                return reply_line(v->connection, MHD_HTTP_UNAUTHORIZED, v->id.error);
+        /* The files of the dashboard contain no cluster data, and are needed for the login. */
+        if (!v->client.trusted && !identity_is_valid(&v->id) && !(file && v->client.secure && w->logins))
+                return refuse(w, v);
         if (file)
                 return reply_file(v->connection, file->type, file->text, (size_t)(file->end - file->text));
         return detail ? answer_detail(w, v, detail) : answer(w, v);
@@ -313,7 +302,7 @@ enum MHD_Result web_answer(struct web *w, struct visit *v, const char *url, cons
             strcmp(method, "OPTIONS") != 0)
                 return reply_line(v->connection, MHD_HTTP_METHOD_NOT_ALLOWED,
                                   "method not allowed: this path is read-only");
-        if (!host_is_ours(w, MHD_lookup_connection_value(v->connection, MHD_HEADER_KIND, "Host")))
+        if (!host_is_ours(w, v->client.host))
                 return reply_line(
                         v->connection, MHD_HTTP_MISDIRECTED_REQUEST,
                         "unknown host name in the request; add that name to 'hosts' in the web section of haven.conf");

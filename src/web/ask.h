@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/instant.h"
+#include "web/identity.h"
 
 #include <jansson.h>
 #include <microhttpd.h>
@@ -13,6 +14,8 @@ struct question;
 /* A request over HTTP from its first line to its end. */
 struct visit {
         struct MHD_Connection *connection;
+        struct client client;
+        struct identity id;
         struct question *question; /* that it has asked; NULL: none */
         json_t *kept;              /* an answer that is wanted beside the next one */
         size_t body_size;

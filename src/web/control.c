@@ -1,5 +1,6 @@
 #include "web/control.h"
 
+#include "base/log.h"
 #include "web/reply.h"
 #include "web/session.h"
 
@@ -9,26 +10,21 @@
 #define ORDER_PATIENCE span_s(20)
 #define LOGIN_PATIENCE span_s(30)
 
-bool is_over_tls(struct MHD_Connection *c)
-{
-        const union MHD_ConnectionInfo *info = MHD_get_connection_info(c, MHD_CONNECTION_INFO_GNUTLS_SESSION);
-
-        return info && info->tls_session;
-}
-
 static const char *header(const struct visit *v, const char *name)
 {
         return MHD_lookup_connection_value(v->connection, MHD_HEADER_KIND, name);
 }
 
-/* A foreign page can make a browser send us a form with the cookie, but not this header, nor a lie about where it is from. */
+/* A foreign page can make a browser send a form with the cookie, but cannot set these headers. Sec-Fetch-Site is preferred
+ * because it also works if a proxy replaces the Host header. */
 static bool is_own_page(const struct visit *v)
 {
-        const char *site = header(v, "Sec-Fetch-Site"), *origin = header(v, "Origin"),
-                   *host = header(v, "Host");
+        const char *site = header(v, "Sec-Fetch-Site"), *origin = header(v, "Origin"), *host = v->client.host;
 
-        if (!header(v, "X-Haven") || (site && strcmp(site, "same-origin") != 0))
+        if (!header(v, "X-Haven"))
                 return false;
+        if (site)
+                return strcmp(site, "same-origin") == 0;
         return !origin || (host && strncmp(origin, "https://", 8) == 0 && strcmp(origin + 8, host) == 0);
 }
 
@@ -53,7 +49,7 @@ static enum MHD_Result log_in(struct web *w, struct visit *v, const json_t *body
         if (!name || !password)
                 return reply_line(v->connection, MHD_HTTP_BAD_REQUEST,
                                   "a user name and a password are required");
-        int fd = v->question ? -1 : people_try(name, password);
+        int fd = v->question ? -1 : people_try(name, password, v->client.address);
         if (!v->question && fd < 0)
                 return reply_line(v->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
                                   "too many logins are in progress; try again");
@@ -61,15 +57,19 @@ static enum MHD_Result log_in(struct web *w, struct visit *v, const json_t *body
                 return MHD_YES;
         if (!json_is_true(json_object_get(answer, "ok")) || people_mark(name) == 0)
                 return reply_line(v->connection, MHD_HTTP_FORBIDDEN, "wrong user name or password");
+        log_info("web: login from %s: user %s", v->client.address, name);
         return reply_cookie(v, session_begin(name));
 }
 
-/* havend judges it, and takes from us no more than moves, standby and maintenance. */
-static enum MHD_Result order(struct web *w, struct visit *v, const struct session *s, json_t *body)
+/* havend validates the command, and accepts only those of request_is_daily(). */
+static enum MHD_Result order(struct web *w, struct visit *v, json_t *body)
 {
         const json_t *answer = NULL;
 
-        json_object_set_new(body, "who", json_string(s->name));
+        if (!v->question && people_is_read_only(v->id.name))
+                return reply_line(v->connection, MHD_HTTP_FORBIDDEN,
+                                  "permission denied: this account is read-only");
+        json_object_set_new(body, "who", json_string(v->id.name));
         char *request = json_dumps(body, JSON_COMPACT);
         bool here = !request || ask(w->ask, v, request, SPAN_ZERO, ORDER_PATIENCE, &answer);
         free(request);
@@ -78,15 +78,17 @@ static enum MHD_Result order(struct web *w, struct visit *v, const struct sessio
 
 static enum MHD_Result carry_out(struct web *w, struct visit *v, const char *url, json_t *body)
 {
-        struct session *s = session_of(v->connection);
-
         if (strcmp(url, "/login") == 0)
                 return log_in(w, v, body);
-        if (!s)
+        if (!v->question && !identity_is_valid(&v->id)) /* a command that was sent gets its answer */
                 return reply_line(v->connection, MHD_HTTP_UNAUTHORIZED, "log in first");
         if (strcmp(url, "/order") == 0)
-                return order(w, v, s, body);
-        session_end(s);
+                return order(w, v, body);
+        struct session *s = session_find(v->id.session);
+        if (s) {
+                log_info("web: logout from %s: user %s", v->client.address, s->name);
+                session_end(s);
+        }
         return reply_cookie(v, NULL);
 }
 
@@ -95,9 +97,18 @@ enum MHD_Result control_answer(struct web *w, struct visit *v, const char *url)
         if (strcmp(url, "/login") != 0 && strcmp(url, "/logout") != 0 && strcmp(url, "/order") != 0)
                 return reply_line(v->connection, MHD_HTTP_METHOD_NOT_ALLOWED,
                                   "method not allowed: this path is read-only");
-        if (!is_over_tls(v->connection) || !is_own_page(v))
-                return reply_line(v->connection, MHD_HTTP_FORBIDDEN,
-                                  "commands are accepted only from the dashboard, over HTTPS");
+        if (v->id.error)
+                return reply_line(v->connection, MHD_HTTP_UNAUTHORIZED, v->id.error);
+        if (!v->client.secure && v->client.forwarded)
+                return reply_line(
+                        v->connection, MHD_HTTP_FORBIDDEN,
+                        "commands are accepted only over HTTPS; if the reverse proxy provides TLS, list it under 'proxies' in the web section of "
+                        "haven.conf, and make it send 'X-Forwarded-Proto: https'");
+        bool has_token = v->id.name[0] && !v->id.session[0];
+        if (!v->client.secure || (!has_token && !is_own_page(v)))
+                return reply_line(
+                        v->connection, MHD_HTTP_FORBIDDEN,
+                        "commands are accepted only over HTTPS, from the dashboard or with an API token");
         if (v->body_size == sizeof(v->body))
                 return reply_line(v->connection, MHD_HTTP_CONTENT_TOO_LARGE, "the request body is too large");
         json_t *body = json_loadb(v->body, v->body_size, JSON_REJECT_DUPLICATES, NULL);
@@ -110,9 +121,9 @@ enum MHD_Result control_answer(struct web *w, struct visit *v, const char *url)
 
 enum MHD_Result control_me(struct web *w, struct visit *v)
 {
-        const struct session *s = is_over_tls(v->connection) ? session_of(v->connection) : NULL;
-        json_t *me = json_pack("{s:s, s:b, s:b, s:i}", "user", s ? s->name : "", "logins", w->logins, "tls",
-                               is_over_tls(v->connection), "tls_port", w->tls_port);
+        json_t *me = json_pack("{s:s, s:b, s:b, s:b, s:i}", "user", v->id.name, "read_only",
+                               people_is_read_only(v->id.name), "logins", w->logins, "tls", v->client.secure,
+                               "tls_port", v->client.forwarded ? 0 : w->tls_port);
         enum MHD_Result result = reply_json(v->connection, me);
 
         json_decref(me);

@@ -3,8 +3,7 @@
 
 #include "web/answer.h"
 
-/* A POST: /login, /logout, /order. Over TLS alone, by a page of ours alone. */
+/* A POST: /login, /logout, /order. Requires TLS, and either the dashboard's own page or an API token. */
 enum MHD_Result control_answer(struct web *w, struct visit *v, const char *url);
 /* Who looks, and whether and where one may log in. */
 enum MHD_Result control_me(struct web *w, struct visit *v);
-bool is_over_tls(struct MHD_Connection *c);

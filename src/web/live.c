@@ -26,7 +26,8 @@ struct listener {
         struct MHD_Connection *connection; /* NULL: free */
         bool asleep;                       /* everything is sent */
         instant end;
-        size_t sent; /* of the first of: */
+        struct identity id; /* without a name if the client needs no login */
+        size_t sent;        /* of the first of: */
         size_t count;
         struct message *queue[EVENTS_MAX + 1];
         struct message *view; /* the newest, unsent; after what is queued */
@@ -170,7 +171,8 @@ static ssize_t on_room(void *user, uint64_t position, char *to, size_t room)
         struct listener *l = user;
         struct message *m = next(l);
 
-        if (l->sent == 0 && instant_reached(instant_now(), l->end))
+        if (l->sent == 0 &&
+            (instant_reached(instant_now(), l->end) || (l->id.name[0] && !identity_is_valid(&l->id))))
                 return MHD_CONTENT_READER_END_OF_STREAM;
         if (!m) {
                 l->asleep = true;
@@ -204,7 +206,7 @@ static void on_gone(void *user)
         }
 }
 
-struct MHD_Response *live_listen(struct live *live, struct MHD_Connection *c)
+struct MHD_Response *live_listen(struct live *live, struct MHD_Connection *c, const struct identity *id)
 {
         struct listener *l = live->listener;
 
@@ -217,6 +219,8 @@ struct MHD_Response *live_listen(struct live *live, struct MHD_Connection *c)
                                .connection = c,
                                .end = instant_add(instant_now(), LONGEST),
                                .view = stale ? NULL : use(live->view)};
+        if (id)
+                l->id = *id;
         struct MHD_Response *r =
                 MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, BLOCK, on_room, l, on_gone);
         if (!r) {

@@ -1,8 +1,8 @@
 /* haven-web - health addresses, metrics and the page over HTTP, for haven-core, which starts it where the configuration has
  * a web section:
  *
- *     haven-web -d RUN_DIR -p PORT [-a ADDRESS]... [-t TRUSTED]... [-n NAME]...
- *               [-s TLS_PORT -c CERTIFICATE -k KEY [-u USERS]]
+ *     haven-web -d RUN_DIR -p PORT [-a ADDRESS]... [-t TRUSTED]... [-x PROXY]... [-l no] [-n NAME]...
+ *               [-s TLS_PORT -c CERTIFICATE -k KEY] [-u USERS]
  *
  * Descriptor 3 connects it to haven-core; see lifecycle.h. Strangers speak to it, so it has no privileges once it
  * listens; what they can make it hold is bounded, and havend is asked each question once in a while, however many
@@ -42,7 +42,9 @@ static bool take_argument(struct server *s, int option, char *value)
         case 'k': s->secret_path[SECRET_KEY] = value; return true;
         case 'u': s->secret_path[SECRET_USERS] = value; return true;
         case 'a': return add_ip(w->own, COUNT(w->own), &w->own_count, value);
-        case 't': return add_ip(w->trusted, COUNT(w->trusted), &w->trusted_count, value);
+        case 't': return networks_add(&w->rules.trusted, value);
+        case 'x': return networks_add(&w->rules.proxies, value);
+        case 'l': w->rules.trust_local = strcmp(value, "no") != 0; return true;
         case 'n': w->host[w->host_count++] = value; return true;
         default: return false;
         }
@@ -53,8 +55,9 @@ static bool read_arguments(struct server *s, int argc, char **argv)
         struct web *w = &s->web;
         bool good = true;
 
+        w->rules.trust_local = true;
         w->host = calloc((size_t)argc, sizeof(*w->host));
-        for (int o; w->host && (o = getopt(argc, argv, "d:p:a:t:n:s:c:k:u:")) != -1;)
+        for (int o; w->host && (o = getopt(argc, argv, "d:p:a:t:x:l:n:s:c:k:u:")) != -1;)
                 good &= take_argument(s, o, optarg);
         w->logins = s->secret_path[SECRET_USERS] != NULL;
         return good && w->host && s->run_dir && w->port && w->own_count;
@@ -63,7 +66,7 @@ static bool read_arguments(struct server *s, int argc, char **argv)
 /* Whom it becomes is nobody's friend: all that needs more is open before. */
 static int prepare(struct server *s)
 {
-        s->secrets = s->web.tls_port ? secrets_open(s->secret_path) : -1;
+        s->secrets = s->web.tls_port || s->web.logins ? secrets_open(s->secret_path) : -1;
         lifecycle_open(s->run_dir);
         if (s->web.logins)
                 session_open(s->run_dir);

@@ -9,7 +9,7 @@ if microhttpd.found() and gnutls.found() and crypt.found()
                                'page/details.js', 'page/dom.js', 'page/feed.js', 'page/main.js', 'page/orders.js', 'page/panels.js',
                                'page/problems.js', 'page/timeline.js', 'page/words.js'],
                        command: [cc.cmd_array(), '-c', '@INPUT0@', '-I' + meson.current_source_dir() / 'page', '-o', '@OUTPUT@'])
-  haven_web = executable('haven-web', 'answer.c', 'ask.c', 'control.c', 'health.c', 'lifecycle.c', 'live.c', 'main.c', 'metrics.c',
+  haven_web = executable('haven-web', 'answer.c', 'ask.c', 'client.c', 'control.c', 'health.c', 'identity.c', 'lifecycle.c', 'live.c', 'main.c', 'metrics.c',
                          'page.c', 'people.c', 'reply.c', 'secrets.c', 'serve.c', 'session.c', 'tls.c', 'wire.c', page,
                          include_directories: inc, link_with: sandbox_lib,
                          dependencies: [base, jansson, libhaven_dep, microhttpd, gnutls, sodium, crypt], link_whole: helper_lib, install: true,

@@ -1,6 +1,9 @@
 #include "web/people.h"
 
+#include "base/encoding.h"
+#include "base/log.h"
 #include "base/text.h"
+#include "web/accounts_format.h"
 
 #include <crypt.h>
 #include <errno.h>
@@ -20,6 +23,7 @@
 struct person {
         char name[PERSON_NAME];
         char hash[200];
+        bool read_only;
 };
 
 static struct person people[PEOPLE_MAX];
@@ -42,6 +46,9 @@ static void take_line(char *line)
         if (!hash || line[0] == '#' || hash == line || hash - line >= PERSON_NAME)
                 return;
         *hash++ = '\0';
+        char *role = strchr(hash, ':');
+        if (role)
+                *role++ = '\0';
         if (!text_is_clean(line) || strlen(hash) >= sizeof(people[0].hash))
                 return;
         struct person *p = find(line);
@@ -51,11 +58,17 @@ static void take_line(char *line)
                 return;
         text_copy(p->name, sizeof(p->name), line);
         text_copy(p->hash, sizeof(p->hash), hash);
+        p->read_only = role != NULL;
+        if (role && strcmp(role, ACCOUNT_READ_ONLY) != 0)
+                log_warning(
+                        "web: user %s has an unknown role in the password file and is read-only; end the line with the hash or with ':" ACCOUNT_READ_ONLY
+                        "'",
+                        p->name);
 }
 
 int people_take(const char *text)
 {
-        char *copy = strdup(text), *rest = copy;
+        char *copy = strdup(text + encoding_mark_size(text)), *rest = copy;
 
         if (!copy)
                 return people_count;
@@ -79,6 +92,24 @@ unsigned long long people_mark(const char *name)
         return mark ? mark : 1;
 }
 
+bool people_is_read_only(const char *name)
+{
+        const struct person *p = find(name);
+
+        return !p || p->read_only;
+}
+
+const char *people_find_token(const char *token)
+{
+        char hash[ACCOUNT_TOKEN_HASH];
+
+        account_hash_token(token, hash);
+        for (int i = 0; i < people_count; i++)
+                if (sodium_memcmp(people[i].hash, hash, sizeof(hash)) == 0)
+                        return people[i].name;
+        return NULL;
+}
+
 static bool is_right(const char *hash, const char *password)
 {
         if (strncmp(hash, "$argon2", 7) == 0)
@@ -93,12 +124,12 @@ static const char *hash_of(const char *name, char made[static crypto_pwhash_STRB
 {
         const struct person *p = find(name);
 
-        if (p)
+        if (p && strncmp(p->hash, ACCOUNT_TOKEN_SCHEME, strlen(ACCOUNT_TOKEN_SCHEME)) != 0)
                 return p->hash;
         return crypto_pwhash_str(made, "", 0, 2, 19 << 20) == 0 ? "*" : "";
 }
 
-static void try_it(int fd, const char *name, const char *password)
+static void try_it(int fd, const char *name, const char *password, const char *client)
 {
         char made[crypto_pwhash_STRBYTES];
 
@@ -107,13 +138,17 @@ static void try_it(int fd, const char *name, const char *password)
         bool right = is_right(hash_of(name, made), password);
         const char *answer = right ? "{\"ok\":true}\n" : "{\"ok\":false}\n";
 
+        if (!right && find(name))
+                log_warning("web: failed login from %s: wrong password for user %s", client, name);
+        else if (!right) /* the name might be a password in the wrong field */
+                log_warning("web: failed login from %s: unknown user", client);
         if (!right)
                 sleep(WRONG_S);
         send(STDIN_FILENO, answer, strlen(answer), MSG_NOSIGNAL);
         _exit(0);
 }
 
-int people_try(const char *name, const char *password)
+int people_try(const char *name, const char *password, const char *client)
 {
         int pair[2];
 
@@ -125,7 +160,7 @@ int people_try(const char *name, const char *password)
                 return -errno;
         pid_t child = fork();
         if (child == 0)
-                try_it(pair[1], name, password);
+                try_it(pair[1], name, password, client);
         int error = child == -1 ? -errno : 0;
         close(pair[1]);
         if (error) {

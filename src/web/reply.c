@@ -21,6 +21,10 @@ enum MHD_Result reply_response(struct MHD_Connection *c, unsigned status, const 
         MHD_add_response_header(r, "Cross-Origin-Resource-Policy", "same-origin");
         MHD_add_response_header(r, "Content-Security-Policy",
                                 strncmp(type, "text/html", 9) == 0 ? PAGE_MAY : REST_MAY);
+        if (strcmp(type, "text/event-stream") == 0)
+                MHD_add_response_header(r, "X-Accel-Buffering", "no"); /* for nginx */
+        if (status == MHD_HTTP_UNAUTHORIZED)
+                MHD_add_response_header(r, "WWW-Authenticate", "Bearer realm=\"haven\"");
         if (status == MHD_HTTP_METHOD_NOT_ALLOWED)
                 MHD_add_response_header(r, "Allow", "GET, HEAD, OPTIONS");
         enum MHD_Result result = MHD_queue_response(c, status, r);

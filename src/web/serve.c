@@ -1,5 +1,6 @@
 #include "web/serve.h"
 
+#include "base/encoding.h"
 #include "base/log.h"
 #include "base/privilege.h"
 #include "base/text.h"
@@ -16,10 +17,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#define REQUEST_MAX 8192
-#define PATIENCE_S  5U
-#define DRAIN       span_ms(1500) /* longer than a health check waits for havend */
-#define MEET_MS     1000          /* a file that hangs keeps load balancers waiting no longer */
+#define CONNECTION_MEMORY                                                                                    \
+        32768 /* holds the request headers, with the cookies of other applications on the host */
+#define PATIENCE_S 5U
+#define DRAIN      span_ms(1500) /* longer than a health check waits for havend */
+#define MEET_MS    1000          /* a file that hangs keeps load balancers waiting no longer */
 
 /* How many at one address, */
 static const struct limits {
@@ -42,9 +44,12 @@ static enum MHD_Result on_request(void *user, struct MHD_Connection *c, const ch
 
         if (!v) { /* the headers have come; an answer now would close the connection */
                 *begun = v = calloc(1, sizeof(*v));
-                if (v)
-                        v->connection = c;
-                return v ? MHD_YES : MHD_NO;
+                if (!v)
+                        return MHD_NO;
+                v->connection = c;
+                v->client = client_of(&((struct web *)user)->rules, c);
+                v->id = identity_of(c, &v->client);
+                return MHD_YES;
         }
         if (*data_size > 0) {
                 take_body(v, data, *data_size);
@@ -102,7 +107,7 @@ static struct MHD_Daemon *start(struct server *s, int fd, bool tls)
         return MHD_start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (tls ? MHD_USE_TLS : 0), 0, NULL,
                                 NULL, on_request, &s->web, MHD_OPTION_NOTIFY_COMPLETED, on_completed, &s->web,
                                 MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, limits->most,
-                                MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)REQUEST_MAX,
+                                MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY,
                                 MHD_OPTION_PER_IP_CONNECTION_LIMIT, limits->from_one,
                                 MHD_OPTION_CONNECTION_TIMEOUT, PATIENCE_S, MHD_OPTION_ARRAY,
                                 tls ? secure : &secure[COUNT(secure) - 1], MHD_OPTION_END);
@@ -166,6 +171,11 @@ static void take_secret(struct server *s, const struct secret_news *news)
                 log_warning(
                         "web: cannot read %s: %s; the last version that could be read, if any, stays in effect",
                         path, strerror(news->error));
+        } else if (news->which == SECRET_USERS && encoding_is_utf16(news->text, strlen(news->text))) {
+                people_take("");
+                log_warning(
+                        "web: the password file %s is encoded in UTF-16; all logins are disabled; save the file as UTF-8",
+                        path);
         } else if (news->which == SECRET_USERS) {
                 int count = people_take(news->text);
                 log_info("web: read the password file %s; users loaded: %d", path, count);

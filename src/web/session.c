@@ -26,6 +26,8 @@ static struct kept {
         struct session session[SESSIONS_MAX];
 } kept = {.format = "logins1"};
 static struct session *const sessions = kept.session;
+/* Each server has its own cookie, because one reverse proxy can offer several nodes under one host name. */
+static char cookie[32] = COOKIE;
 static char path[PATH_SIZE];
 static int file = -1; /* -1: they end with this process */
 
@@ -58,6 +60,7 @@ void session_open(const char *run_dir)
         snprintf(path, sizeof(path), "%s/" PATH_LOGINS, run_dir);
         if (file_read(BOOT, kept.boot, sizeof(kept.boot) - 1) > 0)
                 file = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+        text_format(cookie, sizeof(cookie), COOKIE "-%08x", text_id(kept.boot) ^ text_id(run_dir));
         if (file == -1) {
                 give_up(errno);
                 return;
@@ -94,24 +97,27 @@ struct session *session_begin(const char *name)
         return s;
 }
 
+struct session *session_find(const char *token)
+{
+        if (!token || strlen(token) != SESSION_TOKEN - 1)
+                return NULL;
+        for (size_t i = 0; i < SESSIONS_MAX; i++)
+                if (sodium_memcmp(sessions[i].token, token, SESSION_TOKEN - 1) == 0)
+                        return is_alive(&sessions[i], instant_now()) ? &sessions[i] : NULL;
+        return NULL;
+}
+
 struct session *session_of(struct MHD_Connection *c)
 {
-        const char *token = MHD_lookup_connection_value(c, MHD_COOKIE_KIND, COOKIE);
-        instant now = instant_now();
+        struct session *s = session_find(MHD_lookup_connection_value(c, MHD_COOKIE_KIND, cookie));
 
-        if (!token || strlen(token) != sizeof(sessions[0].token) - 1)
-                return NULL;
-        for (size_t i = 0; i < SESSIONS_MAX; i++) {
-                struct session *s = &sessions[i];
-                if (sodium_memcmp(s->token, token, sizeof(s->token) - 1) != 0)
-                        continue;
-                if (!is_alive(s, now))
-                        return NULL;
-                s->used_us = now.us;
+        if (!s) /* a login from before an upgrade */
+                s = session_find(MHD_lookup_connection_value(c, MHD_COOKIE_KIND, COOKIE));
+        if (s) {
+                s->used_us = instant_now().us;
                 keep(&s->used_us, sizeof(s->used_us));
-                return s;
         }
-        return NULL;
+        return s;
 }
 
 void session_end(struct session *s)
@@ -122,6 +128,6 @@ void session_end(struct session *s)
 
 void session_cookie(const struct session *s, char *text, size_t size)
 {
-        snprintf(text, size, COOKIE "=%s; Path=/; Secure; HttpOnly; SameSite=Strict%s", s ? s->token : "",
+        snprintf(text, size, "%s=%s; Path=/; Secure; HttpOnly; SameSite=Strict%s", cookie, s ? s->token : "",
                  s ? "" : "; Max-Age=0");
 }

@@ -5,8 +5,10 @@
 
 #include <microhttpd.h>
 
+#define SESSION_TOKEN 65
+
 struct session {
-        char token[65]; /* "": free */
+        char token[SESSION_TOKEN]; /* "": free */
         char name[PERSON_NAME];
         unsigned long long mark; /* of its person: another one, and it is over */
         long long begun_us, used_us;
@@ -19,6 +21,8 @@ void session_open(const char *run_dir);
 struct session *session_begin(const char *name);
 /* Whose the connection is; NULL: nobody's, or its time is over. */
 struct session *session_of(struct MHD_Connection *c);
+/* NULL if the session has ended. Does not count as a use of the session. */
+struct session *session_find(const char *token);
 void session_end(struct session *s);
 /* The value of Set-Cookie; NULL: forget it. */
 void session_cookie(const struct session *s, char *text, size_t size);

@@ -1,7 +1,7 @@
 /* The cluster as people draw it: networks as lines, nodes that hang on them, and on each node the groups that are there. */
 
-import { h, svg } from "/page/dom.js";
-import { age, amount, list, role } from "/page/words.js";
+import { h, svg } from "./dom.js";
+import { age, amount, list, role } from "./words.js";
 
 const ROW = 18; /* of a network's line, in pixels; */
 const STEP = 14; /* and between the legs of a node */

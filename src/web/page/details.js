@@ -1,8 +1,8 @@
 /* One group or one node with all that is known of it. */
 
-import { h, sentence } from "/page/dom.js";
-import { age, amount, clock, list, role } from "/page/words.js";
-import { mark } from "/page/cluster.js";
+import { h, sentence } from "./dom.js";
+import { age, amount, clock, list, role } from "./words.js";
+import { mark } from "./cluster.js";
 
 const facts = (pairs) => h("dl", {}, pairs.filter(([, value]) => value).map(([name, value]) =>
     h("div", { "data-key": name }, h("dt", {}, name), h("dd", {}, value))));

@@ -23,7 +23,7 @@ async function ask(what) {
     if (document.hidden)
         return;
     try {
-        known[what] = await get(`/${what}`);
+        known[what] = await get(`${what}`);
     } catch {
         /* An old answer must not be shown beside a current view. Past events remain true. */
         if (known.live && what !== "timeline")
@@ -57,7 +57,7 @@ function take(message) {
 /* A stream that was refused is not tried again by the browser: then one asks, and tries later. */
 async function refused() {
     try {
-        take({ view: await get("/status") });
+        take({ view: await get("status") });
     } catch (error) {
         if (known.view && error.status === 401)
             location.reload(); /* the login is over */
@@ -68,7 +68,7 @@ async function refused() {
 }
 
 function listen() {
-    stream = new EventSource("/live");
+    stream = new EventSource("live");
     stream.onopen = askAll;
     stream.onmessage = (message) => take(JSON.parse(message.data));
     stream.onerror = () => {
@@ -95,5 +95,5 @@ export function follow(onChange) {
 }
 
 export async function explain(group) {
-    return (await get(`/explain?group=${encodeURIComponent(group)}`)).text;
+    return (await get(`explain?group=${encodeURIComponent(group)}`)).text;
 }

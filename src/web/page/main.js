@@ -1,15 +1,15 @@
 /* The page: what is known is drawn anew whenever it changes; where one looks stands in the address, so that it can be
  * sent to somebody. */
 
-import { h, show } from "/page/dom.js";
-import { clock, many } from "/page/words.js";
-import { drawProblems, hasProblems, headline } from "/page/problems.js";
-import { drawCluster } from "/page/cluster.js";
-import { drawTimeline, merge } from "/page/timeline.js";
-import { drawChecks, drawDirectors } from "/page/panels.js";
-import { drawGroupDetails, drawNodeDetails } from "/page/details.js";
-import { explain, follow, known } from "/page/feed.js";
-import { drawLogin, drawMaintenance, drawWho, groupOrders, mustLogIn, nodeOrders, open } from "/page/orders.js";
+import { h, show } from "./dom.js";
+import { clock, many } from "./words.js";
+import { drawProblems, hasProblems, headline } from "./problems.js";
+import { drawCluster } from "./cluster.js";
+import { drawTimeline, merge } from "./timeline.js";
+import { drawChecks, drawDirectors } from "./panels.js";
+import { drawGroupDetails, drawNodeDetails } from "./details.js";
+import { explain, follow, known } from "./feed.js";
+import { drawLogin, drawMaintenance, drawWho, groupOrders, mustLogIn, nodeOrders, open } from "./orders.js";
 
 const part = (id) => document.getElementById(id);
 const explained = { of: "", text: "" }; /* why a group is where it is, as long as it is there */
@@ -27,7 +27,7 @@ function drawHead(view) {
     const bad = !known.live || hasProblems(view);
 
     document.title = `${bad ? "! " : ""}${title} – ${view.cluster}`;
-    part("icon").href = bad ? "/page/trouble.svg" : "/page/well.svg";
+    part("icon").href = bad ? "page/trouble.svg" : "page/well.svg";
     return [h("p", { class: "name" }, h("b", {}, view.cluster), h("small", {}, ` as seen by ${view.self} `), drawWho()),
             h("h1", { role: "status", class: bad ? "broken" : "" }, title),
             h("p", { class: "sum" }, known.live

@@ -1,6 +1,6 @@
 /* Who is logged in, and what they may do: each order is shown with what it will bring before it is given. */
 
-import { h, sentence } from "/page/dom.js";
+import { h, sentence } from "./dom.js";
 
 export const desk = { me: null, wish: null, said: "" };
 let changed;
@@ -15,7 +15,7 @@ async function post(path, body) {
 
 async function askWho() {
     try {
-        desk.me = await (await fetch("/me")).json();
+        desk.me = await (await fetch("me")).json();
     } catch {
         desk.me = null;
     }
@@ -27,12 +27,12 @@ async function askWho() {
 export function drawWho() {
     const me = desk.me;
 
-    if (!me?.logins)
+    if (!me?.logins || (!me.tls && !me.tls_port))
         return "";
     if (!me.tls)
         return h("a", { href: `https://${location.hostname.includes(":") ? `[${location.hostname}]` : location.hostname}:${me.tls_port}/#login` }, "log in");
     return me.user
-        ? [`${me.user} `, h("a", { href: "#maintenance" }, "maintenance"), " ", h("button", { type: "button", class: "plain", "data-do": "logout" }, "log out")]
+        ? [`${me.user} `, me.read_only ? "(read-only)" : h("a", { href: "#maintenance" }, "maintenance"), " ", h("button", { type: "button", class: "plain", "data-do": "logout" }, "log out")]
         : h("a", { href: "#login" }, "log in");
 }
 
@@ -67,7 +67,9 @@ function drawWish() {
                       h("button", { type: "button", "data-do": "cancel" }, "Cancel")));
 }
 
-const drawOrders = (buttons) => Boolean(desk.me?.user) && h("section", { class: "orders", "data-key": "orders" }, buttons, drawWish());
+export const mayOrder = () => Boolean(desk.me?.user && !desk.me.read_only);
+
+const drawOrders = (buttons) => mayOrder() && h("section", { class: "orders", "data-key": "orders" }, buttons, drawWish());
 
 export function groupOrders(g, view) {
     const nodes = g.everywhere ? [] : view.nodes.filter((n) => n.name !== g.node && n.state === "online");
@@ -101,7 +103,7 @@ async function wishFor(title, order) {
         wish.text = `${order.node} can run groups again. Groups that prefer it move back if failback is enabled.`;
     } else {
         const query = new URLSearchParams(order.group ? { group: order.group, node: order.node } : { node: order.node });
-        const answer = await (await fetch(`/foresee?${query}`)).json();
+        const answer = await (await fetch(`foresee?${query}`)).json();
         const found = answer.cases?.find((c) => c.what === order.command);
         Object.assign(wish, { moves: found?.moves, refused: found?.refused ?? answer.error });
     }
@@ -114,7 +116,7 @@ async function give() {
     wish.sent = true;
     changed();
     try {
-        const answer = await post("/order", wish.order);
+        const answer = await post("order", wish.order);
         wish.said = answer.ok ? answer.text || "done" : answer.error;
     } catch (error) {
         wish.said = error.message;
@@ -127,8 +129,8 @@ async function logIn(form) {
     desk.said = "…";
     changed();
     try {
-        await post("/login", Object.fromEntries(new FormData(form)));
-        location.replace("/");
+        await post("login", Object.fromEntries(new FormData(form)));
+        location.replace("./");
     } catch (error) {
         desk.said = error.message;
         changed();
@@ -138,7 +140,7 @@ async function logIn(form) {
 const DEEDS = {
     order: give,
     cancel: () => { desk.wish = null; changed(); },
-    logout: async () => { await post("/logout", {}); location.reload(); },
+    logout: async () => { await post("logout", {}); location.reload(); },
 };
 
 export function open(onChange) {

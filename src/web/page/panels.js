@@ -1,8 +1,8 @@
 /* Checks and load balancing: counts first, what is wrong before what is well. */
 
-import { h } from "/page/dom.js";
-import { age, list, many, suppression } from "/page/words.js";
-import { mark } from "/page/cluster.js";
+import { h } from "./dom.js";
+import { age, list, many, suppression } from "./words.js";
+import { mark } from "./cluster.js";
 
 const WORST = { down: 0, unknown: 1, up: 2 };
 const worstFirst = (a, b) => WORST[a.state] - WORST[b.state];

@@ -1,7 +1,7 @@
 /* The headline and the list below it. havend decides what is a problem; this module only displays the result. */
 
-import { h, sentence } from "/page/dom.js";
-import { clock, many } from "/page/words.js";
+import { h, sentence } from "./dom.js";
+import { clock, many } from "./words.js";
 
 /* The codes of a group that is stopped on purpose. */
 const INTENDED_CODES = ["stopped-by-operator", "dependency-stopped"];

@@ -1,7 +1,7 @@
 /* What happened, on all nodes, the newest first. What several nodes tell of one moment stands once. */
 
-import { h, sentence } from "/page/dom.js";
-import { clock } from "/page/words.js";
+import { h, sentence } from "./dom.js";
+import { clock } from "./words.js";
 
 const SAME_US = 3e6;
 const SHOWN = 40;
