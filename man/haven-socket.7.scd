@@ -77,7 +77,10 @@ array *cases* has one object for each simulated change. In each of these objects
 
 ## Commands
 
-These requests correspond to the commands of the same name in *haven*(8). havend responds with { ok, *text* } when the command is done.
+These requests correspond to the commands of the same name in *haven*(8). havend responds with { ok, *text* } when it has accepted the
+command. For *move*, *stop*, *start*, *clear*, *standby* and *online*, this means that a quorum has recorded the request; follow the status
+to see the groups stop and start. If the requested state was already in effect, the response also has the member *changed* with the value
+false.
 
 [[ *command*
 :[ *members*
@@ -210,6 +213,10 @@ never renamed, but new members might be added.
 	*text* of the same object describes the condition in words. The identifier does not change between releases. The identifier is empty if
 	there is no condition to report. Programs should compare codes, because messages change between releases. The document
 	_events-and-metrics.md_ lists all codes.
+
+*running_on*
+	The reachable nodes on which the group is starting, running or stopping, separated by spaces. Unlike *node*, this member includes a
+	previous owner that has not finished stopping the group. The member is absent if there is no such node.
 
 *failure*
 	The cause of the group's last failure on the node that answers the query. The member *failed_on* lists the nodes on which the group has

@@ -60,9 +60,23 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 	as the start of performance data. When its text output does not go to a terminal, *haven health* therefore prints a similar character
 	(the broken bar) in place of each |.
 
-*watch*
+*watch* [*--json*]
 	Displays a continuously updated view of the cluster status and of the load balancers (directors) on this node; see *status* and *lvs*.
-	Press *q* to quit. If the output is not a terminal, the command prints one line for each change instead.
+	Press *q* to quit. If the output is not a terminal, the command prints one line for each change instead. With *--json*, it prints the
+	object of *haven status --json* on one line after each change and every second.
+
+*wait* _CONDITION_ [*--timeout* _DURATION_]
+	Waits until this node has quorum and _CONDITION_ is true. The command also waits while havend is not running, so you can use it right
+	after a reboot. If _DURATION_ (default: 10m) expires, the command reports what is still missing and exits with status 1, or with
+	status 3 if havend is not running. With *--timeout 0*, the condition is tested once. The conditions are:
+
+	- *group* _GROUP_ *started* [*on* _NODE_]: the group has started, on any node or on _NODE_.
+	- *group* _GROUP_ *stopped*: the group is assigned to no node, and has finished stopping on all reachable nodes.
+	- *node* _NODE_ *online*: the node is reachable and not in standby.
+	- *node* _NODE_ *standby*: the node is in standby, and all groups have finished stopping there.
+	- *node* _NODE_ *offline*: the node sends no heartbeats.
+	- *quorum*: no further condition.
+	- *healthy*: *haven health* would exit with status 0.
 
 *events* [_GROUP_|_NODE_] [*-f*|*--follow*] [*--json*] [*-n*|*--count* _NUMBER_]
 	Prints the last 20 events of this node, or the last _NUMBER_ (at most 1000), each with its time and cause. If you give a _GROUP_ or _NODE_,
@@ -282,22 +296,36 @@ takes two to four bytes).
 	- The cluster is in maintenance mode.
 	- The group has moved within the last 10 s.
 
-*stop* _GROUP_
+*stop* _GROUP_ [*-w*|*--wait*] [*--timeout* _DURATION_]
 	Stops the group and keeps it stopped, even across reboots, until you run *haven start*.
 
-*start* _GROUP_
-	Allows a stopped group to run again.
+	Without *--wait*, the commands *stop*, *start*, *standby* and *online* return as soon as the cluster has recorded the request, while
+	services might still be stopping or starting. With *--wait*, *haven stop* returns when the group has stopped.
+
+	*--timeout* limits the wait, and implies *--wait*. Default: 10m. The exit status is 1 if the time expires, or as soon as it is clear
+	that an operator must act, for example because a resource has failed or maintenance mode is on. The request stays in effect in both
+	cases.
+
+*start* _GROUP_ [*-w*|*--wait*] [*--timeout* _DURATION_]
+	Allows a stopped group to run again. With *--wait*, the command returns when the group has started. The command fails if the group is
+	not stopped but has failed; use *haven clear* in that case.
 
 *clear* _GROUP_
 	Clears the recorded failures of the group, so that the nodes on which it failed are eligible to run it again. The command also cancels
 	any earlier *haven move* request for the group. Use the command after you have fixed the cause of the failure.
 
-*standby* _NODE_ [*for* _DURATION_]
+*standby* _NODE_ [*for* _DURATION_] [*-w*|*--wait*] [*--timeout* _DURATION_]
 	Moves all groups off the node and prevents groups from starting there. The node still votes in the quorum. The standby state ends after
 	_DURATION_, if given, or when you run *haven online*.
 
-*online* _NODE_
-	Allows a node in the standby state to run groups again.
+	With *--wait*, the command returns when all groups have stopped on the node and have started on other nodes, so that you can reboot the
+	node. The command fails if one of these groups fails to start. A group for which no other node is available stays stopped, which is not
+	an error.
+
+*online* _NODE_ [*-w*|*--wait*] [*--timeout* _DURATION_]
+	Allows a node in the standby state to run groups again. With *--wait*, the command returns when the node is online and the groups that
+	return to it immediately have finished starting. The command does not wait for a delayed failback, such as the failback to a node
+	on which havend has just started. Use *haven wait group* _GROUP_ *started on* _NODE_ for that.
 
 *fence* _NODE_ [*-y*, *--yes*]
 	Makes the leader power off the node through its fence devices (see *haven-fencing*(5)), and waits until a status query confirms that the
@@ -525,9 +553,9 @@ the quorum disk with the new key.
 	once. If another table drops traffic to the heartbeat port, you must open the port in that table, because one nftables table cannot
 	override a drop in another. *--remove* prints the commands that delete the table *inet haven*.
 
-*keygen* [_FILE_]
+*keygen* [*--if-missing*] [_FILE_]
 	Writes a new random cluster key to _FILE_ (default: _/etc/haven/key_), readable only by root. An existing key is never overwritten.
-	All nodes need the same key.
+	All nodes need the same key. With *--if-missing*, a file that already contains a valid key is not an error.
 
 *keygen* *--rotate* [_FILE_]
 	Replacing the key of a running cluster takes three steps. Each call of this command changes the key file for the next step. The first
@@ -545,10 +573,11 @@ the quorum disk with the new key.
 	Generates a token for the HTTP API, shows it on standard error, and prints a line with _NAME_ and the hash of the token. Add that line
 	to the same users file. The token is not stored, so it cannot be shown again. See *API TOKENS* in *haven-web*(5).
 
-*init* [*-n*|*--node* _NODE_] [*--state-dir* _DIR_] [*--force*]
+*init* [*-n*|*--node* _NODE_] [*--state-dir* _DIR_] [*--force*|*--if-missing*]
 	Creates the node's persistent state in _DIR_ (default: _/var/lib/haven_). Run it once, before havend starts for the first time. These files
 	record how the node has voted in leader elections, so that the node never votes twice in one election. A node that starts without these
-	files cannot vote at first; the other nodes restore its vote automatically.
+	files cannot vote at first; the other nodes restore its vote automatically. With *--if-missing*, existing state is left as it is
+	and is not an error.
 
 	*--force* overwrites existing state files, provided that no havend is using them. *--force* does not delete the files of a replicated
 	database on the node. However, haven then treats those database files as if they had existed before haven was set up (see *First start*
@@ -642,6 +671,36 @@ A duration is a number followed by one of the units *us*, *ms*, *s*, *m*, *h* or
 
 *haven status --json* prints one object, and *haven events --json* prints one object per event. Later releases might add members (keys) to
 these objects, but never rename existing ones. *STATUS AND EVENT OBJECTS* in *haven-socket*(7) describes the members.
+
+Every command accepts *--json*, except *run* and *lock*, whose output is that of their _COMMAND_. The option does not change the exit
+status. The queries *status*, *health*, *watch*, *events*, *checks*, *lvs*, *prove*, *agents*, *files*, *disk show* and *disk measure*, and
+the commands *database* and *mirror*, have formats of their own, and report errors on standard error. Every other command prints one line
+when it ends, also after a failure. The exception is a command line that cannot be parsed. The line is an object with these members:
+
+*ok*
+	True if the exit status is 0.
+
+*changed*
+	False if the command has changed nothing, for example because it is a query, was refused, or requested the state that was already in
+	effect. True if the command has changed something or might have. A command that sets a time limit always counts as a change, and so does
+	every accepted command if havend is of an older release. A command can fail with *changed* true, for example after a timeout.
+
+*text*, *messages*
+	The output that the command prints for people, and an array of the lines that it writes to standard error. Their wording may change.
+
+*error*, *code*
+	Only after a failure: the reason, and an identifier for it. The identifier is one of havend's error codes (see *haven-socket*(7)), or
+	*usage* or *no-daemon* for the exit statuses 2 and 3.
+
+*finished*
+	For *stop*, *start*, *standby* and *online*: whether the requested state has been reached.
+
+*active* adds the members *active* and *node*. *version* adds *haven* and, if havend is running, *havend*, each with the members *version*
+and *revision*. *token* adds *token*. Before it waits, *invite* prints an additional line with the members *address* and *token*.
+
+A command that requests a state can be repeated safely. If there is nothing to undo, *enable*, *unlock* and *confirm* change nothing and exit
+with status 1. Use *--if-missing* to repeat *init* and *keygen*. Each call of *restart*, *drill*, *fence*, *keygen --rotate* and *move*
+without a _NODE_ acts again.
 
 # EXIT STATUS
 

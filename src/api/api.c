@@ -279,11 +279,20 @@ static void respond(struct api_reply *reply, json_t *response)
                 client_work(c);
 }
 
+void api_reply_unchanged(struct api_reply *reply)
+{
+        reply->unchanged = true;
+}
+
 void api_reply_send(struct api_reply *reply, int error, const char *text)
 {
         assert(error <= 0);
-        respond(reply, error ? api_refusal(api_error_from_errno(error), text[0] ? text : strerror(-error))
-                             : consent(text));
+        json_t *response = error ? api_refusal(api_error_from_errno(error), text[0] ? text : strerror(-error))
+                                 : consent(text);
+
+        if (!error && reply->unchanged)
+                json_object_set_new(response, "changed", json_false());
+        respond(reply, response);
 }
 
 void api_reply_refuse(struct api_reply *reply, enum api_error code, const char *text)

@@ -94,6 +94,9 @@ void api_free(struct api *api);
  * `text`. The client may have gone meanwhile. */
 void api_reply_send(struct api_reply *reply, int error, const char *text);
 
+/* Before api_reply_send(): the requested state is already in effect. A successful response gets "changed": false. */
+void api_reply_unchanged(struct api_reply *reply);
+
 /* Refuses a command with a more specific code than its errno would give, and frees `reply`. */
 void api_reply_refuse(struct api_reply *reply, enum api_error code, const char *text);
 

@@ -26,6 +26,7 @@ struct client {
 
 struct api_reply {
         struct client *client; /* NULL: it has gone */
+        bool unchanged;
 };
 
 /* Accepts the connection waiting on `server`. NULL if there is none after all. */

@@ -118,7 +118,10 @@ struct view_group {
         int64_t since_us;     /* when it was started where it is, UTC; 0: it is not, or nobody knows */
         int64_t age_us;       /* since then; -1 */
         char failed_on[256];  /* names of nodes marked failed, or "" */
-        char failure[352];    /* the cause on this node, if it is among them; or "" */
+        char running_on
+                [NODES_MAX *
+                 NAME_SIZE]; /* reachable nodes on which it has begun to start and has not finished stopping */
+        char failure[352];   /* the cause on this node, if it is among them; or "" */
         char maintenance[16]; /* what is in maintenance: "group", "resource", "node" or "" */
         int eligibility_count;
         struct view_eligibility eligibility[NODES_MAX];

@@ -176,6 +176,8 @@ static void write_group(json_t *groups, const struct view_group *g)
         set_text(group, "text", g->text);
         set_text(group, "failed_on", g->failed_on);
         set_text(group, "failure", g->failure);
+        if (g->running_on[0])
+                set_text(group, "running_on", g->running_on);
         if (g->maintenance[0])
                 set_text(group, "maintenance", g->maintenance);
         write_eligibility(group, g);
@@ -452,6 +454,7 @@ static void read_group(const json_t *group, struct view_group *g)
         GET_STRING(group, "state", g->state);
         GET_STRING(group, "code", g->code);
         GET_STRING(group, "failure", g->failure);
+        GET_STRING(group, "running_on", g->running_on);
         GET_STRING(group, "maintenance", g->maintenance);
         read_eligibility(group, g);
         read_survival(group, &g->survival);

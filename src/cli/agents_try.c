@@ -5,6 +5,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
+#include "cli/result.h"
 #include "config/ocf.h"
 
 #include <limits.h>
@@ -130,11 +131,11 @@ static bool agreed(const struct arguments *a, const struct config_resource *r)
                          r->agent);
                 return false;
         }
-        printf("This test starts %s on this machine. If another machine is using the data of this "
-               "resource, the data will be corrupted.\n"
-               "Type yes to continue: ",
-               r->agent);
-        fflush(stdout);
+        result_prompt(stdout,
+                      "This test starts %s on this machine. If another machine is using the data of this "
+                      "resource, the data will be corrupted.\n"
+                      "Type yes to continue: ",
+                      r->agent);
         return fgets(answer, sizeof(answer), stdin) && strcmp(answer, "yes\n") == 0;
 }
 

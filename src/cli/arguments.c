@@ -59,13 +59,16 @@ static const struct {
                  "print the mirror configuration for NAME, a non-cluster server that receives copies"},
         [OPTION_NO_WAIT] = {"no-wait", 0, NULL, "do not wait until the group has moved"},
         [OPTION_TIMEOUT] = {"timeout", 0, "DURATION",
-                            "how long to wait (default: 8s for 'health', 5m for 'mirror wait')"},
+                            "how long to wait (default: 10m; 8s for 'health', 5m for 'mirror wait')"},
         [OPTION_REPAIR] = {"repair", 0, NULL, "repair the copies that differ"},
         [OPTION_SINCE] = {"since", 0, "DURATION", "select only the files that were deleted within DURATION"},
         [OPTION_USER] = {"user", 'u', "USER", "run COMMAND as USER, with the groups of that user"},
         [OPTION_CONFLICT] = {"conflict-exit-code", 'E', "NUMBER",
                              "exit status if another node or program has the group or lock (default 125)"},
         [OPTION_READ_ONLY] = {"read-only", 0, NULL, "the account may read, but may not give commands"},
+        [OPTION_WAIT_DONE] = {"wait", 'w', NULL, "wait until the command has taken full effect"},
+        [OPTION_IF_MISSING] = {"if-missing", 0, NULL,
+                               "succeed without a change if this has already been done"},
 };
 
 const char *arguments_option_name(enum cli_option option)
@@ -75,6 +78,8 @@ const char *arguments_option_name(enum cli_option option)
 
 static bool allowed(const struct command *c, int option)
 {
+        if (option == OPTION_JSON) /* the output of `haven run` and `haven lock` belongs to their COMMAND */
+                return c->run != command_run && c->run != command_lock;
         return option == OPTION_HELP || (c->options & 1ULL << option);
 }
 

@@ -64,6 +64,8 @@ enum cli_option {
         OPTION_USER,
         OPTION_CONFLICT,
         OPTION_READ_ONLY,
+        OPTION_WAIT_DONE,
+        OPTION_IF_MISSING,
         OPTIONS,
 };
 
@@ -80,7 +82,8 @@ struct command {
         const char *arguments; /* as in the usage: capitals are to be replaced, [] may be left out */
         int words_min;
         int words_max;
-        uint64_t options; /* 1 << enum cli_option; help is everybody's */
+        uint64_t
+                options; /* 1 << enum cli_option. Without OPTION_JSON here, --json prints the object of result.h */
         const char *summary;
         const char *help; /* what it does, and examples */
         enum cli_status (*run)(const struct command *command, const struct arguments *a);
@@ -147,6 +150,7 @@ enum cli_status command_version(const struct command *command, const struct argu
 enum cli_status command_watch(const struct command *command, const struct arguments *a);
 enum cli_status command_events(const struct command *command, const struct arguments *a);
 enum cli_status command_group_order(const struct command *command, const struct arguments *a);
+enum cli_status command_wait(const struct command *command, const struct arguments *a);
 enum cli_status command_move(const struct command *command, const struct arguments *a);
 enum cli_status command_node_order(const struct command *command, const struct arguments *a);
 enum cli_status command_restart_resource(const struct command *command, const struct arguments *a);

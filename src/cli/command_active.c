@@ -1,6 +1,7 @@
 #include "cli/here.h"
 
 #include "base/text.h"
+#include "cli/result.h"
 
 #include <errno.h>
 #include <string.h>
@@ -47,5 +48,8 @@ enum cli_status command_active(const struct command *command, const struct argum
         here_say(directory, a->word[0], error);
         if (error)
                 return error == -ENOENT ? CLI_USAGE : CLI_NO_DAEMON;
+        result_set("active", json_boolean(role.state == HAVEN_ACTIVE));
+        result_set("node", json_string(role.node));
+        result_set("error", json_string("the group is not running on this node"));
         return role.state == HAVEN_ACTIVE ? CLI_DONE : CLI_NOT_DONE;
 }

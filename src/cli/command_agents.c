@@ -1,6 +1,7 @@
 #include "cli/agents.h"
 
 #include "base/text.h"
+#include "cli/result.h"
 
 #include <string.h>
 
@@ -181,8 +182,8 @@ enum cli_status command_agents(const struct command *command, const struct argum
 {
         const char *word = a->count ? a->word[0] : NULL;
 
-        if (a->given[OPTION_TRY] && a->given[OPTION_JSON])
-                return command_usage_error(command, "--json cannot be combined with --try");
+        if (a->given[OPTION_TRY] && a->given[OPTION_JSON] && !result_begin())
+                return CLI_NOT_DONE;
         if (a->given[OPTION_TRY])
                 return agents_try(a, a->value[OPTION_TRY], word);
         if (!word)

@@ -3,6 +3,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
+#include "cli/result.h"
 #include "disk/area.h"
 #include "pill/pill.h"
 
@@ -376,12 +377,14 @@ static enum cli_status show(const struct arguments *a, const char *path)
 
 enum cli_status command_disk(const struct command *command, const struct arguments *a)
 {
+        if (a->given[OPTION_JSON] && cli_has_word("init clear", a->word[0]) && !result_begin())
+                return CLI_NOT_DONE;
         if (strcmp(a->word[0], "clear") == 0)
-                return disk_clear(a, a->word[1]);
+                return result_changed_if_done(disk_clear(a, a->word[1]));
         if (a->count > 2)
                 return command_usage_error(command, "unexpected argument '%s'", a->word[2]);
         if (strcmp(a->word[0], "init") == 0)
-                return init(a, a->word[1]);
+                return result_changed_if_done(init(a, a->word[1]));
         if (strcmp(a->word[0], "show") == 0)
                 return show(a, a->word[1]);
         if (strcmp(a->word[0], "measure") == 0)

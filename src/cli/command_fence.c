@@ -2,6 +2,7 @@
 #include "cli/connection.h"
 
 #include "api/view_json.h"
+#include "cli/result.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -18,8 +19,7 @@ static bool agreed(const char *question, const char *node)
 {
         char answer[128];
 
-        printf("%s\nType the name of the node to continue: ", question);
-        fflush(stdout);
+        result_prompt(stdout, "%s\nType the name of the node to continue: ", question);
         if (!fgets(answer, sizeof(answer), stdin))
                 return false;
         answer[strcspn(answer, "\r\n")] = '\0';

@@ -3,6 +3,7 @@
 #include "cli/offline.h"
 
 #include "base/text.h"
+#include "cli/result.h"
 #include "mirror/apart.h"
 #include "mirror/request_format.h"
 
@@ -125,13 +126,15 @@ enum cli_status command_files(const struct command *command, const struct argume
                 return command_usage_error(
                         command,
                         "--force and --accept-loss require a DIRECTORY: specify the path of the mirrored directory");
+        if (a->given[OPTION_JSON] && (orders || a->given[OPTION_RECEIVER]) && !result_begin())
+                return CLI_NOT_DONE;
         struct config *c = offline_config_at(NULL);
         if (c && a->given[OPTION_RECEIVER]) {
                 status = files_print_receiver(c, a->value[OPTION_RECEIVER]);
                 config_free(c);
                 return status;
         }
-        json_t *all = a->given[OPTION_JSON] ? json_array() : NULL;
+        json_t *all = a->given[OPTION_JSON] && !orders ? json_array() : NULL;
         for (size_t g = 0; c && g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++) {
                         const struct config_resource *r = &c->group[g].resource[i];
@@ -139,7 +142,8 @@ enum cli_status command_files(const struct command *command, const struct argume
                                 continue;
                         count++;
                         if (orders)
-                                status = order(r->name, a->given[OPTION_FORCE] ? "new" : "take");
+                                status = result_changed_if_done(
+                                        order(r->name, a->given[OPTION_FORCE] ? "new" : "take"));
                         else if ((r->kind == RESOURCE_DRBD ? files_show_snapshots(&c->group[g], r, all)
                                                            : show(r, all)) != CLI_DONE)
                                 status = CLI_NOT_DONE;

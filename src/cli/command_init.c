@@ -1,6 +1,9 @@
 #include "cli/offline.h"
 
+#include "cli/result.h"
 #include "main/state.h"
+
+#include <errno.h>
 
 /* It may be written after this, and 'haven check' says what is wrong with it. */
 static void ignore(void *user, const char *file, int line, const char *text)
@@ -13,13 +16,21 @@ enum cli_status command_init(const struct command *command, const struct argumen
         char node[NAME_SIZE];
         char text[STATE_TEXT] = "";
 
+        if (a->given[OPTION_FORCE] && a->given[OPTION_IF_MISSING])
+                return command_usage_error(command, "--if-missing cannot be combined with --force");
         struct config *c = config_load(offline_config_path(), ignore, NULL);
         bool known = offline_node(a, c, node);
         config_free(c);
         if (!known)
                 return CLI_NOT_DONE;
-        if (state_init(dir, node, a->given[OPTION_FORCE], text) != 0)
+        int error = state_init(dir, node, a->given[OPTION_FORCE], text);
+        if (error == -EEXIST && a->given[OPTION_IF_MISSING]) {
+                printf("%s is already initialized\n", dir);
+                return CLI_DONE;
+        }
+        if (error)
                 return cli_fail("%s", text);
+        result_changed();
         printf("initialized %s for node %s; start havend, or restart it if it is running\n", dir, node);
         return CLI_DONE;
 }

@@ -1,5 +1,6 @@
 #include "cli/cli.h"
 
+#include "cli/result.h"
 #include "heartbeat/key.h"
 
 #include <errno.h>
@@ -35,14 +36,29 @@ static enum cli_status rotate(const char *path)
         return CLI_DONE;
 }
 
+static enum cli_status keep_existing(const char *path)
+{
+        char why[KEY_REASON];
+        struct keyring keys;
+
+        if (key_load(path, &keys, why) < 0)
+                return cli_fail("%s", why);
+        key_wipe(&keys);
+        printf("%s already contains a key\n", path);
+        return CLI_DONE;
+}
+
 enum cli_status command_keygen(const struct command *command, const struct arguments *a)
 {
         const char *path = a->count ? a->word[0] : CLI_KEY;
         struct keyring keys = {.count = 1};
 
+        if (a->given[OPTION_ROTATE] && a->given[OPTION_IF_MISSING])
+                return command_usage_error(command, "--if-missing cannot be combined with --rotate");
         if (a->given[OPTION_ROTATE])
-                return rotate(path);
-
+                return result_changed_if_done(rotate(path));
+        if (a->given[OPTION_IF_MISSING] && access(path, F_OK) == 0)
+                return keep_existing(path);
         if (access(path, F_OK) == 0)
                 return cli_fail(
                         "%s already exists and might be in use as the cluster key; rename that file first, or "
@@ -53,6 +69,7 @@ enum cli_status command_keygen(const struct command *command, const struct argum
         key_wipe(&keys);
         if (error)
                 return say_unwritten(path, error);
+        result_changed();
         printf("created %s; copy it to every node, and keep it readable only by root\n", path);
         return CLI_DONE;
 }

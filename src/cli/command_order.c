@@ -2,8 +2,11 @@
 
 #include "base/instant.h"
 #include "base/text.h"
+#include "cli/goal.h"
+#include "cli/result.h"
 
 #include <string.h>
+#include <unistd.h>
 
 /* Sends the order and prints what havend says about it. Takes over `request`. */
 static enum cli_status order(const struct arguments *a, json_t *request)
@@ -18,6 +21,54 @@ static enum cli_status order(const struct arguments *a, json_t *request)
                 printf("%s\n", text);
         json_decref(answer);
         return CLI_DONE;
+}
+
+/* havend says "done" when it has recorded a command. Scripts rely on that word; a terminal shows what is still missing. */
+static void print_accepted(const struct arguments *a, struct goal *goal, const char *text)
+{
+        char missing[GOAL_TEXT];
+        bool terminal = isatty(STDOUT_FILENO);
+        bool finished =
+                (terminal || result_is_open()) && goal_probe(goal, a->socket, missing) == GOAL_REACHED;
+
+        result_set("finished", json_boolean(finished));
+        if ((terminal || result_is_open()) && !finished && strncmp(text, "done", 4) == 0)
+                printf("accepted, but not finished yet (add --wait to wait for the result)%s\n", text + 4);
+        else if (*text)
+                printf("%s\n", text);
+}
+
+/* Sends a command whose effect takes time, and waits for that effect if requested. Takes over `request`. */
+static enum cli_status order_goal(const struct command *command, const struct arguments *a, json_t *request,
+                                  struct goal *goal)
+{
+        bool waits = a->given[OPTION_WAIT_DONE] || a->given[OPTION_TIMEOUT];
+        char unused[GOAL_TEXT];
+        json_t *answer;
+        span timeout;
+        enum cli_status status = goal_timeout(command, a, &timeout);
+
+        if (status != CLI_DONE) {
+                json_decref(request);
+                return status;
+        }
+        goal->after_command = true;
+        if (waits && goal->kind == GOAL_NODE_STANDBY) /* records the groups that will have to move */
+                goal_probe(goal, a->socket, unused);
+        status = ask(a->socket, request, PATIENCE_ORDER_S, &answer);
+        if (status != CLI_DONE)
+                return status;
+        const char *text = cli_text(answer, "text");
+        if (!waits)
+                print_accepted(a, goal, text);
+        else if (strncmp(text, "done; ", 6) == 0)
+                printf("%s\n", text + 6);
+        json_decref(answer);
+        if (!waits)
+                return CLI_DONE;
+        status = goal_wait(goal, a->socket, timeout);
+        result_set("finished", json_boolean(status == CLI_DONE));
+        return status;
 }
 
 /* NULL members are left out. */
@@ -44,7 +95,14 @@ static bool is_duration(const char *text)
 
 enum cli_status command_group_order(const struct command *command, const struct arguments *a)
 {
-        return order(a, request(command->name, "group", a->word[0]));
+        json_t *r = request(command->name, "group", a->word[0]);
+        bool start = strcmp(command->name, "start") == 0;
+
+        if (!start && strcmp(command->name, "stop") != 0)
+                return order(a, r);
+        return order_goal(
+                command, a, r,
+                &(struct goal){.kind = start ? GOAL_GROUP_STARTED : GOAL_GROUP_STOPPED, .group = a->word[0]});
 }
 
 enum cli_status command_restart_resource(const struct command *command, const struct arguments *a)
@@ -71,7 +129,10 @@ enum cli_status command_node_order(const struct command *command, const struct a
                         return command_usage_error(command, "'%s' is not a duration such as 90s, 20m or 2h",
                                                    lasts);
         }
-        return order(a, with(request(command->name, "node", a->word[0]), "for", lasts));
+        struct goal goal = {.kind = strcmp(command->name, "standby") == 0 ? GOAL_NODE_STANDBY
+                                                                          : GOAL_NODE_ONLINE,
+                            .node = a->word[0]};
+        return order_goal(command, a, with(request(command->name, "node", a->word[0]), "for", lasts), &goal);
 }
 
 /* People leave out the quotes of a text. NULL: there is none. */

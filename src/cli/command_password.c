@@ -2,6 +2,7 @@
 #include "cli/cli.h"
 
 #include "base/text.h"
+#include "cli/result.h"
 #include "web/accounts_format.h"
 
 #include <poll.h>
@@ -43,14 +44,14 @@ static bool read_unseen(const char *prompt, char *text, size_t size)
         }
         unseen = was;
         unseen.c_lflag &= ~(tcflag_t)ECHO;
-        fputs(prompt, stderr);
+        result_prompt(stderr, "%s", prompt);
         /* what ends us counts only while we wait: before that, fgets() would wait all the same */
         sigprocmask(SIG_BLOCK, &ending, &mask);
         tcsetattr(STDIN_FILENO, TCSAFLUSH, &unseen);
         bool there = ppoll(&typed, 1, NULL, &mask) == 1 && fgets(text, (int)size, stdin) != NULL;
         tcsetattr(STDIN_FILENO, TCSAFLUSH, &was);
         sigprocmask(SIG_SETMASK, &mask, NULL);
-        fputc('\n', stderr);
+        result_prompt(stderr, "\n");
         for (size_t i = 0; i < COUNT(ends); i++)
                 sigaction(ends[i], &before[i], NULL);
         if (ended_by)
@@ -95,8 +96,10 @@ enum cli_status command_token(const struct command *command, const struct argume
         randombytes_buf(random, sizeof(random));
         sodium_bin2hex(stpcpy(token, ACCOUNT_TOKEN_PREFIX), 2 * sizeof(random) + 1, random, sizeof(random));
         account_hash_token(token, hash);
-        fprintf(stderr, "API token for %s (it is not stored and cannot be shown again): %s\n", a->word[0],
-                token);
+        result_set("token", json_string(token));
+        if (!result_is_open())
+                fprintf(stderr, "API token for %s (it is not stored and cannot be shown again): %s\n",
+                        a->word[0], token);
         print_entry(a, hash);
         return CLI_DONE;
 }

@@ -1,8 +1,11 @@
 #include "base/revision.h"
 #include "cli/connection.h"
+#include "cli/result.h"
 
 static void print_version(const char *program, const char *version, const char *revision)
 {
+        result_set(program,
+                   json_pack("{s:s, s:s}", "version", version, "revision", revision ? revision : ""));
         if (revision && *revision)
                 printf("%s %s (revision %s)\n", program, version, revision);
         else

@@ -26,6 +26,7 @@
 struct watch {
         const char *socket;
         bool screen; /* draw; otherwise print changes as lines */
+        bool json;   /* print each status as one line of JSON */
         struct connection connection;
         struct view *now;
         struct view *old; /* what was printed last (lines) */
@@ -214,8 +215,13 @@ static enum cli_status take_views(struct watch *w)
                 if (status == CLI_DONE && view_from_json(json_object_get(line, "view"), w->now) == 0) {
                         w->seen = true;
                         lvs_ask(w);
-                        if (!w->screen)
+                        if (w->json) {
+                                json_dumpf(json_object_get(line, "view"), stdout, JSON_COMPACT);
+                                putchar('\n');
+                                fflush(stdout);
+                        } else if (!w->screen) {
                                 print_changes(w);
+                        }
                 }
                 json_decref(line);
                 if (status != CLI_DONE)
@@ -304,8 +310,10 @@ static enum cli_status watch_on_screen(struct watch *w)
 
 enum cli_status command_watch(const struct command *command, const struct arguments *a)
 {
-        struct watch w = {
-                .socket = a->socket, .screen = cli_screen() && isatty(STDIN_FILENO), .asking = {.fd = -1}};
+        struct watch w = {.socket = a->socket,
+                          .json = a->given[OPTION_JSON],
+                          .screen = !a->given[OPTION_JSON] && cli_screen() && isatty(STDIN_FILENO),
+                          .asking = {.fd = -1}};
         const struct sigaction action = {.sa_handler = on_signal}; /* no SA_RESTART: poll() must return */
 
         enum cli_status status = connect_and_ask(&w, false);

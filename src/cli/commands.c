@@ -5,8 +5,9 @@
 #include <stddef.h>
 #include <string.h>
 
-#define BIT(option) (1ULL << (option))
-#define JOB_OPTIONS (BIT(OPTION_GRACE) | BIT(OPTION_USER) | BIT(OPTION_CONFLICT))
+#define BIT(option)  (1ULL << (option))
+#define WAIT_OPTIONS (BIT(OPTION_WAIT_DONE) | BIT(OPTION_TIMEOUT))
+#define JOB_OPTIONS  (BIT(OPTION_GRACE) | BIT(OPTION_USER) | BIT(OPTION_CONFLICT))
 
 const struct command commands[] = {
         {"status", "", 0, 0, BIT(OPTION_JSON) | BIT(OPTION_LINKS), "show the state of the cluster",
@@ -28,12 +29,25 @@ const struct command commands[] = {
          "  haven health --json\n"
          "  haven health --timeout 1m   after a restart, wait for the first results\n",
          command_health},
-        {"watch", "", 0, 0, 0, "show the status and update it continuously",
+        {"watch", "", 0, 0, BIT(OPTION_JSON), "show the status and update it continuously",
          "Redraws the status whenever something changes. Press 'q' to quit. If the output is not a\n"
          "terminal, prints one line for each change instead.\n\n"
          "  haven watch\n"
          "  haven watch | grep --line-buffered 'group web'\n",
          command_watch},
+        {"wait", "group|node|quorum|healthy [NAME STATE [on NODE]]", 1, 5, BIT(OPTION_TIMEOUT),
+         "wait until the cluster reaches a state",
+         "Waits until this node has quorum and the condition is true. Exits with status 1 if the timeout\n"
+         "expires first. Also waits for a havend that is not running yet.\n\n"
+         "  haven wait group web started\n"
+         "  haven wait group web started on beta\n"
+         "  haven wait group web stopped\n"
+         "  haven wait node beta online --timeout 5m\n"
+         "  haven wait node beta standby     in standby, and all its groups have stopped there\n"
+         "  haven wait node beta offline\n"
+         "  haven wait quorum\n"
+         "  haven wait healthy               'haven health' finds no problem\n",
+         command_wait},
         {"events", "[GROUP|NODE]", 0, 1,
          BIT(OPTION_FOLLOW) | BIT(OPTION_JSON) | BIT(OPTION_COUNT) | BIT(OPTION_ALL), "show the event log",
          "Prints the last 20 events of this node, oldest first. With GROUP or NODE, prints only the\n"
@@ -208,12 +222,13 @@ const struct command commands[] = {
          "  haven drill web\n"
          "  haven drill web --port 80\n",
          command_drill},
-        {"stop", "GROUP", 1, 1, 0, "stop a group and keep it stopped",
+        {"stop", "GROUP", 1, 1, WAIT_OPTIONS, "stop a group and keep it stopped",
          "Stops the group and keeps it stopped, even across reboots, until you run 'haven start'.\n\n"
          "  haven stop web\n"
+         "  haven stop --wait web    return only when the group has stopped\n"
          "  haven start web\n",
          command_group_order},
-        {"start", "GROUP", 1, 1, 0, "start a stopped group",
+        {"start", "GROUP", 1, 1, WAIT_OPTIONS, "start a stopped group",
          "Cancels 'haven stop'. The group starts on the best eligible node.\n\n"
          "  haven start web\n",
          command_group_order},
@@ -223,14 +238,15 @@ const struct command commands[] = {
          "immediately.\n\n"
          "  haven clear web\n",
          command_group_order},
-        {"standby", "NODE [for DURATION]", 1, 3, 0, "move all groups off a node and keep them off",
+        {"standby", "NODE [for DURATION]", 1, 3, WAIT_OPTIONS, "move all groups off a node and keep them off",
          "Moves all groups off the node and prevents groups from starting there. The node still counts\n"
          "toward the quorum. If you give a duration, standby ends automatically after that time.\n\n"
          "  haven standby beta\n"
          "  haven standby beta for 2h\n"
+         "  haven standby --wait beta && reboot\n"
          "  haven online beta        end standby\n",
          command_node_order},
-        {"online", "NODE", 1, 1, 0, "allow a standby node to run groups again",
+        {"online", "NODE", 1, 1, WAIT_OPTIONS, "allow a standby node to run groups again",
          "Cancels 'haven standby', so that groups can start on the node again.\n\n  haven online beta\n",
          command_node_order},
         {"fence", "NODE", 1, 1, BIT(OPTION_YES), "power off a node through its fence device",
@@ -337,7 +353,8 @@ const struct command commands[] = {
          "  haven firewall -n beta new.conf\n"
          "  haven firewall --remove | nft -f -\n",
          command_firewall},
-        {"keygen", "[FILE]", 0, 1, BIT(OPTION_ROTATE), "generate or rotate the cluster key",
+        {"keygen", "[FILE]", 0, 1, BIT(OPTION_ROTATE) | BIT(OPTION_IF_MISSING),
+         "generate or rotate the cluster key",
          "Writes a new random key to FILE (default: " CLI_KEY "), readable only by root.\n"
          "An existing key is never overwritten. All nodes need the same key. Does not require havend.\n\n"
          "With --rotate, replaces the key of a running cluster in three steps. After each step, copy the\n"
@@ -371,7 +388,8 @@ const struct command commands[] = {
          "  haven token deploy >>/etc/haven/web-users\n"
          "  haven token --read-only prometheus >>/etc/haven/web-users\n",
          command_token},
-        {"init", "", 0, 0, BIT(OPTION_NODE) | BIT(OPTION_STATE_DIR) | BIT(OPTION_FORCE),
+        {"init", "", 0, 0,
+         BIT(OPTION_NODE) | BIT(OPTION_STATE_DIR) | BIT(OPTION_FORCE) | BIT(OPTION_IF_MISSING),
          "create the persistent state of a new node",
          "Creates the persistent state of this node. Run this command once, before havend starts for the\n"
          "first time. A node without persistent state cannot vote in leader elections until the other nodes\n"

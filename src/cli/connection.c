@@ -2,6 +2,7 @@
 
 #include "base/instant.h"
 #include "base/text.h"
+#include "cli/result.h"
 #include "main/alive.h"
 #include "main/paths.h"
 
@@ -245,10 +246,17 @@ enum cli_status say_refused(const json_t *answer)
         char release[RELEASE_TEXT];
         bool differs = why && is_unknown(answer, why) && release_differs(answer, release);
 
+        if (json_is_string(json_object_get(answer, "code")))
+                result_set("code", json_string(cli_text(answer, "code")));
         return cli_fail(
                 "%s%s%s%s",
                 why ? why : "havend rejected the request without giving a reason; see 'journalctl -u havend'",
                 differs ? " (" : "", differs ? release : "", differs ? ")" : "");
+}
+
+static bool is_query(const json_t *request)
+{
+        return cli_has_word("status checks lvs explain events foresee", cli_text(request, "command"));
 }
 
 enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t **ret_answer)
@@ -267,10 +275,15 @@ enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t 
                 return status;
         }
         connection_set_patience(&c, patience_s);
+        bool query = is_query(request);
         int error = connection_send(&c, request);
         while ((!error || error == -EPIPE) && !(answer = connection_next(&c, &bad)) && !bad)
                 error = connection_fill(&c); /* havend may have told us why it closes */
         connection_close(&c);
+        /* A command without a response may have taken effect. */
+        if (!query && !json_is_false(json_object_get(answer, "ok")) &&
+            !json_is_false(json_object_get(answer, "changed")))
+                result_changed();
         if (bad)
                 return cli_fail(
                         "invalid response on %s; check that this path is the control socket of havend",

@@ -31,6 +31,9 @@ report(struct database_run *run, const char *state, const char *node, const char
                 json_t *json =
                         json_pack("{s:s, s:s, s:s?, s:s, s:s}", "operation", run->operation, "group",
                                   run->group, "node", node[0] ? node : NULL, "state", state, "text", text);
+                if (!running) /* an operation that has failed may have taken some of its steps */
+                        json_object_set_new(json, "changed",
+                                            json_boolean(strcmp(run->operation, "status") != 0));
                 json_dumpf(json, stdout, JSON_COMPACT);
                 json_decref(json);
                 putchar('\n');

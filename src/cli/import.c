@@ -1,5 +1,6 @@
 #include "import/import.h"
 #include "cli/cli.h"
+#include "cli/result.h"
 #include "import/heartbeat.h"
 #include "import/keepalived.h"
 #include "import/ldirectord.h"
@@ -91,7 +92,10 @@ enum cli_status command_import(const struct command *command, const struct argum
         im.to_file = path != NULL;
         import_ask_machine(&im, "/etc/hosts");
         programs[i].read(&im, a->count - 1, a->word + 1);
+        bool existed = path && access(path, F_OK) == 0;
         enum cli_status status = finish(&im, path);
+        if (path && !existed && access(path, F_OK) == 0)
+                result_changed();
         import_free(&im);
         return status;
 }

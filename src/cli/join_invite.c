@@ -8,6 +8,7 @@
 #include "base/duration.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "cli/result.h"
 #include "config/source.h"
 #include "heartbeat/key.h"
 
@@ -224,6 +225,7 @@ static void print_line(const struct invitation *v, const char *word)
                "    haven join %s %s\n\n"
                "Waiting for the server to join. Press Ctrl-C to cancel the invitation.\n",
                c->cluster, duration_readable(v->lasts, lasts), v->where, word);
+        result_progress(json_pack("{s:s, s:s}", "address", v->where, "token", word));
 }
 
 static enum cli_status invite(struct invitation *v)
@@ -262,8 +264,10 @@ static bool has_key(const struct invitation *v)
                 key_generate(1, &keys.key[0]);
                 error = key_save(c->key_path, &keys);
                 snprintf(why, sizeof(why), "%s: %s", c->key_path, strerror(-error));
-                if (!error)
+                if (!error) {
                         printf("created the cluster key %s\n", c->key_path);
+                        result_changed();
+                }
         }
         key_wipe(&keys);
         if (error)
@@ -288,7 +292,7 @@ enum cli_status command_invite(const struct command *command, const struct argum
                 return CLI_NOT_DONE;
         if (offline_node(a, v.config, self) && invite_choose(&v, a, self) && has_key(&v)) {
                 v.self = config_find_node(v.config, self);
-                status = invite(&v);
+                status = result_changed_if_done(invite(&v));
         }
         config_free(v.config);
         free(v.old_text);

@@ -9,6 +9,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "cli/result.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -60,7 +61,7 @@ static bool take_word(const struct arguments *a, char word[static JOIN_WORD])
         if (a->count > 1)
                 return join_word_read(a->word[1], word);
         if (isatty(STDIN_FILENO))
-                fputs("token: ", stderr);
+                result_prompt(stderr, "token: ");
         return fgets(typed, sizeof(typed), stdin) && join_word_read(typed, word);
 }
 
@@ -192,6 +193,7 @@ static enum cli_status take(const struct join_message *m, int fd)
                 config_free(t.config);
                 return cli_fail("cannot join, and nothing was changed on this machine: %s", t.why);
         }
+        result_changed();
         printf("this machine is now node %s of cluster %s\n", p.node, p.cluster);
         for (size_t i = 0; i < t.places.count; i++)
                 if (t.places.place[i].aside[0])

@@ -1,6 +1,8 @@
 #include "cli/cli.h"
 
+#include "api/view_json.h"
 #include "base/text.h"
+#include "cli/result.h"
 
 #include <errno.h>
 #include <pwd.h>
@@ -60,7 +62,14 @@ bool cli_has_word(const char *words, const char *word)
 enum cli_status cli_fail(const char *format, ...)
 {
         va_list args;
+        char *text;
 
+        va_start(args, format);
+        if (result_is_open() && vasprintf(&text, format, args) != -1) {
+                result_set("error", text_to_json(text));
+                free(text);
+        }
+        va_end(args);
         fflush(stdout);
         fputs("haven: ", stderr);
         va_start(args, format);
@@ -106,7 +115,9 @@ static enum cli_status run(const char *socket, int argc, char **argv)
                 usage_print_command(command, stdout);
                 return CLI_DONE;
         }
-        return command->run(command, &a);
+        if (a.given[OPTION_JSON] && !(command->options & 1ULL << OPTION_JSON) && !result_begin())
+                return CLI_NOT_DONE;
+        return result_end(command->run(command, &a));
 }
 
 enum cli_status cli_flush(void)

@@ -14,7 +14,7 @@ haven_sources = files('command_active.c', 'command_admin.c', 'command_run.c', 'c
                       'arguments.c', 'check_databases.c', 'check_director.c', 'check_files.c', 'check_filesystems.c', 'check_handover.c', 'check_ping.c', 'check_postgresql.c', 'check_running.c', 'check_services.c', 'check_trees.c', 'command_check.c', 'command_checks.c', 'command_disk.c', 'disk_clear.c', 'import.c', 'disk_measure.c', 'files_receiver.c', 'files_snapshots.c', 'client.c', 'command_database.c', 'database_restart.c', 'database_run.c', 'command_drill.c', 'command_events.c', 'command_fence.c', 'command_files.c',
                       'command_firewall.c', 'command_health.c', 'command_init.c', 'command_keygen.c', 'command_lvs.c', 'command_move.c',
                       'command_order.c', 'command_password.c', 'command_prove.c', 'command_restart.c', 'command_status.c', 'command_try.c',
-                      'command_version.c', 'command_watch.c', 'commands.c', 'complete.c', 'connection.c', 'join_guest.c', 'join_invite.c',
+                      'command_version.c', 'command_wait.c', 'goal.c', 'goal_wait.c', 'result.c', 'command_watch.c', 'commands.c', 'complete.c', 'connection.c', 'join_guest.c', 'join_invite.c',
                       'join_pack.c',
                       'command_mirror.c', 'mirror_deleted.c', 'mirror_list.c', 'mirror_run.c', 'mirror_verify.c', 'mirror_wait.c',
                       'join_start.c', 'join_take.c', 'lvs_text.c', 'main.c', 'offline_node.c',

@@ -7,6 +7,7 @@
 #include "core/admin.h"
 #include "core/database.h"
 #include "core/maintenance.h"
+#include "core/order_effect.h"
 #include "core/problems.h"
 
 #include <assert.h>
@@ -142,6 +143,20 @@ static bool fill(struct core *core, const struct request *c, struct order *o, ch
         return core_resource_is_separable(r);
 }
 
+/* `haven start` only cancels `haven stop`, and so cannot help a group that is not stopped but has failed. */
+static bool start_is_futile(const struct core *core, const struct request *c, char *text, size_t size)
+{
+        int group = config_find_group(core->config, c->group);
+        struct state_reason reason;
+
+        if (c->kind != REQUEST_START || group < 0 || core->config->group[group].everywhere ||
+            cluster_group_status(core->brain, (uint8_t)group, instant_now(), &reason) != GROUP_FAILED ||
+            reason.code != CODE_MARKED_FAILED)
+                return false;
+        text_format(text, size, "cannot start %s: it %s", c->group, reason.text);
+        return true;
+}
+
 static void give_order(struct core *core, const struct request *c, struct api_reply *reply)
 {
         struct order o = {0};
@@ -150,6 +165,15 @@ static void give_order(struct core *core, const struct request *c, struct api_re
         if (!fill(core, c, &o, text, sizeof(text))) {
                 api_reply_send(reply, -ENOENT, text);
                 return;
+        }
+        /* Without a lease, this node's copy of the state may be outdated. */
+        if (cluster_has_lease(core->brain, instant_now()) &&
+            order_is_in_effect(cluster_document(core->brain), &o)) {
+                if (start_is_futile(core, c, text, sizeof(text))) {
+                        api_reply_refuse(reply, API_ERROR_NOT_ELIGIBLE, text);
+                        return;
+                }
+                api_reply_unchanged(reply);
         }
         for (size_t i = 0; i < CORE_ORDERS_MAX; i++) {
                 if (core->order[i].id)

@@ -170,9 +170,20 @@ json_t *core_lvs(void *user)
         return json;
 }
 
+static size_t count_drained(const struct director *d)
+{
+        const struct plan *plan = director_plan(d);
+        size_t count = 0;
+
+        for (size_t i = 0; i < plan->service_count; i++)
+                for (size_t k = 0; k < plan->service[i].server_count; k++)
+                        count += farm_server(director_farm(d), i, k) == SERVER_DRAINED;
+        return count;
+}
+
 void core_drain(struct core *core, const struct request *c, struct api_reply *reply)
 {
-        bool drain = c->kind == REQUEST_DRAIN;
+        bool drain = c->kind == REQUEST_DRAIN, changed = false;
         size_t places = 0;
         char text[256];
         struct director *d;
@@ -187,8 +198,13 @@ void core_drain(struct core *core, const struct request *c, struct api_reply *re
                 return;
         }
         for (size_t g = 0; g < core->config->group_count; g++)
-                for (size_t i = 0; (d = engine_director(core->engine, (int)g, i)); i++)
+                for (size_t i = 0; (d = engine_director(core->engine, (int)g, i)); i++) {
+                        size_t before = count_drained(d);
                         places += director_drain(d, &ip, port, drain);
+                        changed |= count_drained(d) != before;
+                }
+        if (!changed)
+                api_reply_unchanged(reply);
         if (places == 0) {
                 snprintf(text, sizeof(text),
                          "no director on this node has the server %s; 'haven lvs' lists the servers",

@@ -370,6 +370,8 @@ static bool all_are_heard(const struct core *core, const struct keyring *keys, F
 
 /* How it ended, in a few words, or NULL: nothing was changed. Takes the configuration out of `fresh` where it
  * comes into force. */
+static const char no_difference[] = "no difference";
+
 static const char *replace(struct core *core, struct fresh *fresh, span confirm, struct report *r)
 {
         if (!config_reload_possible(core->config, fresh->config, on_mistake, r) ||
@@ -400,7 +402,7 @@ static const char *replace(struct core *core, struct fresh *fresh, span confirm,
                 core_problems_recheck(core);
         bool others = change_keys(core, &fresh->keys, r->to);
         if (!differs)
-                return others ? "no other difference" : wrong ? NULL : "no difference";
+                return others ? "no other difference" : wrong ? NULL : no_difference;
         fresh->config = NULL;
         core_tell(core, "config", CODE_CONFIG_RELOADED, "", 0, "reloaded");
         return core_confirm_reloaded(core, old);
@@ -511,6 +513,8 @@ static void answer_reload(struct reload *reload, struct waiting *w, struct fresh
         if (asprintf(&whole, "%s%s", text,
                      end ? end : "the reload was rejected as a whole, so nothing was changed") == -1)
                 abort();
+        if (end == no_difference && w->reply)
+                api_reply_unchanged(w->reply);
         answer(w, end ? 0 : -EINVAL, whole);
         free(whole);
         free(text);

@@ -203,6 +203,19 @@ static void view_eligibility(const struct core *core, int group, struct view_gro
         }
 }
 
+/* Unlike the owner, this includes a previous owner that is still stopping the group. */
+static uint64_t running_nodes(const struct core *core, int group, instant now)
+{
+        uint64_t nodes = 0;
+
+        for (size_t i = 0; i < core->config->node_count; i++) {
+                enum group_state s = cluster_group_on(core->brain, (uint8_t)group, (uint8_t)i, now);
+                if (core->config->node[i].name[0] && s != GROUP_STOPPED && s != GROUP_FAILED)
+                        nodes |= 1ULL << i;
+        }
+        return nodes;
+}
+
 static void view_group(struct core *core, int group, instant now, struct view_group *v)
 {
         const struct config_group *g = &core->config->group[group];
@@ -231,6 +244,7 @@ static void view_group(struct core *core, int group, instant now, struct view_gr
                 name_nodes(core, a->failed, v->failed_on, sizeof(v->failed_on));
         if (a && a->failed & 1ULL << core->self)
                 text_copy(v->failure, sizeof(v->failure), cluster_failure(core->brain, (uint8_t)group));
+        name_nodes(core, running_nodes(core, group, now), v->running_on, sizeof(v->running_on));
         view_eligibility(core, group, v);
         view_resources(core, group, cluster_holds(core->brain, g->id), v);
         view_checks(core, group, v);
@@ -448,6 +462,7 @@ void core_view_turn(struct core *core)
                 digest(&hash, a ? a->owner : NODE_NONE);
                 digest(&hash, a ? a->epoch.n : 0);
                 digest(&hash, a ? a->maintenance.on + a->maintenance.resource : 0);
+                digest(&hash, (uint32_t)running_nodes(core, (int)i, now));
                 digest(&hash, core_copies_digest(core, (int)i));
         }
         for (int g = (int)core->config->group_count; g < cluster_group_count(core->brain); g++) {

@@ -211,6 +211,28 @@ static void enable(struct watching *w, const char *about, const char *who, struc
         api_reply_send(reply, taken ? 0 : -ENOENT, taken ? "alerts are enabled again" : text);
 }
 
+static bool has_mark(const struct watching *w, const struct watch_mark *mark)
+{
+        for (size_t i = 0; i < watches_mark_count(w->watches); i++) {
+                const struct watch_mark *m = watches_mark_get(w->watches, i);
+                if (m->kind == mark->kind && strcmp(m->about, mark->about) == 0 &&
+                    strcmp(m->text, mark->text) == 0)
+                        return true;
+        }
+        return false;
+}
+
+/* An acknowledgment does not cover the failures that begin after it. */
+static bool all_are_acknowledged(const struct watching *w, instant now)
+{
+        for (size_t i = 0; i < watches_count(w->watches); i++) {
+                const struct watched *t = watches_get(w->watches, i);
+                if (watched_fails(t) && !watches_marked(w->watches, t, MARK_ACKNOWLEDGED, now))
+                        return false;
+        }
+        return true;
+}
+
 void core_watch_order(struct core *core, const struct request *c, struct api_reply *reply)
 {
         struct watching *w = core->watching;
@@ -241,6 +263,9 @@ void core_watch_order(struct core *core, const struct request *c, struct api_rep
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
+        if (has_mark(w, &m) &&
+            (c->kind == REQUEST_DISABLE || (c->kind == REQUEST_ACK && all_are_acknowledged(w, time.now))))
+                api_reply_unchanged(reply);
         int error = watching_mark(w, &m);
         text_format(text, sizeof(text), "%s by %s%s%s", mark_names[m.kind], m.who, m.text[0] ? ": " : "",
                     m.text);

@@ -105,7 +105,7 @@ endforeach
 haven_core = executable('haven-core', revision_h, '../core/access.c', '../core/admin.c', '../core/arbiter.c', '../core/arbiter_disk.c', '../core/arbiter_etcd.c',
                         '../core/arbiter_fence.c', '../core/arbiter_ping.c', '../core/arbiter_witness.c', '../core/before.c',
                         '../core/command.c', '../core/copies.c', '../core/core.c', '../core/database.c', '../core/door.c', '../core/fence.c',
-                        '../core/foresee.c', '../core/files_difference.c', '../core/fresh.c', '../core/gate.c', '../core/gather.c',
+                        '../core/foresee.c', '../core/order_effect.c', '../core/files_difference.c', '../core/fresh.c', '../core/gate.c', '../core/gather.c',
                         '../core/group.c', '../core/health.c', '../core/history.c', '../core/keeper.c', '../core/locks.c', '../core/locks_room.c', '../core/lvs.c', '../core/mirror.c', '../core/mismatch.c', '../core/notify.c',
                         '../core/held.c', '../core/page.c', '../core/pill.c', '../core/pressure.c',
                         '../core/problems.c', '../core/problems_addresses.c', '../core/problems_fencing.c', '../core/unfence.c', '../core/problems_groups.c', '../core/problems_nodes.c',

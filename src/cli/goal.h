@@ -1,0 +1,47 @@
+/* goal.h - a state of the cluster that a command waits for. */
+#pragma once
+
+#include "api/view.h"
+#include "cli/cli.h"
+
+enum goal_kind {
+        GOAL_QUORUM,
+        GOAL_HEALTHY,
+        GOAL_GROUP_STARTED,
+        GOAL_GROUP_STOPPED,
+        GOAL_NODE_ONLINE,
+        GOAL_NODE_STANDBY,
+        GOAL_NODE_OFFLINE,
+};
+
+struct goal {
+        enum goal_kind kind;
+        const char *group;
+        const char *node; /* for a started group, NULL means any node */
+        bool after_command; /* also wait for the moves that the command causes, and give up if an operator must act */
+        size_t moved_count;
+        char moved[GROUPS_MAX][NAME_SIZE]; /* standby: the groups that were seen on the node */
+};
+
+enum goal_state {
+        GOAL_REACHED,
+        GOAL_PENDING,
+        GOAL_STUCK,   /* will not be reached without an operator, if this state persists */
+        GOAL_INVALID, /* the group or node does not exist */
+};
+
+#define GOAL_TEXT 512
+
+/* --- goal.c --- */
+
+/* `text` describes the reached state, or what is still missing. */
+enum goal_state goal_evaluate(struct goal *goal, const struct view *v, char text[static GOAL_TEXT]);
+
+/* --- goal_wait.c --- */
+
+/* Reads --timeout. CLI_DONE, or a usage error. */
+enum cli_status goal_timeout(const struct command *command, const struct arguments *a, span *ret_timeout);
+/* Evaluates the present status once. GOAL_PENDING if havend does not answer. */
+enum goal_state goal_probe(struct goal *goal, const char *socket, char text[static GOAL_TEXT]);
+/* Prints the reached state, or an error. Continues across restarts of havend. */
+enum cli_status goal_wait(struct goal *goal, const char *socket, span timeout);
