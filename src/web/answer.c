@@ -15,13 +15,15 @@
 #define FRESH    span_ms(500)
 #define PATIENCE span_s(1)
 #define STATUS   "{\"command\": \"status\"}"
+#define CHECKS   "{\"command\": \"checks\"}"
 
 static enum MHD_Result say_whether(struct MHD_Connection *c, bool yes, const char *if_yes, const char *if_no)
 {
         return reply_line(c, yes ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE, yes ? if_yes : if_no);
 }
 
-static enum MHD_Result send_metrics(struct MHD_Connection *c, const json_t *view, const json_t *directors)
+static enum MHD_Result send_metrics(struct MHD_Connection *c, const json_t *view, const json_t *checks,
+                                    const json_t *directors)
 {
         char *body = NULL;
         size_t n = 0;
@@ -29,7 +31,7 @@ static enum MHD_Result send_metrics(struct MHD_Connection *c, const json_t *view
 
         if (!to)
                 return reply_json(c, NULL);
-        metrics_print(view, directors, to);
+        metrics_print(view, checks, directors, to);
         if (fclose(to) != 0) {
                 free(body);
                 return MHD_NO;
@@ -148,7 +150,7 @@ static const struct detail {
         {"/status", STATUS, "view", 500, 1000},
         {"/events", "{\"command\": \"events\", \"count\": 100}", "events", 500, 1000},
         {"/timeline", "{\"command\": \"events\", \"count\": 100, \"all\": true}", NULL, 1000, 10000},
-        {"/checks", "{\"command\": \"checks\"}", "checks", 1000, 1000},
+        {"/checks", CHECKS, "checks", 1000, 1000},
         {"/lvs", "{\"command\": \"lvs\"}", "lvs", 1000, 2000},
 };
 
@@ -180,6 +182,7 @@ static bool has_director(const json_t *view)
         return false;
 }
 
+/* Asks havend up to three questions in turn. `kept` collects the answers, with null for a missing one. */
 static enum MHD_Result answer_metrics(struct web *w, struct visit *v)
 {
         const json_t *view, *answer = NULL;
@@ -187,11 +190,21 @@ static enum MHD_Result answer_metrics(struct web *w, struct visit *v)
         if (!v->kept) {
                 if (!look(w, v, &view))
                         return MHD_YES;
-                v->kept = json_incref((json_t *)view);
+                if (!view)
+                        return reply_json(v->connection, NULL);
+                v->kept = json_pack("{s:O}", "view", view);
         }
-        if (has_director(v->kept) && !ask(w->ask, v, "{\"command\": \"lvs\"}", span_s(1), span_s(2), &answer))
+        if (!json_object_get(v->kept, "checks")) {
+                if (!ask(w->ask, v, CHECKS, span_s(1), PATIENCE, &answer))
+                        return MHD_YES;
+                json_t *checks = json_object_get(answer, "checks");
+                json_object_set(v->kept, "checks", checks ? checks : json_null());
+                answer = NULL;
+        }
+        view = json_object_get(v->kept, "view");
+        if (has_director(view) && !ask(w->ask, v, "{\"command\": \"lvs\"}", span_s(1), span_s(2), &answer))
                 return MHD_YES;
-        return send_metrics(v->connection, v->kept,
+        return send_metrics(v->connection, view, json_object_get(v->kept, "checks"),
                             json_object_get(json_object_get(answer, "lvs"), "directors"));
 }
 

@@ -358,7 +358,6 @@ static double virtual_total(const json_t *service)
         return (double)number(json_object_get(service, "traffic"), "connections");
 }
 
-/* Totals: a line for each real server would be too many. */
 static void print_directors(const json_t *directors, FILE *to)
 {
         static const struct {
@@ -389,7 +388,189 @@ static void print_directors(const json_t *directors, FILE *to)
         }
 }
 
-void metrics_print(const json_t *view, const json_t *directors, FILE *to)
+static bool has_state(const json_t *object, const char *state)
+{
+        return strcmp(text(object, "state"), state) == 0;
+}
+
+/* The functions below return a negative value if the series is absent. */
+static double server_up(const json_t *server)
+{
+        const json_t *checks = json_object_get(server, "checks");
+        double up = json_array_size(checks) > 0 ? 1 : -1;
+
+        if (has_state(server, "unknown") || has_state(server, "off"))
+                return -1;
+        if (!has_state(server, "drained"))
+                return !has_state(server, "down");
+        for (size_t i = 0; i < json_array_size(checks); i++) { /* draining hides the health in the state */
+                if (has_state(json_array_get(checks, i), "down"))
+                        return 0;
+                if (!has_state(json_array_get(checks, i), "up"))
+                        up = -1;
+        }
+        return up;
+}
+
+static double server_drained(const json_t *server)
+{
+        return has_state(server, "drained");
+}
+
+static double optional_number(const json_t *object, const char *key)
+{
+        return json_object_get(object, key) ? (double)number(object, key) : -1;
+}
+
+static double server_weight(const json_t *server)
+{
+        return optional_number(server, "weight");
+}
+
+static double server_active(const json_t *server)
+{
+        return optional_number(server, "active");
+}
+
+static double server_total(const json_t *server)
+{
+        return optional_number(json_object_get(server, "traffic"), "connections");
+}
+
+struct server_metric {
+        const char *name, *type, *help;
+        double (*value)(const json_t *server);
+};
+
+static void print_server_metric(const struct server_metric *m, const json_t *director, FILE *to)
+{
+        const json_t *service, *server;
+        size_t i, k;
+
+        json_array_foreach(json_object_get(director, "services"), i, service)
+        {
+                json_array_foreach(json_object_get(service, "servers"), k, server)
+                {
+                        double value = m->value(server);
+                        if (value < 0)
+                                continue;
+                        fprintf(to, "haven_%s", m->name);
+                        label(to, "{", "group", text(director, "group"));
+                        label(to, ",", "virtual", text(service, "service"));
+                        label(to, ",", "server", text(server, "address"));
+                        fprintf(to, "} %.15g\n", value);
+                }
+        }
+}
+
+static void print_servers(const json_t *directors, FILE *to)
+{
+        static const struct server_metric metrics[] = {
+                {"real_server_up", "gauge",
+                 "Whether the real server is healthy; absent while that is unknown.", server_up},
+                {"real_server_drained", "gauge", "Whether the real server is drained on this node.",
+                 server_drained},
+                {"real_server_weight", "gauge", "Weight of the real server in the kernel's table.",
+                 server_weight},
+                {"real_server_active_connections", "gauge",
+                 "Number of open connections to the real server through this node.", server_active},
+                {"real_server_connections_total", "counter",
+                 "Total number of connections to the real server through this node.", server_total}};
+
+        for (size_t m = 0; json_array_size(directors) && m < sizeof(metrics) / sizeof(metrics[0]); m++) {
+                begin(to, metrics[m].name, metrics[m].type, metrics[m].help);
+                for (size_t i = 0; i < json_array_size(directors); i++)
+                        print_server_metric(&metrics[m], json_array_get(directors, i), to);
+        }
+}
+
+/* Only an arbiter that holds a vote is contacted continuously. */
+static void print_arbiter(const json_t *view, FILE *to)
+{
+        const json_t *quorum = json_object_get(view, "quorum");
+        const char *type = text(quorum, "arbiter");
+        bool fails = text(quorum, "arbiter_code")[0], answered = number(quorum, "age_us") >= 0;
+
+        if (strcmp(type, "witness") != 0 && strcmp(type, "disk") != 0 && strcmp(type, "etcd") != 0)
+                return;
+        begin(to, "arbiter_up", "gauge", "Whether the arbiter (quorum tiebreaker) responds and can vote.");
+        if (fails || answered)
+                line(to, "arbiter_up", "type", type, NULL, NULL, !fails);
+        begin(to, "arbiter_silent_seconds", "gauge", "Time since the last response of the arbiter.");
+        if (answered)
+                line(to, "arbiter_silent_seconds", "type", type, NULL, NULL,
+                     (double)number(quorum, "age_us") / 1e6);
+}
+
+static int count_words(const char *words)
+{
+        int count = 0;
+
+        for (const char *c = words; *c; c++)
+                count += *c != ' ' && (c == words || c[-1] == ' ');
+        return count;
+}
+
+static void print_locks(const json_t *view, FILE *to)
+{
+        /* Without a quorum, the list may be outdated. */
+        bool current = json_is_true(json_object_get(json_object_get(view, "quorum"), "held"));
+        const json_t *locks = current ? json_object_get(view, "locks") : NULL, *lock;
+        size_t i;
+
+        begin(to, "lock_held", "gauge",
+              "One series for each lock that is held, with the node of its holder.");
+        json_array_foreach(locks, i, lock)
+        {
+                if (text(lock, "node")[0])
+                        line(to, "lock_held", "lock", text(lock, "name"), "node", text(lock, "node"), 1);
+        }
+        begin(to, "lock_waiting_nodes", "gauge", "Number of nodes on which a program waits for the lock.");
+        json_array_foreach(locks, i, lock)
+        {
+                line(to, "lock_waiting_nodes", "lock", text(lock, "name"), NULL, NULL,
+                     count_words(text(lock, "waiting")));
+        }
+}
+
+static void watched_line(const char *name, const json_t *watched, bool value, FILE *to)
+{
+        fprintf(to, "haven_%s", name);
+        label(to, "{", "watch", text(watched, "watch"));
+        label(to, ",", "service", text(watched, "service"));
+        label(to, ",", "host", text(watched, "host"));
+        fprintf(to, "} %d\n", value);
+}
+
+static void print_checks(const json_t *checks, FILE *to)
+{
+        const json_t *one;
+        size_t i;
+
+        begin(to, "node_check_up", "gauge",
+              "Whether the health check of this node succeeds; absent while the result is unknown.");
+        json_array_foreach(json_object_get(checks, "own"), i, one)
+        {
+                if (!has_state(one, "unknown"))
+                        line(to, "node_check_up", "check", text(one, "name"), NULL, NULL,
+                             has_state(one, "up"));
+        }
+        begin(to, "watched_up", "gauge",
+              "Whether the monitored service is up on the host; absent while that is unknown.");
+        json_array_foreach(json_object_get(checks, "watched"), i, one)
+        {
+                if (!has_state(one, "unknown"))
+                        watched_line("watched_up", one, has_state(one, "up"), to);
+        }
+        begin(to, "watched_suppressed", "gauge",
+              "Whether alerts about the monitored service are suppressed.");
+        json_array_foreach(json_object_get(checks, "watched"), i, one)
+        {
+                watched_line("watched_suppressed", one, text(one, "quiet")[0], to);
+        }
+}
+
+void metrics_print(const json_t *view, const json_t *checks, const json_t *directors, FILE *to)
 {
         print_cluster(view, to);
         print_health(view, to);
@@ -403,5 +584,9 @@ void metrics_print(const json_t *view, const json_t *directors, FILE *to)
         print_failed(view, to);
         print_copies(view, to);
         print_rest(view, to);
+        print_arbiter(view, to);
+        print_locks(view, to);
+        print_checks(checks, to);
         print_directors(directors, to);
+        print_servers(directors, to);
 }

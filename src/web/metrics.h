@@ -4,4 +4,4 @@
 #include <jansson.h>
 #include <stdio.h>
 
-void metrics_print(const json_t *view, const json_t *directors, FILE *to);
+void metrics_print(const json_t *view, const json_t *checks, const json_t *directors, FILE *to);

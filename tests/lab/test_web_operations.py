@@ -1,0 +1,64 @@
+"""Metrics and dashboard commands for locks, monitored hosts, real servers and the arbiter."""
+import os
+import shutil
+
+from lab import wait_for
+from lab.haven import group_text, haven_program
+from lab.probe import ECHO_PORT
+from lab.tools import run, tool
+from lab.witness import Witness
+from test_web import certificate, fetch, let_others_in, set_password
+
+SERVER = "10.77.0.200:%d" % ECHO_PORT
+DIRECTOR = """director shop { backend = nft
+    pool farm { forward = masq  real %s { }  real 10.77.0.200:81 { }  check tcp { } }
+    virtual %%s:80 { pool = farm }
+}""" % SERVER
+EXTRA = """web { address = {127.0.0.1, 10.77.0.1}  certificate = %s/web.pem  users = %s/users }
+watch farm { hosts = 10.77.0.200  service echo { check tcp { port = %d } }  service gone { check tcp { port = 81 } } }
+"""
+
+
+def start(lab, cluster):
+    """A cluster with a witness, a director, a watch, a check of alpha, and a lock that alpha holds and beta waits for."""
+    client, witness, address = lab.add_client(), Witness(lab), lab.floating()
+    client.serve("echo", tool("echo"), "-", str(ECHO_PORT))
+    c = cluster(arbiter=witness.arbiter(), extra=EXTRA % (lab.directory, lab.directory, ECHO_PORT),
+                groups=[group_text("web", ["alpha", "beta"], address, first=DIRECTOR % address)])
+    for name in c.nodes:
+        c.configure(name, c.text.replace("node alpha {", "node alpha { check file { name = passwd  path = /etc/passwd }"))
+    certificate(c)
+    set_password(c, "correct horse")
+    if not os.path.exists(c.key_path):
+        run(haven_program(), "keygen", c.key_path)
+    witness.serve("lab", c.key_path)
+    witness.start()
+    c.start()
+    let_others_in(c)
+    for name in c.nodes:
+        c.machine(name).start("lock", haven_program(), "-s", c[name].socket, "lock", "--wait", "1h", "nightly", "--", "sleep", "1000")
+        wait_for(lambda: c.machine("alpha").pids("sleep"), 30, "alpha holds the lock")
+    return c, client, witness, address
+
+
+def wait_metrics(c, *lines):
+    def scrape():
+        return fetch(c.machine("alpha"), "http://127.0.0.1:6942/metrics")[1]
+    wait_for(lambda: set(lines) <= set(scrape().splitlines()), 60, lambda: "%s in:\n%s" % (set(lines) - set(scrape().splitlines()), scrape()))
+    return scrape()
+
+
+def test_metrics_of_the_arbiter_checks_locks_real_servers_and_watched_hosts(lab, cluster):
+    c, _, witness, address = start(lab, cluster)
+    good, bad = ('{group="web",virtual="tcp %s:80",server="%s"}' % (address, server) for server in (SERVER, "10.77.0.200:81"))
+    watched = '{watch="farm",service="%s",host="10.77.0.200"}'
+    wait_metrics(c, 'haven_arbiter_up{type="witness"} 1', 'haven_node_check_up{check="passwd"} 1', 'haven_lock_held{lock="nightly",node="alpha"} 1',
+                 'haven_lock_waiting_nodes{lock="nightly"} 1', "haven_real_server_up%s 1" % good, "haven_real_server_up%s 0" % bad,
+                 "haven_real_server_weight%s 1" % good, "haven_watched_up%s 1" % watched % "echo", "haven_watched_up%s 0" % watched % "gone")
+    for words in (["drain", SERVER], ["ack", "farm:gone"], ["disable", "farm:echo"]):
+        assert ['"changed":true' in c["alpha"].haven(*words, "--json").stdout for _ in range(2)] == [True, False], words
+    witness.kill()
+    metrics = wait_metrics(c, 'haven_arbiter_up{type="witness"} 0', "haven_real_server_drained%s 1" % good, "haven_real_server_up%s 1" % good,
+                           "haven_watched_suppressed%s 1" % watched % "gone")
+    if shutil.which("promtool"):
+        run("promtool", "check", "metrics", input=metrics)
