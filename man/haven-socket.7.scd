@@ -87,7 +87,7 @@ false.
 |  move
 :  group, [node, accept\_loss, who]
 |  stop, start, clear
-:  group
+:  group, [who]
 |  unlock
 :  group (the name of the lock)
 |  standby
@@ -111,7 +111,7 @@ false.
 |  enable
 :  about, [who]
 |  drain, undrain
-:  server
+:  server, [who]
 |  drill
 :  group, [text, for, who]
 |  database

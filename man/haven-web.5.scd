@@ -22,9 +22,10 @@ The dashboard at _http://NODE:6942/_ shows whether the cluster is healthy, where
 and where groups would move if a node failed. The page updates automatically when the cluster changes. It loads no scripts or other content
 from external sites.
 
-The dashboard is read-only unless the *users* setting names a file of user accounts. A user who has logged in over TLS can move groups, put
-nodes in standby and turn on maintenance mode. The dashboard shows the expected effect of each command before it runs the command. Each
-command is recorded in *haven events* with the user's name.
+The dashboard is read-only unless the *users* setting names a file of user accounts. A user who has logged in over TLS can give the
+commands *move*, *stop*, *start*, *clear*, *standby*, *online*, *maintenance*, *ack*, *enable*, *drain* and *undrain* of *haven*(8). The
+dashboard shows the expected effect of each command before it runs the command. Each command is recorded in *haven events* with the user's
+name.
 
 # SECTIONS
 

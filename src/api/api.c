@@ -176,9 +176,10 @@ static json_t *forbidden(const struct api *api, const struct client *c, const st
         if (!request_is_order(r))
                 return NULL;
         if (c->right == API_MAY_MOVE && !request_is_daily(r))
-                return api_refusal(API_ERROR_PERMISSION_DENIED,
-                                   "permission denied: the dashboard may only move groups and change standby "
-                                   "and maintenance mode");
+                return api_refusal(
+                        API_ERROR_PERMISSION_DENIED,
+                        "permission denied: the dashboard and the HTTP API accept only move (without accept_loss), stop, start, clear, "
+                        "standby, online, maintenance, ack, enable, drain and undrain");
         if (c->right == API_MAY_MOVE)
                 return r->who[0]
                                ? NULL

@@ -40,9 +40,9 @@ static const struct {
         [REQUEST_EVENTS] = {"events", 0, PART_FOLLOW | PART_COUNT | PART_AFTER | PART_ALL},
         [REQUEST_EXPLAIN] = {"explain", PART_GROUP, 0},
         [REQUEST_MOVE] = {"move", PART_GROUP, PART_NODE | PART_LOSS | PART_WHO},
-        [REQUEST_STOP] = {"stop", PART_GROUP, 0},
-        [REQUEST_START] = {"start", PART_GROUP, 0},
-        [REQUEST_CLEAR] = {"clear", PART_GROUP, 0},
+        [REQUEST_STOP] = {"stop", PART_GROUP, PART_WHO},
+        [REQUEST_START] = {"start", PART_GROUP, PART_WHO},
+        [REQUEST_CLEAR] = {"clear", PART_GROUP, PART_WHO},
         [REQUEST_STANDBY] = {"standby", PART_NODE, PART_FOR | PART_WHO},
         [REQUEST_ONLINE] = {"online", PART_NODE, PART_WHO},
         [REQUEST_MAINTENANCE] = {"maintenance", PART_ON,
@@ -58,8 +58,8 @@ static const struct {
         [REQUEST_ENABLE] = {"enable", PART_ABOUT, PART_WHO},
         [REQUEST_CHECKS] = {"checks", 0, 0},
         [REQUEST_LVS] = {"lvs", 0, 0},
-        [REQUEST_DRAIN] = {"drain", PART_SERVER, 0},
-        [REQUEST_UNDRAIN] = {"undrain", PART_SERVER, 0},
+        [REQUEST_DRAIN] = {"drain", PART_SERVER, PART_WHO},
+        [REQUEST_UNDRAIN] = {"undrain", PART_SERVER, PART_WHO},
         [REQUEST_DRILL] = {"drill", PART_GROUP, PART_TEXT | PART_FOR | PART_WHO},
         [REQUEST_UNLOCK] = {"unlock", PART_GROUP, 0},
         [REQUEST_FORESEE] = {"foresee", 0, PART_GROUP | PART_NODE},
@@ -289,6 +289,13 @@ bool request_is_daily(const struct request *r)
 {
         switch (r->kind) {
         case REQUEST_MOVE: return !r->accept_loss;
+        case REQUEST_STOP:
+        case REQUEST_START:
+        case REQUEST_CLEAR:
+        case REQUEST_ACK:
+        case REQUEST_ENABLE:
+        case REQUEST_DRAIN:
+        case REQUEST_UNDRAIN:
         case REQUEST_STANDBY:
         case REQUEST_ONLINE:
         case REQUEST_MAINTENANCE: return true;

@@ -6,7 +6,7 @@ if microhttpd.found() and gnutls.found() and crypt.found()
   # taken in as they are; a change of any makes it anew
   page = custom_target('page_files.o', output: 'page_files.o',
                        input: ['page_files.S', 'page_files.inc', 'page/index.html', 'page/page.css', 'page/well.svg', 'page/trouble.svg', 'page/cluster.js',
-                               'page/details.js', 'page/dom.js', 'page/feed.js', 'page/main.js', 'page/orders.js', 'page/panels.js',
+                               'page/details.js', 'page/dom.js', 'page/feed.js', 'page/filter.js', 'page/main.js', 'page/orders.js', 'page/panels.js',
                                'page/problems.js', 'page/timeline.js', 'page/words.js'],
                        command: [cc.cmd_array(), '-c', '@INPUT0@', '-I' + meson.current_source_dir() / 'page', '-o', '@OUTPUT@'])
   haven_web = executable('haven-web', 'answer.c', 'ask.c', 'client.c', 'control.c', 'health.c', 'identity.c', 'lifecycle.c', 'live.c', 'main.c', 'metrics.c',

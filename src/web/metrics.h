@@ -1,4 +1,4 @@
-/* metrics.h - a view, and the directors of `haven lvs --json` (or NULL), as Prometheus reads them (text format 0.0.4). */
+/* metrics.h - the status, the checks and the directors in Prometheus's text format 0.0.4. The last two may be NULL. */
 #pragma once
 
 #include <jansson.h>

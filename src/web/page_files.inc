@@ -8,6 +8,7 @@ PAGE_FILE(cluster, "/page/cluster.js", "cluster.js", "text/javascript; charset=u
 PAGE_FILE(details, "/page/details.js", "details.js", "text/javascript; charset=utf-8")
 PAGE_FILE(dom, "/page/dom.js", "dom.js", "text/javascript; charset=utf-8")
 PAGE_FILE(feed, "/page/feed.js", "feed.js", "text/javascript; charset=utf-8")
+PAGE_FILE(filter, "/page/filter.js", "filter.js", "text/javascript; charset=utf-8")
 PAGE_FILE(main, "/page/main.js", "main.js", "text/javascript; charset=utf-8")
 PAGE_FILE(orders, "/page/orders.js", "orders.js", "text/javascript; charset=utf-8")
 PAGE_FILE(panels, "/page/panels.js", "panels.js", "text/javascript; charset=utf-8")

@@ -1,5 +1,4 @@
 """Metrics and dashboard commands for locks, monitored hosts, real servers and the arbiter."""
-import os
 import shutil
 
 from lab import wait_for
@@ -7,7 +6,7 @@ from lab.haven import group_text, haven_program
 from lab.probe import ECHO_PORT
 from lab.tools import run, tool
 from lab.witness import Witness
-from test_web import certificate, fetch, let_others_in, set_password
+from test_web import ON, browser, certificate, fetch, let_others_in, set_password  # noqa: F401
 
 SERVER = "10.77.0.200:%d" % ECHO_PORT
 DIRECTOR = """director shop { backend = nft
@@ -24,13 +23,11 @@ def start(lab, cluster):
     client, witness, address = lab.add_client(), Witness(lab), lab.floating()
     client.serve("echo", tool("echo"), "-", str(ECHO_PORT))
     c = cluster(arbiter=witness.arbiter(), extra=EXTRA % (lab.directory, lab.directory, ECHO_PORT),
+                links={"alpha": "check file { name = passwd  path = /etc/passwd }"},
                 groups=[group_text("web", ["alpha", "beta"], address, first=DIRECTOR % address)])
-    for name in c.nodes:
-        c.configure(name, c.text.replace("node alpha {", "node alpha { check file { name = passwd  path = /etc/passwd }"))
     certificate(c)
     set_password(c, "correct horse")
-    if not os.path.exists(c.key_path):
-        run(haven_program(), "keygen", c.key_path)
+    run(haven_program(), "keygen", c.key_path)
     witness.serve("lab", c.key_path)
     witness.start()
     c.start()
@@ -62,3 +59,40 @@ def test_metrics_of_the_arbiter_checks_locks_real_servers_and_watched_hosts(lab,
                            "haven_watched_suppressed%s 1" % watched % "gone")
     if shutil.which("promtool"):
         run("promtool", "check", "metrics", input=metrics)
+
+
+def test_an_operator_stops_starts_clears_acknowledges_and_drains_in_the_browser(lab, cluster, browser):  # noqa: F811
+    c, client, _, _ = start(lab, cluster)
+    wait_for(lambda: fetch(client, "https://10.77.0.1:6943/")[0] == 200, 30, "the dashboard")
+    page = browser(client).open("https://10.77.0.1:6943/")
+    page.wait("document.querySelector('#login')")
+    page.ask("{ const form = document.querySelector('#login'); form.user.value = 'anna'; form.password.value = 'correct horse';"
+             "form.querySelector('[type=submit]').click(); }")
+    page.wait("document.querySelector('#locks li').innerText.match(/nightly.*waiting: beta.*held on alpha/s)")
+
+    def give(link, title, answer):
+        page.click(link)
+        page.click("dialog[open] [data-title='%s']" % title)
+        page.click("[data-do=order]")
+        page.wait("document.querySelector('.wish [role=status]').textContent.includes('%s')" % answer)
+        page.click("dialog .close")
+        page.wait("!location.hash && !document.querySelector('dialog[open]')")
+
+    page.wait("document.querySelector('[data-key=\"watch farm\"].down')")
+    give("[data-key='watch farm'] a", "Acknowledge", "acknowledged")
+    give("[data-key='watch farm'] a", "Resume alerts", "enabled again")
+    give("tr[data-key='%s'] a" % SERVER, "Drain", "drained")
+    give("tr[data-key='%s'] a" % SERVER, "Undrain", "accepts connections again")
+    give("[data-key='group web'] a", "Stop", "Accepted")
+    c.haven("wait", "group", "web", "stopped")
+    give("[data-key='group web'] a", "Start", "Accepted")
+    c.haven("wait", "group", "web", "started")
+    give("[data-key='group web'] a", "Clear", "failure records are cleared")
+    assert [e["text"].split()[2] for e in c["alpha"].events() if e["text"].startswith("anna (web): ")] == [
+        "ack", "enable", "drain", "undrain", "stop", "start", "clear"]
+
+    page.wait(ON % "alpha")
+    page.ask("{ const field = document.querySelector('#filter'); field.value = 'NIGHTLY'; field.dispatchEvent(new Event('input')); }")
+    page.wait("document.querySelector('#locks li') && !document.querySelector('#checks li, #cluster .group, #directors table')")
+    assert page.ask("[...document.querySelectorAll('#timeline li')].every((e) => e.textContent.includes('nightly'))")
+    assert page.ask("document.querySelector('#trouble .grave') !== null"), "problems are not filtered"

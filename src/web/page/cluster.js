@@ -1,6 +1,7 @@
 /* The cluster as people draw it: networks as lines, nodes that hang on them, and on each node the groups that are there. */
 
 import { h, svg } from "./dom.js";
+import { isFiltering, matches } from "./filter.js";
 import { age, amount, list, role } from "./words.js";
 
 const ROW = 18; /* of a network's line, in pixels; */
@@ -74,10 +75,12 @@ function drawCopy(g, copy) {
         h("small", {}, lag(copy)));
 }
 
+const isShown = (g, node = "") => matches(g.name, g.state, node, ...g.resources.map((r) => r.name));
+
 function groupsOn(view, node) {
     const rows = [];
 
-    for (const g of view.groups) {
+    for (const g of view.groups.filter((one) => isShown(one, node.name))) {
         const place = g.everywhere?.find((p) => p.node === node.name);
         const copy = g.copies?.find((c) => c.node === node.name);
         if (place && node.state !== "offline")
@@ -116,13 +119,13 @@ function drawNode(view, node, networks, foresight) {
             h("h3", {}, h("a", { href: `#node/${node.name}` }, node.name), " ", h("small", {}, roles),
                 h("span", { class: node.state === "offline" ? "state broken" : "state" }, node.state)),
             node.text && h("p", { class: "why" }, node.text),
-            h("ul", { class: "groups" }, groups.length ? groups : h("li", { class: "none" }, "no groups")),
+            h("ul", { class: "groups" }, groups.length ? groups : h("li", { class: "none" }, isFiltering() ? "no matching groups" : "no groups")),
             drawForesight(node, foresight)));
 }
 
 /* Those that run on no node have a place beside them. */
 function drawNowhere(view) {
-    const lost = view.groups.filter((g) => !g.node && !g.everywhere);
+    const lost = view.groups.filter((g) => !g.node && !g.everywhere && isShown(g));
 
     return lost.length > 0 && h("li", { "data-key": "(nowhere)", class: "node nowhere" },
         h("article", { "aria-label": "Groups that are not assigned to a node" }, h("h3", {}, "Not assigned"),

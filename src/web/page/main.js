@@ -6,14 +6,15 @@ import { clock, many } from "./words.js";
 import { drawProblems, hasProblems, headline } from "./problems.js";
 import { drawCluster } from "./cluster.js";
 import { drawTimeline, merge } from "./timeline.js";
-import { drawChecks, drawDirectors } from "./panels.js";
+import { drawChecks, drawDirectors, drawLocks } from "./panels.js";
 import { drawGroupDetails, drawNodeDetails } from "./details.js";
 import { explain, follow, known } from "./feed.js";
-import { drawLogin, drawMaintenance, drawWho, groupOrders, mustLogIn, nodeOrders, open } from "./orders.js";
+import { matches, openFilter, showFilter } from "./filter.js";
+import { drawAlerts, drawLogin, drawMaintenance, drawRealServer, drawWho, groupOrders, mustLogIn, nodeOrders, open } from "./orders.js";
 
 const part = (id) => document.getElementById(id);
 const explained = { of: "", text: "" }; /* why a group is where it is, as long as it is there */
-const DETAILS = /^#(group|node|login|maintenance)(?:\/(.+))?$/;
+const DETAILS = /^#(group|node|login|maintenance|alerts|server)(?:\/(.+))?$/;
 let drawn;
 
 function tolerance({ survives, stops }) {
@@ -60,12 +61,16 @@ function forecast(view) {
 /* What the address names; nothing: the whole alone. */
 function detailsOf(view) {
     const [, kind, name] = location.hash.match(DETAILS) ?? [];
-    const one = name && view?.[`${kind}s`].find((x) => x.name === decodeURIComponent(name));
+    const one = name && view?.[`${kind}s`]?.find((x) => x.name === decodeURIComponent(name));
 
     if (kind === "login")
         return drawLogin();
     if (kind === "maintenance")
         return view && drawMaintenance(view);
+    if (kind === "alerts" && name)
+        return drawAlerts(decodeURIComponent(name), known.checks);
+    if (kind === "server" && name)
+        return drawRealServer(decodeURIComponent(name), known.lvs);
     if (!one)
         return null;
     return kind === "group" ? drawGroupDetails(one, explanation(one), groupOrders(one, view))
@@ -104,13 +109,15 @@ function draw() {
         drawNothing();
         return;
     }
-    const timeline = merge(known.timeline?.events ?? [], known.events, view.self);
+    const timeline = merge(known.timeline?.events ?? [], known.events, view.self).filter((e) => matches(e.subject, e.kind, e.text, ...e.nodes));
+    showFilter();
     document.body.classList.toggle("old", !known.live);
     show(part("head"), drawHead(view));
     show(part("trouble"), drawProblems(view));
     show(part("cluster"), drawCluster(view, forecast(view)));
     show(part("timeline"), drawTimeline(timeline, known.timeline?.silent ?? [], location.hash === "#timeline"));
     show(part("checks"), drawChecks(view, known.checks, location.hash === "#checks"));
+    show(part("locks"), drawLocks(view));
     show(part("directors"), drawDirectors(view, known.lvs));
     drawDetails(view);
 }
@@ -131,5 +138,6 @@ part("details").addEventListener("click", (event) => {
 });
 window.addEventListener("hashchange", drawSoon);
 open(drawSoon);
+openFilter(drawSoon);
 follow(drawSoon);
 drawSoon();

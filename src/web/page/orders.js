@@ -73,7 +73,26 @@ const drawOrders = (buttons) => mayOrder() && h("section", { class: "orders", "d
 
 export function groupOrders(g, view) {
     const nodes = g.everywhere ? [] : view.nodes.filter((n) => n.name !== g.node && n.state === "online");
-    return drawOrders(nodes.map((n) => button(`Move to ${n.name}`, { command: "move", group: g.name, node: n.name })));
+    const order = (title, command) => button(title, { command, group: g.name });
+
+    return drawOrders(g.code === "stopped-by-operator" ? [order("Start", "start"), order("Clear", "clear")]
+        : [nodes.map((n) => button(`Move to ${n.name}`, { command: "move", group: g.name, node: n.name })), order("Stop", "stop"), order("Clear", "clear")]);
+}
+
+/* `about` is WATCH or WATCH:SERVICE@HOST. */
+export function drawAlerts(about, checks) {
+    const marks = (checks?.marks ?? []).filter((m) => m.about === about);
+
+    return [h("h2", {}, about), h("p", {}, marks.map((m) => `${m.kind} by ${m.who}`).join("; ")),
+            drawOrders([button("Acknowledge", { command: "ack", about }), marks.length > 0 && button("Resume alerts", { command: "enable", about })])];
+}
+
+export function drawRealServer(server, lvs) {
+    const places = (lvs?.directors ?? []).flatMap((d) => d.services).flatMap((v) => v.servers.filter((s) => s.address === server).map((s) => [v, s]));
+
+    return [h("h2", {}, server), h("ul", {}, places.map(([v, s]) => h("li", {}, `${v.service}: ${s.state}, ${s.active ?? 0} active`))),
+            drawOrders([places.some(([, s]) => s.state !== "drained") && button("Drain", { command: "drain", server }),
+                        places.some(([, s]) => s.state === "drained") && button("Undrain", { command: "undrain", server })])];
 }
 
 export function nodeOrders(n) {
@@ -94,13 +113,24 @@ export function drawMaintenance(view) {
 const MAINTENANCE = { true: "haven will not start, stop or move any group, even after a failure. Monitoring continues.",
                       false: "haven will manage groups and perform failovers again." };
 
+/* The commands that havend does not simulate. */
+const EFFECTS = {
+    maintenance: (o) => MAINTENANCE[o.on],
+    online: (o) => `${o.node} can run groups again. Groups that prefer it move back if failback is enabled.`,
+    stop: (o) => `${o.group} and the groups that depend on it stop, and stay stopped until ${o.group} is started again.`,
+    start: (o) => `${o.group} starts on the best eligible node.`,
+    clear: (o) => `${o.group} may run again on the nodes where it has failed. An earlier move is canceled, so the group might move at once.`,
+    ack: () => "No further alerts are sent about the current failures until the services have recovered.",
+    enable: () => "Alerts are sent again.",
+    drain: (o) => `This node sends no new connections to ${o.server}. Other nodes are not affected: drain the server there too.`,
+    undrain: (o) => `This node sends connections to ${o.server} again if its health checks succeed.`,
+};
+
 async function wishFor(title, order) {
     const wish = desk.wish = { title, order };
 
-    if (order.command === "maintenance") {
-        wish.text = MAINTENANCE[order.on];
-    } else if (order.command === "online") {
-        wish.text = `${order.node} can run groups again. Groups that prefer it move back if failback is enabled.`;
+    if (EFFECTS[order.command]) {
+        wish.text = EFFECTS[order.command](order);
     } else {
         const query = new URLSearchParams(order.group ? { group: order.group, node: order.node } : { node: order.node });
         const answer = await (await fetch(`foresee?${query}`)).json();
@@ -117,7 +147,8 @@ async function give() {
     changed();
     try {
         const answer = await post("order", wish.order);
-        wish.said = answer.ok ? answer.text || "done" : answer.error;
+        /* havend says "done" when it has recorded a command, before any group has stopped or started. */
+        wish.said = answer.ok ? (answer.text || "done").replace(/^done/, "Accepted") : answer.error;
     } catch (error) {
         wish.said = error.message;
         askWho();

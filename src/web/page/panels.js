@@ -3,9 +3,14 @@
 import { h } from "./dom.js";
 import { age, list, many, suppression } from "./words.js";
 import { mark } from "./cluster.js";
+import { matches } from "./filter.js";
+import { mayOrder } from "./orders.js";
 
 const WORST = { down: 0, unknown: 1, up: 2 };
 const worstFirst = (a, b) => WORST[a.state] - WORST[b.state];
+
+/* For a user who may give commands, the name opens a dialog with those commands. */
+const drawName = (kind, object, text) => mayOrder() ? h("a", { href: `#${kind}/${encodeURIComponent(object)}`, class: "action" }, text) : text;
 
 /* Who runs a group looks at it; the others do not know. */
 function verdict(c, group, self) {
@@ -34,14 +39,14 @@ function drawWatch(w, checks) {
 
     return h("li", { "data-key": `watch ${w.name}`, class: w.down && !taken ? "down" : w.unknown ? "unknown" : "up" },
         mark(w.down && !taken ? "broken" : w.down || w.unknown ? "rests" : "runs"),
-        h("span", { class: "what" }, h("b", {}, w.name), " ", h("small", {}, w.text)),
+        h("span", { class: "what" }, h("b", {}, drawName("alerts", w.name, w.name)), " ", h("small", {}, w.text)),
         h("span", { class: "state" }, counts.filter(Boolean).join(", ")));
 }
 
 function drawWatched(t) {
     return h("li", { "data-key": `${t.watch} ${t.service} ${t.host}`, class: t.quiet ? "" : t.state },
         mark(t.state === "up" ? "runs" : t.state === "down" && !t.quiet ? "broken" : "rests"),
-        h("span", { class: "what" }, h("b", {}, t.host), ` ${t.service} `, h("small", {}, t.text)),
+        h("span", { class: "what" }, h("b", {}, drawName("alerts", `${t.watch}:${t.service}@${t.host}`, t.host)), ` ${t.service} `, h("small", {}, t.text)),
         h("span", { class: "state" }, [t.state !== "up" && t.state, suppression(t.quiet), age(t.age_us)].filter(Boolean).join(", ")));
 }
 
@@ -49,24 +54,37 @@ function drawWatched(t) {
 export function drawChecks(view, checks, all) {
     const own = (checks?.own ?? []).map((c) => [c, c.node]);
     const groups = view.groups.flatMap((g) => g.checks.map((c) => [c, g.name, g]));
-    const rows = [...own, ...groups].sort((a, b) => worstFirst(a[0], b[0])).map(([c, where, group]) => drawCheck(c, where, verdict(c, group, view.self)));
-    const watched = checks?.watched ?? [];
+    const rows = [...own, ...groups].filter(([c, where]) => matches(where, c.name, c.state, c.text))
+        .sort((a, b) => worstFirst(a[0], b[0])).map(([c, where, group]) => drawCheck(c, where, verdict(c, group, view.self)));
+    const watched = (checks?.watched ?? []).filter((t) => matches(t.watch, t.service, t.host, t.state, t.text));
+    const watches = view.watches.filter((w) => matches(w.name, w.text) || watched.some((t) => t.watch === w.name));
 
-    if (!rows.length && !view.watches.length)
+    if (!rows.length && !watches.length)
         return [];
     return [h("h2", {}, "Checks"),
-            h("ul", { class: "rows" }, rows, view.watches.map((w) => drawWatch(w, checks))),
+            h("ul", { class: "rows" }, rows, watches.map((w) => drawWatch(w, checks))),
             all && h("ul", { class: "rows watched" }, [...watched].sort(worstFirst).slice(0, 500).map(drawWatched)),
             watched.length > 0 && h("a", { class: "more", href: all ? "#" : "#checks" },
                 all ? "show fewer" : `show all ${watched.length} monitored services`)];
 }
 
+export function drawLocks(view) {
+    const locks = (view.locks ?? []).filter((l) => matches(l.name, l.node, l.waiting));
+    const state = (l) => !view.quorum.held ? "unknown: no quorum" : l.node ? `held on ${l.node}` : "free";
+
+    return locks.length > 0 && [h("h2", {}, "Locks"), h("ul", { class: "rows" }, locks.map((l) => h("li", { "data-key": l.name },
+        mark(l.node && view.quorum.held ? "runs" : "rests"),
+        h("span", { class: "what" }, h("b", {}, l.name), " ", h("small", {}, l.waiting && `waiting: ${list(l.waiting.split(" "))}`)),
+        h("span", { class: "state" }, state(l)))))];
+}
+
 /* How the connections are shared out is seen before it is read. */
-function drawServer(s, most) {
+function drawServer(s, most, isFallback) {
     const bar = h("meter", { min: 0, max: Math.max(1, most), value: s.active ?? 0, "aria-hidden": "true" });
 
     return h("tr", { "data-key": s.address, class: s.state === "up" || s.state === "waiting" ? "" : "notable" },
-        h("th", { scope: "row" }, s.address), h("td", {}, s.state), h("td", { class: "number" }, s.weight ?? "–"),
+        h("th", { scope: "row" }, isFallback ? s.address : drawName("server", s.address, s.address)),
+        h("td", {}, s.state), h("td", { class: "number" }, s.weight ?? "–"),
         h("td", { class: "number" }, bar, s.active ?? "–"), h("td", { class: "number" }, s.inactive ?? "–"));
 }
 
@@ -80,7 +98,7 @@ function drawVirtual(v) {
         h("caption", {}, mark(v.state === "up" ? "runs" : "broken"), h("b", {}, v.service),
             ` ${v.working} of ${many(v.servers.length, "server")} in service`,
             v.traffic && `, ${v.traffic.connections_s} connections per second`),
-        h("thead", {}, h("tr", {}, head)), h("tbody", {}, servers.map((s) => drawServer(s, most))));
+        h("thead", {}, h("tr", {}, head)), h("tbody", {}, servers.map((s) => drawServer(s, most, s === v.fallback))));
 }
 
 export function drawDirectors(view, lvs) {
@@ -94,6 +112,6 @@ export function drawDirectors(view, lvs) {
         return h("div", { "data-key": `${d.group} ${d.name}`, class: "director" },
             h("h3", {}, d.name || d.group, " ", h("small", {}, elsewhere ? `active on ${owner}; ${d.state} on this node` : `${d.state}, ${d.backend}`)),
             d.trouble && h("p", { class: "why broken" }, d.trouble),
-            d.services.map(drawVirtual));
+            d.services.filter((v) => matches(d.group, d.name, v.service, ...v.servers.map((s) => s.address))).map(drawVirtual));
     })];
 }
