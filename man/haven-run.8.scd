@@ -1,0 +1,102 @@
+haven-run(8)
+
+# NAME
+
+haven-run - run a command together with a group, or under a cluster-wide lock
+
+# SYNOPSIS
+
+*haven run* [_OPTION_...] _GROUP_ *--* _COMMAND_...
+
+*haven lock* [_OPTION_...] _NAME_ *--* _COMMAND_...
+
+# DESCRIPTION
+
+These commands of *haven*(8) make sure that a job, such as a cron job or a worker, runs on only one node of the cluster at a time.
+
+# COMMANDS
+
+*run* [*-w*|*--wait*] [*--grace* _DURATION_] [*-u*|*--user* _USER_] [*-E*|*--conflict-exit-code* _NUMBER_] _GROUP_ *--* _COMMAND_...
+	Runs _COMMAND_ only while the group is running on this node. With *--wait*, the command first waits for the group to run here. Only
+	root can use *run*.
+
+	*--user* runs _COMMAND_ as _USER_, with the groups of that user, and sets *HOME*, *USER* and *LOGNAME*. Do not use *runuser*(1) or
+	*su*(1) for this purpose: they kill their command 2 s after SIGTERM, regardless of *--grace*.
+
+	When you run *haven move* or *haven standby*, or stop havend, haven terminates _COMMAND_ before the group leaves the node. _COMMAND_ and
+	the processes that it started receive SIGTERM, and then SIGKILL after the *--grace* time (default: 10s). The group does not move until
+	these processes have exited, so _COMMAND_ cannot start on another node while it is still running on this node. If this node hangs or
+	loses contact with the cluster, the processes are killed before another node is allowed to start the group.
+
+	A SIGTERM that is sent to *haven run* is passed on to _COMMAND_ and the processes that it started. After a SIGTERM, these processes keep
+	the rest of the *--grace* time even if _COMMAND_ itself exits at once, as a shell script does. When _COMMAND_ exits for any other reason,
+	its remaining processes are killed immediately. Signals that the caller ignores, such as SIGHUP under *nohup*(1), stay ignored, except
+	SIGTERM and SIGCHLD.
+
+	_COMMAND_ runs in a cgroup that havend controls. The resource limits of the calling systemd unit, such as *MemoryMax=*, therefore do not
+	apply to _COMMAND_. Limits that processes inherit, such as *LimitAS=* and *Nice=*, do apply.
+
+	_COMMAND_ receives the environment variables *HAVEN_GROUP* (the group name) and *HAVEN_EPOCH* (an identifier that changes whenever a node
+	takes over the group). The processes that haven starts for the group also receive *HAVEN_GROUP* and *HAVEN_EPOCH*. _COMMAND_ also
+	receives *HAVEN_TOKEN*, an integer that increases each time a node takes over the group. *HAVEN_TOKEN* is the value of *HAVEN_EPOCH*
+	converted to a single number.
+
+	The exit status is normally that of _COMMAND_. If a signal terminated _COMMAND_, the status is 128 plus the signal number. These
+	statuses have a special meaning:
+
+	- *124*: _COMMAND_ was terminated because the group has left this node.
+	- *125*: _COMMAND_ was not run, because the group is not running on this node or because of an error.
+	- *126*: _COMMAND_ cannot be executed.
+	- *127*: _COMMAND_ was not found.
+
+	With *--conflict-exit-code*, the status is _NUMBER_ (0 to 255) instead of 125 if this node has quorum and the group is assigned to
+	another node, or is still starting or stopping on this node. Status 125 then always indicates a fault: no quorum, no havend, no
+	permission, or a group that runs nowhere. Use *-E 0* in a timer that is installed on all nodes.
+
+*lock* [*-w*|*--wait* _SECONDS_] [*--grace* _DURATION_] [*-u*|*--user* _USER_] [*-E*|*--conflict-exit-code* _NUMBER_] _NAME_ *--* _COMMAND_...
+	Acquires the cluster-wide exclusive lock _NAME_, runs _COMMAND_, and releases the lock when _COMMAND_ exits. You can use any lock name
+	without declaring it in the configuration. _NAME_ consists of up to 30 letters, digits, '.', '\_' and '-'. A free lock is granted to the
+	first program that requests it, on any node. If programs on several nodes are waiting, the nodes take turns to get the lock, in a fixed
+	order.
+
+	If another program already holds the lock, *haven lock* exits without running _COMMAND_. With *--wait*, it waits for the lock for up to
+	the given time, which is a number of seconds or a duration such as _5m_ or _2h_. *--wait 0* is the same as no *--wait*. Any other time
+	is at least one second, because the cluster needs some time to grant even a free lock.
+
+	*haven lock* terminates _COMMAND_ in the same way as *haven run* does. When the lock is revoked or this node leaves the cluster,
+	_COMMAND_ receives SIGTERM, and then SIGKILL after the *--grace* time. If this node hangs or loses contact with the cluster, _COMMAND_
+	is killed before the lock is granted to another program.
+
+	_COMMAND_ runs in a cgroup that havend controls, regardless of which user starts it. The cgroup allows havend to kill _COMMAND_ even if
+	the *haven lock* process that started it is killed or suspended. Because _COMMAND_ leaves the cgroup from which you started it, the
+	resource limits of that cgroup do not apply to it. In some containers, havend cannot use cgroups and therefore cannot kill _COMMAND_. Only
+	the *haven lock* or *haven run* process that started _COMMAND_ can then kill it. *haven lock* and *haven run* print a warning if havend
+	cannot use cgroups.
+
+	_COMMAND_ receives the environment variables *HAVEN_LOCK* (the lock name) and *HAVEN_TOKEN*. *HAVEN_TOKEN* is a fencing token: a number
+	that increases each time the lock is granted. If _COMMAND_ passes the token to the systems that it writes to, those systems should
+	reject any token lower than the highest token that they have seen. This blocks late writes from a former holder of the lock.
+
+	*--user* and the exit statuses are the same as for *haven run*. If another program holds the lock, *haven lock* exits with status *125*,
+	or with the _NUMBER_ of *--conflict-exit-code*.
+
+	The command is available to root and to the users in the *operators* and *lockers* settings of *haven.conf*(5). *haven status* lists the
+	current locks, and *haven events* shows their previous holders.
+
+# EXAMPLES
+
+Send invoices from the node that runs the group *shop*. The same line succeeds without doing anything on the other nodes:
+
+```
+haven run -E 0 --user www-data shop -- php /srv/shop/invoices.php
+```
+
+Wait up to five minutes for a lock:
+
+```
+haven lock --wait 5m schema -- ./migrate
+```
+
+# SEE ALSO
+
+*haven*(8), *haven.conf*(5), *flock*(1)
