@@ -22,7 +22,8 @@ def c(lab, cluster, tmp_path):
     script = tmp_path / "service"
     script.write_text(SCRIPT.format(tmp_path))
     script.chmod(0o755)
-    made = cluster(timing=NO_DEATH, groups=[group_text("web", ["alpha", "beta"], lab.floating(), first="script slow { command = %s }" % script)])
+    group = group_text("web", ["alpha", "beta"], lab.floating(), first="script slow { command = %s }" % script)
+    made = cluster(timing=NO_DEATH, groups=[group])
     made.start()
     return made
 
@@ -92,8 +93,9 @@ def test_waiting_ends_when_an_operator_must_act(c, tmp_path):
 
 
 def test_a_repeated_command_reports_no_change(c):
-    for words in (["move", "web", "beta"], ["clear", "web"], ["maintenance", "on"], ["maintenance", "off"], ["maintenance", "group", "web", "on"],
-                  ["maintenance", "group", "web", "off"], ["maintenance", "node", "beta", "on"], ["maintenance", "node", "beta", "off"],
+    for words in (["move", "web", "beta"], ["clear", "web"], ["maintenance", "on"], ["maintenance", "off"],
+                  ["maintenance", "group", "web", "on"], ["maintenance", "group", "web", "off"],
+                  ["maintenance", "node", "beta", "on"], ["maintenance", "node", "beta", "off"],
                   ["standby", "beta"], ["online", "beta"], ["stop", "web"], ["start", "web"]):
         assert [(r["ok"], r["changed"]) for r in (result(c, *words), result(c, *words))] == [(True, True), (True, False)], words
     assert all(result(c, "standby", "beta", "for", "1h")["changed"] for _ in range(2))

@@ -41,7 +41,8 @@ def start(lab, cluster):
 def wait_metrics(c, *lines):
     def scrape():
         return fetch(c.machine("alpha"), "http://127.0.0.1:6942/metrics")[1]
-    wait_for(lambda: set(lines) <= set(scrape().splitlines()), 60, lambda: "%s in:\n%s" % (set(lines) - set(scrape().splitlines()), scrape()))
+    wait_for(lambda: set(lines) <= set(scrape().splitlines()), 60,
+             lambda: "%s in:\n%s" % (set(lines) - set(scrape().splitlines()), scrape()))
     return scrape()
 
 
@@ -49,14 +50,15 @@ def test_metrics_of_the_arbiter_checks_locks_real_servers_and_watched_hosts(lab,
     c, _, witness, address = start(lab, cluster)
     good, bad = ('{group="web",virtual="tcp %s:80",server="%s"}' % (address, server) for server in (SERVER, "10.77.0.200:81"))
     watched = '{watch="farm",service="%s",host="10.77.0.200"}'
-    wait_metrics(c, 'haven_arbiter_up{type="witness"} 1', 'haven_node_check_up{check="passwd"} 1', 'haven_lock_held{lock="nightly",node="alpha"} 1',
-                 'haven_lock_waiting_nodes{lock="nightly"} 1', "haven_real_server_up%s 1" % good, "haven_real_server_up%s 0" % bad,
-                 "haven_real_server_weight%s 1" % good, "haven_watched_up%s 1" % watched % "echo", "haven_watched_up%s 0" % watched % "gone")
+    wait_metrics(c, 'haven_arbiter_up{type="witness"} 1', 'haven_node_check_up{check="passwd"} 1',
+                 'haven_lock_held{lock="nightly",node="alpha"} 1', 'haven_lock_waiting_nodes{lock="nightly"} 1',
+                 "haven_real_server_up%s 1" % good, "haven_real_server_up%s 0" % bad, "haven_real_server_weight%s 1" % good,
+                 "haven_watched_up%s 1" % watched % "echo", "haven_watched_up%s 0" % watched % "gone")
     for words in (["drain", SERVER], ["ack", "farm:gone"], ["disable", "farm:echo"]):
         assert ['"changed":true' in c["alpha"].haven(*words, "--json").stdout for _ in range(2)] == [True, False], words
     witness.kill()
-    metrics = wait_metrics(c, 'haven_arbiter_up{type="witness"} 0', "haven_real_server_drained%s 1" % good, "haven_real_server_up%s 1" % good,
-                           "haven_watched_suppressed%s 1" % watched % "gone")
+    metrics = wait_metrics(c, 'haven_arbiter_up{type="witness"} 0', "haven_real_server_drained%s 1" % good,
+                           "haven_real_server_up%s 1" % good, "haven_watched_suppressed%s 1" % watched % "gone")
     if shutil.which("promtool"):
         run("promtool", "check", "metrics", input=metrics)
 
