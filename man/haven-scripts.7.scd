@@ -13,7 +13,8 @@ and the option *--wait* of *stop*, *start*, *standby* and *online* in *haven*(8)
 
 Every command accepts *--json*, except *run* and *lock*, whose output is that of their _COMMAND_. The option does not change the exit
 status. The queries *status*, *health*, *watch*, *events*, *checks*, *lvs*, *prove*, *agents*, *files*, *disk show* and *disk measure*, and
-the commands *database* and *mirror*, have formats of their own, and report errors on standard error. Every other command prints one line
+the commands *apply*, *rotate-key*, *report*, *database* and *mirror*,
+have formats of their own, and report errors on standard error. Every other command prints one line
 when it ends, also after a failure. The exception is a command line that cannot be parsed. The line is an object with these members:
 
 *ok*

@@ -3,6 +3,7 @@
 
 #include "base/instant.h"
 #include "base/text.h"
+#include "cli/result.h"
 #include "main/paths.h"
 
 #include <errno.h>
@@ -102,7 +103,18 @@ bool apply_is_unconfirmed(const struct arguments *a)
 
 enum cli_status apply_confirm(const struct arguments *a)
 {
-        return become_admin(a, "confirm", json_object());
+        int status = 0;
+
+        if (!result_is_open())
+                return become_admin(a, "confirm", json_object());
+        /* This process must remain in order to print the JSON result. */
+        pid_t pid = fork();
+        if (pid == 0)
+                _exit(become_admin(&(struct arguments){.socket = a->socket}, "confirm", json_object()));
+        if (pid == -1 || waitpid(pid, &status, 0) != pid)
+                return cli_fail("cannot run haven-admin: %s", strerror(errno));
+        return result_changed_if_done(WIFEXITED(status) ? (enum cli_status)WEXITSTATUS(status)
+                                                        : CLI_NOT_DONE);
 }
 
 enum cli_status command_rotate_key(const struct command *command, const struct arguments *a)

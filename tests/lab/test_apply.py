@@ -212,7 +212,8 @@ def test_an_unconfirmed_change_is_reverted(site):
 
     c.apply("alpha", c.marked(2), "--confirm", "10m")
     assert "waiting for confirmation" in c.apply("beta", c.marked(3), check=False).stderr
-    assert "confirmed version 3" in c.run("beta", "confirm").stdout
+    confirmed = json.loads(c.run("beta", "confirm", "--json").stdout)
+    assert confirmed["changed"] and "confirmed version 3" in confirmed["text"]
     assert not any(os.path.exists(os.path.join(node.run_dir, "apply.deadline")) for node in c.running())
     assert c.all_have(2) and c.app() == before
 
