@@ -141,6 +141,31 @@ static void copies_are_passed_over_by_who_does_not_know_them(void **state)
         assert_refused(packet_decode(body, (size_t)n, &back), PACKET_BAD_VALUE);
 }
 
+static void maintenance_commands_are_sent_as_recorded(void **state)
+{
+        static const enum order_kind kinds[] = {ORDER_GROUP_MAINTENANCE_ON, ORDER_GROUP_MAINTENANCE_OFF,
+                                                ORDER_NODE_MAINTENANCE_ON, ORDER_NODE_MAINTENANCE_OFF};
+        uint8_t golden[PACKET_BODY_MAX];
+        size_t n = sample_golden(GOLDEN "/body-1-maintenance.hex", golden, sizeof(golden));
+        uint8_t *section = memmem(golden, n, "\6\0\x16\x0c", 4);
+
+        assert_non_null(section);
+        for (size_t i = 0; i < COUNT(kinds); i++, section[3]++) {
+                sample_message(&message);
+                message.feature_level = FEATURE_MAINTENANCE;
+                message.order = (struct order){.kind = kinds[i],
+                                               .id = 5,
+                                               .group = text_id("web"),
+                                               .node = 1,
+                                               .lasts = span_s(3600),
+                                               .resource = 0x0a0b0c0d};
+                assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+                assert_memory_equal(body, golden, n);
+                assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
+                assert_true(sample_messages_equal(&message, &back));
+        }
+}
+
 /* On a started group, flag 32 means that the group is restarting. The flag adds no bytes, so an earlier release reads the rest. */
 static void a_restarting_group_is_sent_as_recorded(void **state)
 {
@@ -485,6 +510,7 @@ int main(void)
                 cmocka_unit_test(the_largest_message_fits_a_packet),
                 cmocka_unit_test(the_bytes_are_those_of_the_golden_files),
                 cmocka_unit_test(what_a_node_lacks_is_passed_over_by_who_does_not_know_it),
+                cmocka_unit_test(maintenance_commands_are_sent_as_recorded),
                 cmocka_unit_test(a_restarting_group_is_sent_as_recorded),
                 cmocka_unit_test(a_migration_is_sent_as_recorded),
                 cmocka_unit_test(migration_phases_keep_their_numbers),
