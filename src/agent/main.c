@@ -35,8 +35,9 @@ static json_t *describe(const char *agent, char *why)
                 snprintf(why, WHY, "%s: %s", path, strerror(errno));
                 return NULL;
         }
+        char **environment = agent_environment(&call);
         struct agent_run r = {.argv = (char *[]){path, (char *)call.action, NULL},
-                              .env = agent_environment(&call),
+                              .env = environment,
                               .limit = LIMIT,
                               .output = malloc(DESCRIPTION),
                               .size = DESCRIPTION};
@@ -56,7 +57,10 @@ static json_t *describe(const char *agent, char *why)
                         WIFEXITED(r.status) ? WEXITSTATUS(r.status) : 128 + WTERMSIG(r.status));
         json_t *meta = !error && r.status == 0 ? meta_parse(r.output, r.used, why, WHY) : NULL;
         free(r.output);
-        return meta; /* the environment goes with the process */
+        for (size_t i = 0; environment[i]; i++)
+                free(environment[i]);
+        free(environment);
+        return meta;
 }
 
 /* That of the ordinary role, and of the cheapest look where there are several. */
