@@ -38,7 +38,7 @@
         }
 #define HOOK_WORD(section, word, at, text)                                                                   \
         {                                                                                                    \
-                section, word, &type_command, .offset = (at), .fallback = "", .at_first = "", .help = text   \
+                section, word, &type_command, .offset = (at), .fallback = "", .at_first = "", .help = (text) \
         }
 #define HOOK_WORDS(section, at, subject)                                                                     \
         HOOK_WORD(section, "on-up", (at) + offsetof(struct config_hooks, on_up),                             \
