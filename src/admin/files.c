@@ -1,12 +1,11 @@
 #include "admin/files.h"
 
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/text.h"
 #include "config/source.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <libgen.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -50,24 +49,12 @@ bool files_conflict(const char *path, const json_t *file)
         return conflict;
 }
 
-static int sync_parent(const char *path)
-{
-        char copy[PATH_MAX];
-
-        text_copy(copy, sizeof(copy), path);
-        int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        int error = fd == -1 || fsync(fd) == -1 ? errno : 0;
-        if (fd != -1)
-                close(fd);
-        return error;
-}
-
 static void make_parents(char *path)
 {
         for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
                 *slash = '\0';
                 if (mkdir(path, 0755) == 0)
-                        (void)sync_parent(path);
+                        (void)directory_sync_parent(path);
                 *slash = '/';
         }
 }
@@ -128,7 +115,7 @@ static bool publish(const char *main, const json_t *file, const char *suffix, ch
         struct place p;
 
         locate(main, file, suffix, &p);
-        int error = rename(p.copy, p.path) == -1 ? errno : sync_parent(p.path);
+        int error = rename(p.copy, p.path) == -1 ? errno : -directory_sync_parent(p.path);
         return !error || admin_fail(why, "cannot replace %s: %s", p.path, strerror(error));
 }
 
@@ -140,7 +127,7 @@ static void remove_old(const char *main, const json_t *snapshot, const json_t *o
                 const json_t *file = json_array_get(old, i);
                 if (!snapshot_file(snapshot, member_text(file, "name")) &&
                     !files_conflict(snapshot_path(main, file, path), file) && unlink(path) == 0)
-                        (void)sync_parent(path);
+                        (void)directory_sync_parent(path);
         }
 }
 

@@ -1,5 +1,6 @@
 #include "admin/version.h"
 
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/text.h"
 
@@ -107,16 +108,6 @@ int store_lock(const struct options *o, char why[static WHY_SIZE])
         return fd;
 }
 
-static int sync_directory(const char *path)
-{
-        int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC),
-            error = fd == -1 || fsync(fd) == -1 ? errno : 0;
-
-        if (fd != -1)
-                close(fd);
-        return error;
-}
-
 json_t *store_read(const struct options *o, const char *name)
 {
         char path[2 * PATH_SIZE];
@@ -127,7 +118,7 @@ json_t *store_read(const struct options *o, const char *name)
 bool store_write(const struct options *o, const char *name, const json_t *value, char why[static WHY_SIZE])
 {
         char path[2 * PATH_SIZE], *text = json_dumps(value, JSON_COMPACT);
-        int error = mkdir(store_path(o, "", path), 0700) == 0 ? sync_directory(o->state_dir)
+        int error = mkdir(store_path(o, "", path), 0700) == 0 ? -directory_sync_parent(path)
                     : errno == EEXIST                         ? 0
                                                               : errno;
 
@@ -253,7 +244,7 @@ bool store_commit(const struct options *o, const json_t *version, span remaining
         if (!unconfirmed)
                 unlink(deadline_path(o, path));
         add_to_history(o, version);
-        error = sync_directory(store_path(o, "", path));
+        error = -directory_sync_parent(store_path(o, PATH_VERSION_CURRENT, path));
         return !error || admin_fail(why, "cannot write %s: %s", path, strerror(error));
 }
 

@@ -1,8 +1,9 @@
 #include "base/file.h"
 
+#include "base/directory.h"
+
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <linux/fs.h>
 #include <stdint.h>
@@ -54,19 +55,6 @@ static int write_synced(const char *path, const void *bytes, size_t n, mode_t mo
         return error;
 }
 
-static int sync_directory_of(const char *path)
-{
-        char copy[PATH_MAX];
-
-        snprintf(copy, sizeof(copy), "%s", path);
-        int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        if (fd == -1)
-                return -errno;
-        int error = fsync(fd) == -1 ? -errno : 0;
-        close(fd);
-        return error;
-}
-
 int file_replace(const char *path, const void *bytes, size_t n, mode_t mode)
 {
         char fresh[PATH_MAX];
@@ -81,7 +69,7 @@ int file_replace(const char *path, const void *bytes, size_t n, mode_t mode)
                 unlink(fresh);
                 return error;
         }
-        return sync_directory_of(path);
+        return directory_sync_parent(path);
 }
 
 /* btrfs writes a file elsewhere each time, unless it is told not to before the first byte. */
@@ -143,7 +131,7 @@ int file_rewrite(const char *path, const void *bytes, size_t n, size_t room, mod
                 return error;
         if (renameat2(AT_FDCWD, spare, AT_FDCWD, path, RENAME_EXCHANGE) == -1 && rename(spare, path) == -1)
                 return -errno;
-        error = sync_directory_of(path);
+        error = directory_sync_parent(path);
         if (error) {
                 /* the disk may still call the old one by our name: it must not be written over */
                 unlink(spare);
