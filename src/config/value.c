@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "config/characters.h"
 #include "config/strict.h"
+#include "config/value_list.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -456,27 +457,18 @@ static void ip_put(const struct word *w, const struct target *from, struct texts
 
 const struct value_type type_ip = {"an IP address", ip_set, ip_put};
 
+static bool is_same_ip(const void *a, const void *b)
+{
+        return ip_equal(a, b);
+}
+
 static int ips_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
-        size_t *count = (size_t *)((char *)to->object + w->count_offset);
-        struct ip *list = FIELD(struct ip, w, to);
         struct ip ip;
 
         if (read_ip(text, &ip, why, size) < 0)
                 return -EINVAL;
-        for (size_t i = 0; i < *count; i++) {
-                if (ip_equal(&list[i], &ip)) {
-                        snprintf(why, size, "is listed twice");
-                        return -EINVAL;
-                }
-        }
-        if (*count == (size_t)w->most) {
-                snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
-                         (long long)w->most);
-                return -EINVAL;
-        }
-        list[(*count)++] = ip;
-        return 0;
+        return list_append_unique(w, to, &ip, sizeof(ip), is_same_ip, why, size);
 }
 
 static void ips_put(const struct word *w, const struct target *from, struct texts *to)

@@ -1,15 +1,21 @@
 /* Lists of IP networks. A single address is a network of one host. */
 #include "config/config.h"
-#include "config/words.h"
+#include "config/value_list.h"
 
 #include <errno.h>
 #include <stdio.h>
 
+static bool is_same_network(const void *a, const void *b)
+{
+        const struct config_network *x = a, *y = b;
+
+        return ip_equal(&x->ip, &y->ip) && x->bits == y->bits;
+}
+
 static int networks_set(const struct word *w, const struct target *to, const char *text, char *why,
                         size_t size)
 {
-        size_t *count = (size_t *)((char *)to->object + w->count_offset);
-        struct config_network *list = FIELD(struct config_network, w, to), n;
+        struct config_network n;
         char first[IP_TEXT];
 
         if (ip_parse_prefix(text, &n.ip, &n.bits) != 0) {
@@ -26,18 +32,7 @@ static int networks_set(const struct word *w, const struct target *to, const cha
                         ip_format(&network, first), n.bits, n.bits);
                 return -EINVAL;
         }
-        for (size_t i = 0; i < *count; i++)
-                if (ip_equal(&list[i].ip, &n.ip) && list[i].bits == n.bits) {
-                        snprintf(why, size, "is listed twice");
-                        return -EINVAL;
-                }
-        if (*count == (size_t)w->most) {
-                snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
-                         (long long)w->most);
-                return -EINVAL;
-        }
-        list[(*count)++] = n;
-        return 0;
+        return list_append_unique(w, to, &n, sizeof(n), is_same_network, why, size);
 }
 
 static void networks_put(const struct word *w, const struct target *from, struct texts *to)
