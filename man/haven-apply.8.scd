@@ -25,8 +25,13 @@ status is 0 on success, 1 on failure, 2 for a usage error, and 3 if havend is no
 node's own configuration file, so you can edit that file in place. The cluster must have a leader, and every online node must be reachable.
 
 First, every online node checks the configuration as *haven check* and *haven reload* would. If any node refuses it or cannot store it,
-nothing is changed. The command then prints the changed settings and the expected effect on each group, and installs the files. If the files
-are already in effect everywhere, the command reports that and succeeds. See *reload* in *haven*(8) for what a change restarts.
+nothing is changed. The command then prints the changed settings, the expected effect on each group and the warnings of each node, and
+installs the files. If the files are already in effect everywhere, the command reports that and succeeds. See *reload* in *haven*(8) for
+what a change restarts.
+
+If the change adds groups, the command waits for them to start, and prints their states. It waits at most 30 seconds, and at most a quarter
+of the *--confirm* duration. If such a group has failed or is blocked, or if its start was refused, the exit status is 1, but the new
+configuration stays in effect. A group that is still starting, or that is waiting for a node, is not an error.
 
 A node that is offline receives the change from any other node when it returns. If the command is interrupted, the nodes finish or abandon the
 change by themselves. *--list* shows the result.
@@ -55,8 +60,10 @@ names, such as scripts, password files and ldirectord files, are not copied.
 
 *--json*
 	Prints an object with the members *changed*, *dry_run*, *version* (the new number, or null), *differences* (a text for each node),
-	*effects*, *notes* and *waiting* (the nodes that receive the change later). Each element of *effects* has the members *group*, *text* and
-	*effect*, which is "added", "removed", "moves", "restarts" or "stays". With *--list*, the object has the arrays *versions* and *nodes*.
+	*effects*, *notes* (which include the warnings), *waiting* (the nodes that receive the change later) and *added*. Each element of
+	*effects* has the members *group*, *text* and *effect*, which is "added", "removed", "moves", "restarts" or "stays". *added* has the
+	members *group*, *state* and *text* for each new group that was to be started. With *--list*, the object has the arrays *versions* and
+	*nodes*.
 
 ## Local edits
 

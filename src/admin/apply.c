@@ -3,6 +3,7 @@
  * It locks all online nodes, has each of them check and stage the new version, and then has all of them commit. The change is
  * decided as soon as one node has committed, because that node passes it on (sync.c). If a node fails to reload, the coordinator
  * reverts the version. */
+#include "admin/added.h"
 #include "admin/effects.h"
 #include "admin/snapshot.h"
 #include "admin/version.h"
@@ -12,6 +13,7 @@
 #include <time.h>
 
 #define ANCESTORS_MAX 64
+#define START_WAIT    span_s(30)
 
 struct change {
         struct session *s;
@@ -20,7 +22,8 @@ struct change {
         json_t *current;          /* borrowed from `state`: the greatest version of any node, or NULL */
         json_t *version;          /* the new one */
         json_t *result;           /* for --json */
-        bool quiet;               /* --json */
+        size_t notes_shown;
+        bool quiet; /* --json */
 };
 
 static bool begin(struct change *c, const char *run_dir, char why[static WHY_SIZE])
@@ -64,7 +67,8 @@ static json_t *read_input(struct change *c, char why[static WHY_SIZE])
         const char *file = member_text(c->a, "file");
 
         if (!member_number(c->a, "restore"))
-                return snapshot_of_input(file[0] ? file : member_text(c->state[c->s->self], "path"), why);
+                return snapshot_of_input(file[0] ? file : member_text(c->state[c->s->self], "path"),
+                                         json_object_get(c->result, "notes"), why);
         json_t *request = json_pack("{s:s, s:I}", "op", "snapshot", "number", member_number(c->a, "restore"));
         json_t *snapshot = NULL;
         /* A node that was offline for some time lacks the versions of that time. */
@@ -147,18 +151,19 @@ static void print_lines(const char *prefix, const char *text)
         }
 }
 
-static void add_notes(struct change *c)
+/* Adds the notes of the latest responses to the result, and prints all notes that are new. */
+static void show_notes(struct change *c)
 {
+        json_t *all = json_object_get(c->result, "notes");
+
         for (int i = 0; i < c->s->count; i++) {
                 const json_t *notes = json_object_get(c->s->node[i].response, "notes");
-                for (size_t k = 0; k < json_array_size(notes); k++) {
-                        json_t *note = json_sprintf("node %s: %s", c->s->node[i].name,
-                                                    json_string_value(json_array_get(notes, k)));
-                        if (!c->quiet)
-                                puts(json_string_value(note));
-                        json_array_append_new(json_object_get(c->result, "notes"), note);
-                }
+                for (size_t k = 0; k < json_array_size(notes); k++)
+                        json_array_append_new(all, json_sprintf("node %s: %s", c->s->node[i].name,
+                                                                json_string_value(json_array_get(notes, k))));
         }
+        for (; !c->quiet && c->notes_shown < json_array_size(all); c->notes_shown++)
+                puts(json_string_value(json_array_get(all, c->notes_shown)));
 }
 
 /* Nodes can differ if one of them was reloaded by hand or has missed a change. */
@@ -262,19 +267,12 @@ static bool commit(struct change *c, char why[static WHY_SIZE])
         return admin_fail(why, "%s\nthe change was reverted on all nodes", why);
 }
 
-/* The cluster remembers that a group was stopped before its removal, as in a rollback. */
 static void start_added_groups(const struct change *c)
 {
         struct config *fresh = snapshot_config(version_target(c->version));
-        char ignored[WHY_SIZE];
 
-        for (size_t i = 0; fresh && i < fresh->group_count; i++) {
-                const struct config_group *g = &fresh->group[i];
-                if (g->initial_state == INITIAL_STARTED && config_find_group(c->s->config, g->name) < 0)
-                        json_decref(havend_ask(c->s->run_dir,
-                                               json_pack("{s:s, s:s}", "command", "start", "group", g->name),
-                                               ignored));
-        }
+        if (fresh)
+                added_start(c->s, fresh, json_object_get(c->result, "added"));
         config_free(fresh);
 }
 
@@ -312,13 +310,13 @@ static bool carry_out(struct change *c, char why[static WHY_SIZE])
 
         show_differences(c);
         show_effects(c);
-        add_notes(c);
+        show_notes(c);
         fflush(stdout);
         if (!dry_run && !commit(c, why))
                 return false;
         if (!dry_run) {
                 start_added_groups(c);
-                add_notes(c);
+                show_notes(c);
                 json_object_set(c->result, "version", json_object_get(c->version, "number"));
         }
         show_waiting(c);
@@ -334,22 +332,42 @@ static bool carry_out(struct change *c, char why[static WHY_SIZE])
         return true;
 }
 
+/* The wait must not hold the locks, and must leave most of the time for a confirmation to the administrator. */
+static bool await_added_groups(struct change *c, const char *run_dir, char why[static WHY_SIZE])
+{
+        json_t *added = json_object_get(c->result, "added");
+        json_int_t confirm_ms = member_number(c->a, "confirm_ms");
+
+        session_free(c->s);
+        c->s = NULL;
+        fflush(stdout);
+        bool good = added_wait(run_dir, added,
+                               confirm_ms ? span_min(START_WAIT, span_ms(confirm_ms / 4)) : START_WAIT, why);
+        for (size_t i = 0; i < json_array_size(added) && !c->quiet; i++)
+                printf("group %s is %s\n", member_text(json_array_get(added, i), "group"),
+                       member_text(json_array_get(added, i), "text"));
+        return good || admin_fail(why, "%sthe new configuration is in effect as version %lld", why,
+                                  (long long)member_number(c->version, "number"));
+}
+
 bool apply_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
 {
         struct change c = {.a = a};
+
+        c.result = json_pack("{s:b, s:b, s:n, s:{}, s:[], s:[], s:[], s:[]}", "changed", false, "dry_run",
+                             member_flag(a, "dry_run"), "version", "differences", "effects", "notes",
+                             "waiting", "added");
         bool good = (begin(&c, run_dir, why) && prepare(&c, why)) ||
                     admin_fail(why, "%s\nnothing was changed", why);
-
-        c.result =
-                json_pack("{s:b, s:b, s:n, s:{}, s:[], s:[], s:[]}", "changed", c.version != NULL, "dry_run",
-                          member_flag(a, "dry_run"), "version", "differences", "effects", "notes", "waiting");
+        json_object_set_new(c.result, "changed", json_boolean(c.version != NULL));
         good = good && (!c.version || carry_out(&c, why));
+        bool started = good && await_added_groups(&c, run_dir, why);
         if (good && c.quiet)
                 print_json(c.result);
         else if (good && !c.version)
                 puts("no change: this configuration is already in effect");
         end(&c);
-        return good;
+        return started;
 }
 
 bool confirm_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])

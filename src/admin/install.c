@@ -94,8 +94,23 @@ static void present_free(struct present *p)
 
 /* --- checking --- */
 
+/* `haven check` prints its warnings first, and then a description that begins with "PATH is valid: ". */
+static void add_warnings(char *output, const char *path, json_t *notes)
+{
+        static const char here[] = "on this machine: ";
+        char summary[2 * PATH_SIZE + 16];
+        size_t length = text_format(summary, sizeof(summary), "%s is valid: ", path);
+
+        for (char *line; (line = strsep(&output, "\n")) && strncmp(line, summary, length) != 0;) {
+                if (strncmp(line, here, strlen(here)) == 0)
+                        line += strlen(here);
+                if (line[0])
+                        json_array_append_new(notes, json_sprintf("warning: %s", text_clean(line)));
+        }
+}
+
 /* havend decides whether a reload would succeed, and `haven check` looks at what the configuration needs from this machine. */
-static json_t *check_candidate(const struct options *o, const char *path, bool confirm,
+static json_t *check_candidate(const struct options *o, const char *path, bool confirm, json_t *notes,
                                char why[static WHY_SIZE])
 {
         json_t *response = havend_ask(o->run_dir,
@@ -110,7 +125,9 @@ static json_t *check_candidate(const struct options *o, const char *path, bool c
                 return NULL;
         char *output =
                 haven_output(o->run_dir, (const char *const[]){"check", "-n", o->node, path, NULL}, &good);
-        if (!good) {
+        if (good) {
+                add_warnings(output, path, notes);
+        } else {
                 admin_fail(why, "%s", output);
                 json_decref(check);
         }
@@ -137,7 +154,7 @@ json_t *install_check(const struct options *o, const json_t *version, bool force
         else if ((error = file_replace(path, flat, strlen(flat), 0600)) != 0)
                 admin_fail(why, "cannot write %s: %s", path, strerror(-error));
         else
-                check = check_candidate(o, path, confirm, why);
+                check = check_candidate(o, path, confirm, notes, why);
         if (check && p.origin == ORIGIN_EDITED)
                 json_array_append_new(notes,
                                       json_sprintf("--force overrides the local edit of %s", p.edited));
@@ -271,15 +288,20 @@ static void stop_added_groups(const struct options *o, const json_t *version)
         config_free(kept);
 }
 
+static void log_notes(const json_t *notes)
+{
+        for (size_t i = 0; i < json_array_size(notes); i++)
+                log_warning("%s", json_string_value(json_array_get(notes, i)));
+}
+
 static void log_result(const struct options *o, const json_t *version, const json_t *notes,
                        const char *failure)
 {
         char path[2 * PATH_SIZE], last[WHY_SIZE + 64] = "", text[WHY_SIZE + 64];
 
-        for (size_t i = 0; i < json_array_size(notes); i++)
-                log_warning("%s", json_string_value(json_array_get(notes, i)));
         text_format(path, sizeof(path), "%s/%s", o->run_dir, PATH_APPLY_FAILURE);
         if (!failure) {
+                log_notes(notes);
                 unlink(path);
                 return;
         }
@@ -288,6 +310,7 @@ static void log_result(const struct options *o, const json_t *version, const jso
         text_clean(text);
         if (file_read(path, last, sizeof(last) - 1) > 0 && strcmp(last, text) == 0)
                 return;
+        log_notes(notes);
         log_error("%s", text);
         (void)file_replace(path, text, strlen(text), 0600);
 }

@@ -71,7 +71,14 @@ static json_t *make(const struct config *c, json_t *files)
         return snapshot;
 }
 
-json_t *snapshot_of_input(const char *path, char why[static WHY_SIZE])
+static void add_warnings(struct config *c, json_t *notes)
+{
+        for (char *line, *rest = c->notes; (line = strsep(&rest, "\n"));)
+                if (line[0])
+                        json_array_append_new(notes, json_sprintf("warning: %s", text_clean(line)));
+}
+
+json_t *snapshot_of_input(const char *path, json_t *notes, char why[static WHY_SIZE])
 {
         json_t *files = json_array(), *again = json_array(), *snapshot = NULL;
         ssize_t total = read_files(path, files);
@@ -87,6 +94,8 @@ json_t *snapshot_of_input(const char *path, char why[static WHY_SIZE])
                 admin_fail(why, "%s changed while it was being read; try again", path);
         else
                 snapshot = make(c, json_incref(files));
+        if (snapshot)
+                add_warnings(c, notes);
         json_decref(files);
         json_decref(again);
         config_free(c);

@@ -13,8 +13,8 @@
 /* The first line of the flat form. */
 #define SNAPSHOT_FLAT_MARK "# Written by 'haven apply', with all included files expanded.\n"
 
-/* The files that are to be applied. Their errors are printed on stderr. */
-json_t *snapshot_of_input(const char *path, char why[static WHY_SIZE]);
+/* The files that are to be applied. Their errors are printed on stderr, and their warnings are appended to `notes`. */
+json_t *snapshot_of_input(const char *path, json_t *notes, char why[static WHY_SIZE]);
 /* The files of a node as they are, even if they have errors or are missing. */
 json_t *snapshot_of_disk(const char *path);
 /* A configuration whose files no longer exist. */
