@@ -46,7 +46,8 @@ names, such as scripts, password files and ldirectord files, are not copied.
 *--confirm* _DURATION_
 	Restores the previous files on all nodes unless you run *haven confirm* on any node within _DURATION_ (at least 1s). The rollback stops
 	the groups that the change added. It also happens at once if a node reboots or its havend is stopped and started. No other change can be
-	applied in the meantime. Changes to the list of nodes or to heartbeat links cannot be combined with this option.
+	applied in the meantime. *haven status* shows the remaining time in the line of the local node. Changes to the list of nodes or to
+	heartbeat links cannot be combined with this option.
 
 *--force*
 	Overwrites files that were edited locally on online nodes.

@@ -1,8 +1,11 @@
 #include "core/admin.h"
 
+#include "base/duration.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "child/child.h"
+#include "cluster/append.h"
 #include "resource/group.h"
 
 #include <errno.h>
@@ -282,6 +285,35 @@ void core_admin_command(struct core *core, const struct request *r, struct api_r
         } else {
                 api_reply_send(reply, -EINVAL, "the operation of admin must be check, listen or sync");
         }
+}
+
+/* The deadline of `haven apply --confirm`. The file is in the run directory, and contains "ID DEADLINE" (admin/version.c). */
+static bool read_deadline(const struct core *core, instant *ret_deadline)
+{
+        char path[PATH_SIZE], line[64] = "";
+
+        if (!admin.has_version || path_join(core->options.run_dir, PATH_APPLY_DEADLINE, path) != 0 ||
+            file_read(path, line, sizeof(line) - 1) <= 0)
+                return false;
+        *ret_deadline = (instant){strtoll(line + strcspn(line, " "), NULL, 10)};
+        return true;
+}
+
+void core_admin_view_self(const struct core *core, instant now, struct view_node *v)
+{
+        const char *separator = v->text[0] ? "; " : "";
+        instant deadline = core->before_at;
+        char left[DURATION_TEXT];
+
+        if (!core->before && !read_deadline(core, &deadline))
+                return;
+        if (instant_reached(now, deadline))
+                append(v->text, sizeof(v->text),
+                       "%sthe configuration was not confirmed in time and is being reverted", separator);
+        else
+                append(v->text, sizeof(v->text),
+                       "%sthe configuration is reverted in %s unless you run 'haven confirm'", separator,
+                       duration_readable(span_between(now, deadline), left));
 }
 
 void core_admin_open(struct core *core)

@@ -14,6 +14,10 @@ void core_admin_look(struct core *core);
 /* The request "admin". */
 void core_admin_command(struct core *core, const struct request *r, struct api_reply *reply);
 
+/* Adds to the status of this node that its configuration is waiting for `haven confirm`. This is not a problem (problems.h), so
+ * that a script can wait for a healthy cluster before it confirms. */
+void core_admin_view_self(const struct core *core, instant now, struct view_node *v);
+
 /* For gather.c: whether the next heartbeat to `node` is to ask for its port, and that another node has asked for ours. */
 bool core_admin_asks(int node);
 void core_admin_asked(struct core *core);

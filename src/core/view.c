@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/revision.h"
 #include "base/text.h"
+#include "core/admin.h"
 #include "core/foresee.h"
 #include "core/held.h"
 #include "core/maintenance.h"
@@ -100,6 +101,8 @@ static void view_node(struct core *core, int node, instant now, struct view_node
         if (reason.code == CODE_NODE_OFF && fencer_outcome(core->fencer, node)[0])
                 text_format(v->text, sizeof(v->text), "fenced: %s", fencer_outcome(core->fencer, node));
         core_maintenance_view_node(core, node, v);
+        if (v->self)
+                core_admin_view_self(core, now, v);
         view_power(core, node, v);
         v->config_differs = cluster_config_differs(core->brain, (uint8_t)node);
         v->boot = inc.boot;
