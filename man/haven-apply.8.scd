@@ -8,6 +8,8 @@ haven-apply - change the configuration or the key on all nodes, and collect a re
 
 *haven apply* [*--dry-run*] [*--confirm* _DURATION_] [*--force*] [*--json*] [_FILE_ | *--restore* _VERSION_]
 
+*haven apply --remove-node* _NODE_ [*--dry-run*] [*--force*] [*--json*]
+
 *haven apply --list* [*--json*]
 
 *haven rotate-key* [*--json*]
@@ -77,6 +79,22 @@ A node that was edited while it was offline keeps its files when it returns. It 
 *haven apply --force*.
 
 *haven reload* still reloads a single node from its own file.
+
+# ADDING AND REMOVING NODES
+
+To add a node, run *haven invite* _NODE_ _ADDRESS_; see *haven*(8). That command edits and applies the configuration when the new server has
+joined.
+
+To remove a node, stop havend on it, and run *haven apply --remove-node* _NODE_ on another node. The command deletes the following from the
+main configuration file, and applies the result:
+
+- the node's section;
+- the node's entries in the settings *nodes* and *preference* of groups, and *node* and *plug* of fence devices;
+- the fence devices that serve no other node.
+
+If the result would be invalid, for example because an included file names the node or because a group has no other node, the command prints
+the errors and changes nothing. Edit the files yourself in that case, and run *haven apply*. If the cluster has no node of that name, the
+command reports that and succeeds.
 
 # ROTATING THE KEY
 

@@ -299,7 +299,7 @@ takes two to four bytes).
 
 # RELOAD AND RESTART
 
-*apply* [*--dry-run*] [*--confirm* _DURATION_] [*--force*] [_FILE_ | *--restore* _VERSION_ | *--list*]
+*apply* [*--dry-run*] [*--confirm* _DURATION_] [*--force*] [_FILE_ | *--restore* _VERSION_ | *--remove-node* _NODE_ | *--list*]
 	Changes the configuration of all nodes. See *haven-apply*(8).
 
 *rotate-key*
@@ -361,7 +361,7 @@ takes two to four bytes).
 
 To add a node, add it to the configuration, copy the configuration and the key to the new node, and start *havend* there. Do not run
 *haven init* on the new node. Then run *haven apply*, or *haven reload* on each of the other nodes. To remove a node, stop
-*havend* on that node, delete the node from the configuration, and apply or reload it likewise. At least two nodes must remain.
+*havend* on that node, and run *haven apply --remove-node* _NODE_ on another node. At least two nodes must remain.
 haven keeps using the old list of nodes to compute the quorum until all nodes in the new list are online and have the same configuration. An
 event reports the change.
 

@@ -62,10 +62,30 @@ static void end(struct change *c)
 
 /* --- the new version --- */
 
+/* Unrelated edits in the file must not take effect along with the removal. */
+static json_t *remove_node(const struct change *c, const char *node, char why[static WHY_SIZE])
+{
+        const json_t *own = c->state[c->s->self], *disk = json_object_get(own, "disk");
+
+        if (c->s->node[config_find_node(c->s->config, node)].online)
+                admin_fail(
+                        why,
+                        "cannot remove node %s while it is online; stop havend there, and run this command on another node",
+                        node);
+        else if (!snapshot_matches(disk, c->s->config))
+                admin_fail(why, "%s has changes that are not in effect; apply or undo them first",
+                           member_text(own, "path"));
+        else
+                return snapshot_without_node(disk, member_text(own, "path"), node, why);
+        return NULL;
+}
+
 static json_t *read_input(struct change *c, char why[static WHY_SIZE])
 {
         const char *file = member_text(c->a, "file");
 
+        if (member_text(c->a, "remove_node")[0])
+                return remove_node(c, member_text(c->a, "remove_node"), why);
         if (!member_number(c->a, "restore"))
                 return snapshot_of_input(file[0] ? file : member_text(c->state[c->s->self], "path"),
                                          json_object_get(c->result, "notes"), why);
@@ -203,6 +223,12 @@ static void show_effects(struct change *c)
                        member_text(json_array_get(effects, i), "group"),
                        member_text(json_array_get(effects, i), "text"));
         json_object_set_new(c->result, "effects", effects);
+        if (fresh && config_may_split(fresh) && !config_may_split(c->s->config))
+                json_array_append_new(
+                        json_object_get(c->result, "notes"),
+                        json_sprintf(
+                                "warning: with %zu nodes, a network partition can run a group on both sides (split brain); to prevent this, add a node, or an arbiter of type witness, disk, etcd or fence",
+                                fresh->node_count));
         config_free(fresh);
 }
 
@@ -278,6 +304,7 @@ static void start_added_groups(const struct change *c)
 
 static bool prepare(struct change *c, char why[static WHY_SIZE])
 {
+        const char *removed = member_text(c->a, "remove_node");
         bool force = member_flag(c->a, "force");
 
         if (version_state(c->current) == VERSION_UNCONFIRMED)
@@ -289,6 +316,8 @@ static bool prepare(struct change *c, char why[static WHY_SIZE])
                 return admin_fail(why,
                                   "this node has not received version %lld yet; try again in a few seconds",
                                   (long long)member_number(c->current, "number"));
+        if (removed[0] && config_find_node(c->s->config, removed) < 0)
+                return true;
         json_t *next = read_input(c, why);
         if (!next)
                 return false;
@@ -364,6 +393,8 @@ bool apply_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
         bool started = good && await_added_groups(&c, run_dir, why);
         if (good && c.quiet)
                 print_json(c.result);
+        else if (good && !c.version && member_text(a, "remove_node")[0])
+                printf("no change: the cluster has no node %s\n", member_text(a, "remove_node"));
         else if (good && !c.version)
                 puts("no change: this configuration is already in effect");
         end(&c);

@@ -2,7 +2,7 @@
 if sqlite.found() and zstd.found() and xxhash.found()
   admin_dependencies = [agent, base, cluster, config, heartbeat, jansson, libcrypto, main_dep, sodium, zstd]
   admin_lib = static_library('admin', 'added.c', 'admin.c', 'apply.c', 'channel.c', 'effects.c', 'files.c', 'history.c', 'install.c', 'mask.c',
-                             'report.c', 'rotate.c', 'serve.c', 'session.c', 'snapshot.c', 'sync.c', 'version.c', '../cli/prove.c',
+                             'remove_node.c', 'report.c', 'rotate.c', 'serve.c', 'session.c', 'snapshot.c', 'sync.c', 'version.c', '../cli/prove.c',
                              c_args: '-DHAVEN_SBINDIR="@0@"'.format(get_option('prefix') / get_option('sbindir')),
                              dependencies: admin_dependencies, link_with: mirror_lib, include_directories: inc)
   admin = declare_dependency(link_with: [admin_lib, mirror_lib], dependencies: admin_dependencies, include_directories: inc)

@@ -1,5 +1,6 @@
 #include "admin/snapshot.h"
 
+#include "admin/remove_node.h"
 #include "base/text.h"
 #include "config/read.h"
 #include "config/source.h"
@@ -99,6 +100,34 @@ json_t *snapshot_of_input(const char *path, json_t *notes, char why[static WHY_S
         json_decref(files);
         json_decref(again);
         config_free(c);
+        return snapshot;
+}
+
+json_t *snapshot_without_node(const json_t *disk, const char *path, const char *node,
+                              char why[static WHY_SIZE])
+{
+        char *old = decoded_text(json_object_get(snapshot_file(disk, ""), "text")),
+             *text = remove_node_from_text(old, node, false);
+        struct config *c = config_parse(text, path, ignore_error, NULL);
+        json_t *snapshot = NULL;
+
+        if (c && config_find_node(c, node) < 0) {
+                json_t *files = json_deep_copy(json_object_get(disk, "files"));
+                json_object_set_new(json_array_get(files, 0), "text", encoded_text(text));
+                snapshot = make(c, files);
+        } else {
+                char *numbered =
+                        remove_node_from_text(old, node, true); /* with the line numbers of the file */
+                config_free(config_parse(numbered, path, print_error, NULL));
+                free(numbered);
+                admin_fail(
+                        why,
+                        "cannot remove node %s automatically, because %s; edit the configuration, and run 'haven apply'",
+                        node, c ? "its section is in an included file" : "that would cause the errors above");
+        }
+        config_free(c);
+        free(text);
+        free(old);
         return snapshot;
 }
 

@@ -15,6 +15,9 @@
 
 /* The files that are to be applied. Their errors are printed on stderr, and their warnings are appended to `notes`. */
 json_t *snapshot_of_input(const char *path, json_t *notes, char why[static WHY_SIZE]);
+/* The files of `disk`, whose main file is `path`, with the node deleted from the main file. Errors are printed on stderr. */
+json_t *snapshot_without_node(const json_t *disk, const char *path, const char *node,
+                              char why[static WHY_SIZE]);
 /* The files of a node as they are, even if they have errors or are missing. */
 json_t *snapshot_of_disk(const char *path);
 /* A configuration whose files no longer exist. */

@@ -33,6 +33,8 @@ static const struct {
         [OPTION_DRY_RUN] = {"dry-run", 0, NULL, "show what would change, and change nothing"},
         [OPTION_LIST] = {"list", 0, NULL, "list the versions of the configuration"},
         [OPTION_RESTORE] = {"restore", 0, "VERSION", "apply that earlier version again"},
+        [OPTION_REMOVE_NODE] = {"remove-node", 0, "NODE",
+                                "delete NODE, which must be offline, from the configuration"},
         [OPTION_CONFIG] = {"config", 'c', "FILE", "configuration file (default: " CLI_CONFIG ")"},
         [OPTION_YES] = {"yes", 'y', NULL, "do not ask for confirmation"},
         [OPTION_NODES] = {"nodes", 0, "NUMBER",

@@ -43,6 +43,7 @@ enum cli_option {
         OPTION_DRY_RUN,
         OPTION_LIST,
         OPTION_RESTORE,
+        OPTION_REMOVE_NODE,
         OPTION_CONFIG,
         OPTION_YES,
         OPTION_NO_WAIT,

@@ -55,6 +55,7 @@ static enum cli_status become_admin(const struct arguments *a, const char *name,
 enum cli_status command_apply(const struct command *command, const struct arguments *a)
 {
         const char *within = a->value[OPTION_CONFIRM], *restore = a->value[OPTION_RESTORE];
+        const char *removed = a->value[OPTION_REMOVE_NODE];
         span confirm = SPAN_ZERO;
         char *end = NULL;
         json_int_t number = restore ? strtoll(restore, &end, 10) : 0;
@@ -69,17 +70,23 @@ enum cli_status command_apply(const struct command *command, const struct argume
                         restore);
         if (restore && a->count)
                 return command_usage_error(command, "FILE cannot be combined with --restore");
+        if (removed && (a->count || restore || within))
+                return command_usage_error(
+                        command, "--remove-node cannot be combined with FILE, --restore or --confirm");
+        if (removed && !removed[0])
+                return command_usage_error(command, "--remove-node: NODE is empty");
         if (a->given[OPTION_LIST] &&
-            (a->count || restore || within || a->given[OPTION_FORCE] || a->given[OPTION_DRY_RUN]))
+            (a->count || restore || removed || within || a->given[OPTION_FORCE] || a->given[OPTION_DRY_RUN]))
                 return command_usage_error(command, "--list can be combined only with --json");
         if (a->count && !a->word[0][0])
                 return command_usage_error(command, "FILE is empty");
         if (a->given[OPTION_LIST])
                 return become_admin(a, "history", json_object());
         return become_admin(a, "apply",
-                            json_pack("{s:s, s:I, s:I, s:b, s:b}", "file", a->count ? a->word[0] : "",
-                                      "restore", number, "confirm_ms", (json_int_t)span_to_ms(confirm),
-                                      "force", a->given[OPTION_FORCE], "dry_run", a->given[OPTION_DRY_RUN]));
+                            json_pack("{s:s, s:s, s:I, s:I, s:b, s:b}", "file", a->count ? a->word[0] : "",
+                                      "remove_node", removed ? removed : "", "restore", number, "confirm_ms",
+                                      (json_int_t)span_to_ms(confirm), "force", a->given[OPTION_FORCE],
+                                      "dry_run", a->given[OPTION_DRY_RUN]));
 }
 
 bool apply_file(const char *socket, const char *path)

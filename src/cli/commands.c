@@ -278,7 +278,7 @@ const struct command commands[] = {
          command_maintenance},
         {"apply", "[FILE]", 0, 1,
          BIT(OPTION_DRY_RUN) | BIT(OPTION_CONFIRM) | BIT(OPTION_FORCE) | BIT(OPTION_LIST) |
-                 BIT(OPTION_RESTORE) | BIT(OPTION_JSON),
+                 BIT(OPTION_RESTORE) | BIT(OPTION_REMOVE_NODE) | BIT(OPTION_JSON),
          "change the configuration on all nodes",
          "Validates FILE (default: this node's configuration file) and its includes on every node, shows the\n"
          "changes and their effects, and installs it on all nodes or on none. A node that is offline receives\n"
@@ -286,7 +286,8 @@ const struct command commands[] = {
          "give --force. Requires root.\n\n"
          "  haven apply --dry-run\n"
          "  haven apply --confirm 60s new.conf\n"
-         "  haven apply --restore 7\n",
+         "  haven apply --restore 7\n"
+         "  haven apply --remove-node web3\n",
          command_apply},
         {"reload", "", 0, 0, BIT(OPTION_CONFIRM), "reload the configuration on this node",
          "Validates the configuration file as 'haven check' does, and applies the file only if it is valid.\n"
