@@ -111,6 +111,15 @@ static json_t *exchange(int fd, const json_t *request)
         return result;
 }
 
+/* The releases before `haven apply` send no error codes. */
+static bool is_unknown_command(const json_t *response)
+{
+        static const char prefix[] = "unknown command ";
+
+        return strcmp(member_text(response, "code"), "unknown-command") == 0 ||
+               strncmp(member_text(response, "error"), prefix, strlen(prefix)) == 0;
+}
+
 json_t *havend_ask(const char *run_dir, json_t *request, char why[static WHY_SIZE])
 {
         char path[PATH_SIZE];
@@ -129,7 +138,7 @@ json_t *havend_ask(const char *run_dir, json_t *request, char why[static WHY_SIZ
                 admin_fail(why, "cannot connect to havend in %s: %s", run_dir, strerror(error));
         else if (!response)
                 admin_fail(why, "havend did not respond");
-        else if (strcmp(member_text(response, "code"), "unknown-command") == 0)
+        else if (is_unknown_command(response))
                 admin_fail(why, "the running havend is of an earlier release; run 'haven restart' first");
         else
                 admin_fail(why, "%s", member_text(response, "error"));

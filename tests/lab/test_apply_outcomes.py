@@ -1,0 +1,217 @@
+"""What `haven apply` and `haven rotate-key` report, and how they behave when a node differs or fails at a chosen moment."""
+import fcntl
+import json
+import os
+import re
+import signal
+
+import pytest
+
+from lab import wait_for
+from lab.witness import Witness
+from test_apply import CONFIG, ETC, KEY, Site
+
+PIPE_SIZE = 16 * os.sysconf("SC_PAGE_SIZE")
+
+
+@pytest.fixture
+def site(request, lab):
+    """Makes a cluster that is not started yet."""
+    made = request.node.haven_clusters = []
+
+    def make(**more):
+        made.append(Site(lab, **more))
+        return made[-1]
+    yield make
+    for c in made:
+        c.check_end()
+
+
+def pause_before_commit(c, path, staged):
+    """Starts `haven apply` on alpha with a full output pipe, so that the command blocks when it prints the changes. Returns when
+    beta has staged the file `staged`. Reading the output lets the command continue."""
+    call = c.machine("alpha").start("apply", "sh", "-c", 'head -c %d /dev/zero; exec "$@"' % PIPE_SIZE, "sh",
+                                    *c.command("alpha", "apply", path), pipe=True)
+    wait_for(lambda: os.path.exists(c.machine("beta").path(ETC + "/" + staged)), 60, call.output)
+    return call
+
+
+def finish(call):
+    """Returns the exit status."""
+    with call.stdout:
+        call.stdout.read()
+    return call.wrapper.wait(120)
+
+
+def test_warnings_and_the_states_of_added_groups_are_reported(site):
+    c = site()
+    c.start()
+    c.write("alpha", "#!/bin/sh\n", ETC + "/pager", 0o755)
+    text = c.text + 'alert exec { command = "%s/pager" }\n' % ETC
+    text = text.replace("failback = manual", "failback = manual#7")
+    notes = json.loads(c.apply("alpha", text, "--dry-run", "--json").stdout)["notes"]
+    assert len(notes) == 2 and re.match(r"warning: /run/new.conf:\d+: '#' starts a comment", notes[0]), notes
+    assert notes[1].startswith("node beta: warning: alert ") and ETC + "/pager is missing" in notes[1]
+
+    text += "group good { nodes = {beta} %s }\n" % c.process(7003, "good")
+    said = c.apply("alpha", text).stdout
+    assert [said.count(note) for note in notes] == [1, 1] and "group good is started on beta" in said, said
+
+    c.write("beta", '#!/bin/sh\ncase $1 in start) exit 1;; status) exit 3;; esac\n', ETC + "/broken", 0o755)
+    text += "group bad { nodes = {beta} script broken { command = %s/broken } }\n" % ETC
+    done = c.apply("alpha", text, "--json", check=False)
+    assert done.returncode == 1 and "group bad has not started" in done.stderr and "in effect as version 3" in done.stderr, done
+    result = json.loads(done.stdout)
+    assert result["changed"] and [(g["group"], g["state"]) for g in result["added"]] == [("bad", "failed")]
+    assert c.read("beta") == text
+
+
+def test_the_status_shows_a_pending_rollback(site):
+    c = site()
+    c.start()
+
+    def warned():
+        pattern = r"is reverted in \d+ min.* unless you run 'haven confirm'"
+        return [name for name in c.nodes if re.search(pattern, c.run(name, "status").stdout)]
+    c.apply("alpha", c.marked(1), "--confirm", "10m")
+    assert warned() == ["alpha", "beta"]
+    c.run("beta", "confirm")
+    assert warned() == []
+    c.configure("beta", c.marked(2))
+    c.run("beta", "reload", "--confirm", "10m")
+    assert warned() == ["beta"]
+    c.run("beta", "confirm")
+    assert warned() == []
+
+
+def test_a_node_is_removed_by_one_command(site):
+    c = site(nodes=3)
+    c.start()
+
+    def refused(reason):
+        done = c.run("alpha", "apply", "--remove-node", "gamma", check=False)
+        assert done.returncode == 1 and reason in done.stderr and "nothing was changed" in done.stderr, done.stderr
+        assert "node gamma" in c.in_effect("alpha") and "node gamma" in c.read("beta")
+    refused("while it is online")
+    c["gamma"].stop()
+    c.wait_node("gamma", "offline")
+    c.wait_well()
+    before = c.app()
+    c.configure("alpha", c.text + "group only { nodes = {gamma} initial-state = stopped %s }\n" % c.process(7003, "only"))
+    refused("has changes that are not in effect")
+    c.run("alpha", "apply")
+    refused("%s:%d:" % (CONFIG, c.text.count("\n") + 1))
+    c.apply("alpha", c.text)
+
+    assert "split brain" in c.run("beta", "apply", "--remove-node", "gamma", "--dry-run").stdout and c.read("beta") == c.text
+    assert json.loads(c.run("beta", "apply", "--remove-node", "gamma", "--json").stdout)["changed"]
+    assert c.read("alpha") == c.read("beta") == re.sub(r"node gamma .*\n|, gamma", "", c.text)
+    c.wait_status(lambda s: s["leader"] and [n["name"] for n in s["nodes"]] == ["alpha", "beta"], "a cluster of two nodes")
+    wait_for(lambda: any(e.get("code") == "voter-removed" for n in c.running() for e in n.events()), 30, "the removal of the vote")
+    assert "no change: the cluster has no node gamma" in c.run("alpha", "apply", "--remove-node", "gamma").stdout
+    assert c.app() == before
+
+
+@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+def test_a_node_of_an_earlier_release_prevents_a_change(site):
+    c = site()
+    c["beta"].program = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main/havend")
+    c.start()
+    before, key = c.app(), c.read("alpha", KEY)
+    for done in c.apply("alpha", c.marked(1), check=False), c.run("alpha", "rotate-key", check=False):
+        assert done.returncode == 1 and "node beta:" in done.stderr and "a release with 'haven apply'" in done.stderr, done.stderr
+    done = c.apply("beta", c.marked(1), check=False)
+    assert done.returncode == 1 and "the running havend is of an earlier release" in done.stderr, done.stderr
+    assert c.is_unchanged() and c.app() == before and c.read("alpha", KEY) == c.read("beta", KEY) == key
+
+
+def test_a_reload_that_fails_after_the_check_is_reverted_everywhere(site):
+    c = site()
+    c.start()
+    before, moved = c.app(), ETC + "/moved-key"
+    for name in c.nodes:
+        c.write(name, c.read(name, KEY), moved, 0o600)
+    c.write("alpha", c.marked(1).replace(KEY, moved), "/run/new.conf")
+    call = pause_before_commit(c, "/run/new.conf", ".haven.conf.haven-new")
+    os.unlink(c.machine("beta").path(moved))
+    assert finish(call) == 1
+    assert "node beta:" in call.output() and moved in call.output() and "the change was reverted on all nodes" in call.output()
+    assert "configuration version 2, which" in c["alpha"].log() and c.is_unchanged() and c.app() == before
+    nodes = json.loads(c.run("beta", "apply", "--list", "--json").stdout)["nodes"]
+    assert [(n["state"], n["installed"]) for n in nodes] == [("reverted", True)] * 2
+    c.apply("beta", c.marked(2))
+    assert c.all_have(2)
+
+
+def stop_at_rename(pid, directory):
+    """Makes the kernel stop the process as soon as a file in the directory has been renamed. Returns a descriptor to close."""
+    fd = os.open(directory, os.O_RDONLY)
+    fcntl.fcntl(fd, fcntl.F_SETOWN, pid)
+    fcntl.fcntl(fd, fcntl.F_SETSIG, signal.SIGSTOP)
+    fcntl.fcntl(fd, fcntl.F_NOTIFY, fcntl.DN_RENAME)
+    return fd
+
+
+@pytest.mark.skipif(not os.path.exists("/proc/sys/fs/dir-notify-enable"), reason="the kernel has no dnotify")
+def test_a_power_cut_between_two_included_files_leaves_a_whole_configuration(site):
+    c = site()
+    main = c.text + 'include("conf.d/*.conf")\n'
+    old, new = ({name: "group %s { nodes = {alpha} initial-state = stopped %s }\n" % (name, c.process(port + i, name))
+                 for i, name in enumerate(names)} for names, port in (("abc", 7100), ("abd", 7200)))
+
+    def write(node, directory, files):
+        c.write(node, main, directory + "/haven.conf")
+        for name, text in files.items():
+            c.write(node, text, "%s/conf.d/%s.conf" % (directory, name))
+
+    def included(node):
+        return {name.removesuffix(".conf"): c.read(node, ETC + "/conf.d/" + name)
+                for name in os.listdir(c.machine(node).path(ETC + "/conf.d")) if not name.startswith(".")}
+    for node in c.nodes:
+        write(node, ETC, old)
+    c.machine("beta").run("sync", "-f", ETC)
+    c.start(wait=False)
+    c.wait_status(lambda s: s["leader"] and all(n["state"] == "online" for n in s["nodes"]), "a leader, and both nodes online")
+    write("alpha", "/run/new", new)
+    call = pause_before_commit(c, "/run/new/haven.conf", ".haven.conf.haven-flat")
+    [server] = c.machine("beta").pids("haven-admin")
+    watched = stop_at_rename(server, c.machine("beta").path(ETC + "/conf.d"))
+    try:
+        call.stdout.read(PIPE_SIZE)
+        wait_for(lambda: included("beta")["a"] == new["a"], 60, "the first included file")
+        os.fsync(watched)
+    finally:
+        os.close(watched)
+    c.power_cut("beta")
+    c.power_on("beta", start=False)
+    assert included("beta") == {**old, "a": new["a"]}
+    assert finish(call) == 0, call.output()
+    assert c.run("beta", "check", "--print", CONFIG).stdout == c.run("alpha", "check", "--print", CONFIG).stdout
+
+    c["beta"].start()
+    wait_for(lambda: c.read("beta") == main, 60, "the original main file on beta")
+    assert included("alpha") == included("beta") == new and c.in_effect("beta") == c.in_effect("alpha")
+
+
+def test_the_key_is_rotated_in_three_calls_with_a_witness(site, lab):
+    witness = Witness(lab)
+    c = site()
+    c.reconfigure(re.sub(r"arbiter .*", witness.arbiter(), c.text))
+    witness.serve("lab", c.key_path)
+    witness.start()
+    c.start()
+    witness.wait_state("lab", "voter", 30)
+    before, old = c.app(), c.read("alpha", KEY)
+    for step, name in enumerate(["alpha", "beta", "alpha"], 1):
+        said = c.run(name, "rotate-key").stdout
+        assert re.findall(r"step (\d) of 3", said) == [str(step)] and "to the witness and restart the witness" in said
+        assert ("'haven rotate-key' again" in said) == (step < 3)
+        witness.daemon.stop()
+        with open(c.key_path, "w", encoding="ascii") as f:
+            f.write(c.read(name, KEY))
+        witness.start()
+        c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "the vote of the witness")
+    assert c.read("alpha", KEY) == c.read("beta", KEY) and old.split()[-1] not in c.read("alpha", KEY) and c.app() == before
+    survivor = "beta" if before[0] == "alpha" else "alpha"
+    c.power_cut(before[0])
+    c.wait_group("web", survivor)
