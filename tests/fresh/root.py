@@ -1,6 +1,7 @@
 """Fresh Debian roots, like a system that was installed yesterday."""
 import os
 import platform
+import shlex
 import shutil
 
 from lab.tools import run
@@ -47,9 +48,12 @@ def make_root(lab, packages, *hooks):
     return directory
 
 
-def typed(root, *command):
-    """Runs a command there, with this machine's network, as an administrator does before the next boot."""
+def typed(root, *command, cache=None):
+    """Runs a command there, with this machine's network, as an administrator does before the next boot.
+    `cache` is a directory of this machine, which the command sees as /mnt."""
     inside = 'mount -t proc proc "$0/proc" && mount --rbind /dev "$0/dev" && exec chroot "$0" "$@"'
+    if cache:
+        inside = 'mount --bind %s "$0/mnt" && %s' % (shlex.quote(cache), inside)
     return run(*IDLE, "unshare", "--mount", "sh", "-c", inside, root, "env", "-i", "HOME=/root", "PATH=/usr/sbin:/usr/bin", *command)
 
 

@@ -3,11 +3,11 @@ import os
 import re
 
 import pytest
-from lab.tools import ROOT, run
+from lab.tools import ROOT, build, run
 from root import CLONE, make_root, typed
 
-TOOLS = ["clang", "meson", "ninja-build", "python3-pytest", "ca-certificates", "e2fsprogs", "iproute2", "iputils-arping", "iputils-ping",
-         "m4", "nftables", "openssl", "procps", "rsync"]
+TOOLS = ["ccache", "clang", "meson", "ninja-build", "python3-pytest", "ca-certificates", "e2fsprogs", "iproute2", "iputils-arping",
+         "iputils-ping", "m4", "nftables", "openssl", "procps", "rsync"]
 ARCHITECTURES = {"arm64": ["gcc-aarch64-linux-gnu", "qemu-user"], "i386": ["gcc-i686-linux-gnu"]}
 
 # The tests start other programs of the build, so the kernel must hand those to qemu. The registration is private to a user
@@ -40,8 +40,11 @@ def test_the_unit_tests_and_the_simulator_pass(lab, architecture):
     packages = ARCHITECTURES[architecture] + ["%s:%s" % (name, architecture) for name in ["pkgconf", *libraries()]]
     typed(root, "DEBIAN_FRONTEND=noninteractive", "sh", "-ec", "dpkg --add-architecture %s; apt-get update -q\n"
           "apt-get install -y -q --no-install-recommends %s" % (architecture, " ".join(packages)))
-    typed(root, "sh", "-ec", "cd %s; meson setup /build --cross-file tests/fresh/%s.ini -Dwerror=true -Ddebug=false "
-          "--auto-features=enabled; ninja -C /build all meson-test-prereq" % (CLONE, architecture))
+    cache = os.path.join(build(), "cross-cache")  # compiling is half of this test's time
+    os.makedirs(cache, exist_ok=True)
+    typed(root, "PATH=/usr/lib/ccache:/usr/sbin:/usr/bin", "CCACHE_DIR=/mnt", "CCACHE_DEPEND=1", "sh", "-ec",
+          "cd %s; meson setup /build --cross-file tests/fresh/%s.ini -Dwerror=true -Ddebug=false --auto-features=enabled\n"
+          "ninja -C /build all meson-test-prereq" % (CLONE, architecture), cache=cache)
     machine = lab.add_machine(architecture, 1, lab.networks, mounts=["root:" + root])
 
     def sh(text, check=True):
