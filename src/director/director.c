@@ -283,7 +283,8 @@ static int take_plan(struct director *d, struct plan *plan)
         d->id = id;
         director_take_manners(d, told);
         for (size_t i = 0; i < d->drains.count; i++)
-                farm_drain(farm, &d->drains.server[i].ip, d->drains.server[i].port, true);
+                farm_drain(farm, &d->drains.server[i].ip, d->drains.server[i].port,
+                           !d->drains.server[i].exception);
         director_start_checks(d);
         return 0;
 }
@@ -425,7 +426,7 @@ size_t director_drain(struct director *d, const struct ip *ip, uint16_t port, bo
 
         if (places && !error)
                 error = keep_drain(director_file(d, "drained", path), &d->drains,
-                                   &(struct drained){*ip, port}, drain);
+                                   &(struct drained){.ip = *ip, .port = port}, drain);
         if (error)
                 log_warning(
                         "director: cannot save the list of drained servers to %s: %s; if havend restarts, these servers will receive new connections again",

@@ -17,13 +17,18 @@
 
 int drains_set(struct drains *d, const struct ip *ip, uint16_t port, bool drain)
 {
-        for (size_t i = 0; i < d->count;) {
-                if (ip_equal(&d->server[i].ip, ip) && (!port || d->server[i].port == port))
-                        d->server[i] = d->server[--d->count];
-                else
-                        i++;
+        bool whole_address = false;
+        size_t kept = 0;
+
+        for (size_t i = 0; i < d->count; i++) {
+                bool same = ip_equal(&d->server[i].ip, ip);
+                if (same && (!port || d->server[i].port == port))
+                        continue;
+                whole_address |= same && !d->server[i].port;
+                d->server[kept++] = d->server[i];
         }
-        if (!drain)
+        d->count = kept;
+        if (!drain && !whole_address)
                 return 0;
         if (d->count == DRAINS_MAX)
                 return -ENOSPC;
@@ -35,7 +40,7 @@ int drains_set(struct drains *d, const struct ip *ip, uint16_t port, bool drain)
                 d->server = grown;
                 d->room = room;
         }
-        d->server[d->count++] = (struct drained){*ip, port};
+        d->server[d->count++] = (struct drained){.ip = *ip, .port = port, .exception = !drain};
         return 0;
 }
 
@@ -110,7 +115,8 @@ static int keep_drains(const char *path, struct drains *d)
         if (!to)
                 return -ENOMEM;
         for (size_t i = 0; i < d->count; i++)
-                fprintf(to, "%s\n", endpoint_format(&d->server[i].ip, d->server[i].port, endpoint));
+                fprintf(to, "%s%s\n", d->server[i].exception ? "-" : "",
+                        endpoint_format(&d->server[i].ip, d->server[i].port, endpoint));
         close_drains(d);
         bool whole = fclose(to) == 0; /* sets text and n */
         int error = replace(path, text, n, whole);

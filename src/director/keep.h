@@ -11,6 +11,10 @@
 struct drained {
         struct ip ip;
         uint16_t port; /* 0: whatever the port */
+
+        /* The port was undrained although its whole address is drained. Such an entry follows the entry for
+         * the address in the list. */
+        bool exception;
 };
 
 struct drains {

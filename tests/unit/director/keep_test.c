@@ -14,7 +14,7 @@ static char directory[] = "/tmp/haven-keep-XXXXXX", path[64];
 
 static struct drained drained(const char *text)
 {
-        struct drained d;
+        struct drained d = {0};
 
         assert_int_equal(ip_parse_endpoint(text, &d.ip, &d.port), 0);
         return d;
@@ -41,6 +41,7 @@ static void assert_kept(const struct drains *d)
                                           kept.server[k].port != d->server[i].port))
                         k++;
                 assert_true(k < kept.count);
+                assert_int_equal(kept.server[k].exception, d->server[i].exception);
         }
         drains_free(&kept);
 }
@@ -58,6 +59,26 @@ static void test_the_last_word_on_a_server_counts(void **state)
         assert_kept(&d);
         order(&d, "10.0.0.12:81", true);
         order(&d, "10.0.0.12", false); /* whatever its port */
+        assert_int_equal(d.count, 1);
+        assert_kept(&d);
+        drains_free(&d);
+}
+
+static void test_one_port_of_a_drained_address_stays_undrained(void **state)
+{
+        struct drains d = {0};
+
+        unlink(path);
+        order(&d, "10.0.0.11:80", true);
+        order(&d, "10.0.0.12", true);
+        order(&d, "10.0.0.12:81", false);
+        for (int i = 0; i < 300; i++) /* enough to have the file rewritten */
+                order(&d, "10.0.0.11:80", false);
+        assert_int_equal(d.count, 2);
+        assert_true(d.server[0].port == 0 && !d.server[0].exception);
+        assert_true(d.server[1].port == 81 && d.server[1].exception);
+        assert_kept(&d);
+        order(&d, "10.0.0.12", true);
         assert_int_equal(d.count, 1);
         assert_kept(&d);
         drains_free(&d);
@@ -138,6 +159,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(test_the_last_word_on_a_server_counts),
+                cmocka_unit_test(test_one_port_of_a_drained_address_stays_undrained),
                 cmocka_unit_test(test_its_file_does_not_grow_for_ever),
                 cmocka_unit_test(test_many_are_kept),
                 cmocka_unit_test(test_what_cannot_be_read_is_passed_over),
