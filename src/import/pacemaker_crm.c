@@ -336,9 +336,10 @@ static void take_node(struct crm *c)
         /* "1: alpha" or "$id=1 alpha", also "alpha:normal" */
         for (; w < c->count &&
                (c->word[w][0] == '$' || c->word[w][strlen(c->word[w]) - (*c->word[w] != '\0')] == ':');
-             w++)
-                id = arena_text(&c->im->arena, c->word[w] + (strncmp(c->word[w], "$id=", 4) == 0 ? 4 : 0),
-                                strcspn(c->word[w], ":"));
+             w++) {
+                const char *text = c->word[w] + (strncmp(c->word[w], "$id=", 4) == 0 ? 4 : 0);
+                id = arena_text(&c->im->arena, text, strcspn(text, ":"));
+        }
         const char *name =
                 w < c->count ? arena_text(&c->im->arena, c->word[w], strcspn(c->word[w], ":")) : "";
         const char *const attribute[] = {
