@@ -123,7 +123,7 @@ static void explain_present(const struct cluster *c, uint8_t node, instant now, 
         else if (!self && p->is.members != members(c))
                 set_reason(
                         r, CODE_MEMBERS_DIFFER,
-                        "ignored, because its configuration has a different node list or different heartbeat timing; use the same configuration file on all nodes");
+                        "ignored, because its configuration has a different node list or a different arbiter; use the same configuration file on all nodes");
         else if (self && !is_voter(c, node) && nobody_speaks_to_us(c, now))
                 set_reason(
                         r, CODE_VOTER_REMOVED,
