@@ -29,9 +29,9 @@ REMOVALS = [
     ("M1", "a directory without the mark is published and written to", "main.c",
      "own_state_recognize(&self.own, &m->tree, m->manifest, mark, known)", "true", "program another_directory_is_not_told"),
     ("M2", "files are accessed by path instead of through the open directory", "tree.c",
-     "        long fd = syscall(SYS_openat2, t->root, dir[0] ? dir : \".\", &how, sizeof(how));\n",
+     "        long fd = syscall(SYS_openat2, t->root, path, &how, sizeof(how));\n",
      "        int at = open(t->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);\n"
-     "        long fd = syscall(SYS_openat2, at, dir[0] ? dir : \".\", &how, sizeof(how));\n        close(at);\n",
+     "        long fd = syscall(SYS_openat2, at, path, &how, sizeof(how));\n        close(at);\n",
      "scenarios unmounted_in_mid_look"),
     ("M2", "an unreadable directory is treated as empty", "look.c",
      "        if (error) {\n                if (fd >= 0)\n",
