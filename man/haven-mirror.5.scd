@@ -27,6 +27,9 @@ directory copies no content. Permissions, owners, timestamps, links, ACLs and us
 the file. Changes that span several files are not applied atomically, so a mirror cannot replicate a database other than SQLite. For these, see
 *haven-databases*(5).
 
+At most 64 extended attributes and ACLs of a file are replicated, with at most 32 KiB in all. A file whose attribute names alone exceed 8 KiB
+is replicated without attributes. haven does not report attributes that exceed these limits.
+
 On the primary, haven learns of changed files from kernel notifications. The kernel does not report every change. For example, it does not
 report a write through a hard link outside the directory, or a write to a memory-mapped file that stays open. A periodic full scan of the
 directory finds these changes. The scan runs once a minute in small trees and less often in large trees: with a million files, once every
