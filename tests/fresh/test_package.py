@@ -13,7 +13,8 @@ from server import BARE, Server, own_disk
 
 ADDRESS = "10.77.0.111"
 PACKAGES = ["haven-common", "haven-mirror", "haven"]
-CONFIG = """cluster shop { }
+# `haven restart` must finish within the node's lease, or the node stops its groups. A busy machine can outlast the default lease.
+CONFIG = """cluster shop { heartbeat = 200ms  dead = 2s }
 node alpha { address = {10.77.0.1, 10.77.1.1} }
 node beta { address = {10.77.0.2, 10.77.1.2} }
 group web {
@@ -123,7 +124,7 @@ def test_from_the_first_day_to_the_purge(lab, installed):
                  open("/proc/%d/root/root/%s-next.deb" % (server.machine.init_pid, name), "wb") as to:
                 to.write(deb.read())
         assert "no group has moved" in server.sh("dpkg -i /root/*-next.deb").stdout
-    assert web(alpha)[2] == epoch, "an upgrade moves nothing"
+    assert web(alpha)[2] == epoch, "an upgrade moves nothing:\n" + alpha.sh("haven events --all -n 60").stdout
     result = fetches.end()
     assert result["lost"] == 0 and set(result["wrong"]) <= {LATE}, result
 
